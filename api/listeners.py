@@ -16,6 +16,7 @@ from konik.api.auth.token_gate import TokenInterceptor
 from konik.api.grpc.admin import AdminService
 from konik.api.grpc.announcements import announcement
 from konik.api.grpc.methods import RPCS
+from konik.api.grpc.pulses import PulseHandler
 from konik.api.grpc.server import Handlers, Port, handlers
 from konik.api.grpc.unary import Unary
 from konik.api.http import console
@@ -53,7 +54,8 @@ class Server:
         """Raises OSError if a certificate or key cannot be used."""
         self._serving, self._administration = router, Administration(router.partitions, config)
         self.health = self._administration.health
-        self._announcement = partial(announcement, router.partitions)
+        announced, pulses = partial(announcement, router.partitions), PulseHandler(router.partitions)
+        self._grpc_port = partial(Port, announcement=announced, pulses=pulses)
         self.certificate_uses = CertificateUses(partial(announce_callers, router.partitions, config.node))
         plain = config.plain_listener
         self._connections_max = client_budget() // (len(config.listeners) + (plain is not None))
@@ -61,7 +63,7 @@ class Server:
         unverified = visitors.identify if visitors.are_allowed else as_anonymous
         if plain is not None:
             served = self._handlers(Listener(unverified, _own_address(config, plain)))
-            self._ports.append(Port(plain, None, served, self._connections_max, (), self._announcement))
+            self._ports.append(self._grpc_port(plain, None, served, self._connections_max))
         for settings in config.listeners.values():
             listener = Listener(_identify(settings, self.certificate_uses), _own_address(config, settings.listen))
             self._ports.append(self._port(settings, listener))
@@ -92,7 +94,7 @@ class Server:
             served = self._handlers(listener)
             interceptors = [] if settings.oauth is None else [TokenInterceptor(listener.identify)]
             credentials = certificates.credentials()
-            return Port(settings.listen, credentials, served, self._connections_max, interceptors, self._announcement)
+            return self._grpc_port(settings.listen, credentials, served, self._connections_max, interceptors)
         sources = EventSources(self._serving, self._connections_max // 2)
         api = self._api(listener, Origins(settings.allowed_origins))
         application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, *api])

@@ -71,6 +71,8 @@ class Delivery(NamedTuple):
                 task.retry_on.extend(task_run.retry_on)
                 if self.class_names is not None:
                     task.named_classes.CopyFrom(self.class_names.excerpt((*task.non_retryable, *task.retry_on)))
+            started = task_run.attempts[-1].start_time
+            task.assigned_ms = started.seconds * 1000 + started.nanos // 1_000_000
             if task_run.expiry_ms:
                 task.expires_in_ms = task_run.expiry_ms - task_run.attempts[-1].start_time.ToMilliseconds()
                 task.has_expired, task.backoff_ms = task.expires_in_ms <= 0, self.backoff_ms

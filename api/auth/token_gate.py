@@ -20,6 +20,7 @@ from konik.statemachine.entry import Result, ok
 from konik.statemachine.rejection import Code
 
 HEALTH_CHECK: Final = "/grpc.health.v1.Health/Check"
+HEALTH_WATCH: Final = "/grpc.health.v1.Health/Watch"
 
 
 async def authentication_error(identify: Identify, path: str, context: RpcContext) -> Result | None:
@@ -53,6 +54,8 @@ class TokenInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[type-arg]  #
         if call.method == HEALTH_CHECK:
             check = partial(_check_whole_server, handler.unary_unary)
             return grpc.stream_unary_rpc_method_handler(check, response_serializer=handler.response_serializer)
+        if call.method == HEALTH_WATCH and handler.request_streaming:  # A pulse, whose handler checks its secret.
+            return handler
         context = cast(RpcContext, SimpleNamespace(invocation_metadata=lambda: call.invocation_metadata))
         refusal = await authentication_error(self._identify, call.method, context)
         return handler if refusal is None else grpc.stream_unary_rpc_method_handler(partial(_refuse, refusal))

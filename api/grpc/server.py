@@ -17,6 +17,7 @@ from konik.api.grpc.admin import AUDIT_PATH, BACKUP_PATH, READ_SEGMENT_PATH, Adm
 from konik.api.grpc.announcements import Trailers
 from konik.api.grpc.methods import RPCS, WIRE_SERVICE, Rpc
 from konik.api.grpc.poll_stream import PollHandler
+from konik.api.grpc.pulses import PulseHandler
 from konik.api.grpc.reflection import enable_reflection, wire_path
 from konik.api.grpc.unary import Registration, Report, Unary
 from konik.api.grpc.work_stream import WorkHandler
@@ -127,13 +128,14 @@ class Port:
         connections_max: int = CONNECTIONS_MAX,
         interceptors: Sequence[TokenInterceptor] = (),
         announcement: Callable[[], Trailers] = tuple,
+        pulses: PulseHandler | None = None,
     ) -> None:
         self.address, self._credentials = address, credentials
         self._server = eager_server(
             [*OPTIONS, ("grpc.max_allowed_incoming_connections", connections_max)], interceptors
         )
         self._table = HandlerTable(served)
-        self._server.add_generic_rpc_handlers((self._table,))
+        self._server.add_generic_rpc_handlers((self._table,) if pulses is None else (self._table, pulses))
         self._health = _Health(announcement)
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
         enable_reflection(self._server)

@@ -15,6 +15,7 @@ from typing import Final
 
 from konik.api.auth.callers import Caller, Listener, caller
 from konik.api.grpc.chunk_gate import ChunkGate
+from konik.api.grpc.pulses import Liveness
 from konik.api.grpc.streams import REQUESTS_PER_STREAM_MAX, WorkerStream
 from konik.api.grpc.unary import admit
 from konik.api.pb.enums_pb2 import TASK_PENDING
@@ -24,16 +25,20 @@ from konik.api.pb.worker_pb2 import DESCRIPTOR, HeldAttempt, HeldAttempts, WorkR
 from konik.api.responses import RpcContext, abort, observed
 from konik.api.telemetry.metrics import CALLS
 from konik.cluster.callers.workers import SharedWorker, shared_worker
+from konik.cluster.gateway import mailboxes
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
 from konik.cluster.tickets.sources import AssignedTask
 from konik.statemachine import admission
 from konik.statemachine.commands.workers import check_poll, check_task_set
-from konik.statemachine.entry import Result
+from konik.statemachine.entry import Result, refused
 from konik.statemachine.rejection import Code, invalid
 
 METHOD: Final = "Work"
 PATH: Final = f"/{DESCRIPTOR.services_by_name['Worker'].full_name}/{METHOD}"
+
+PEER: Final = "konik-peer"
+"""The response header from which a worker learns whether it is behind a proxy."""
 
 POLL, REPORT = "PollTask", "ReportTask"
 """The methods that this stream replaces. A caller needs the permissions for both."""
@@ -72,7 +77,7 @@ class WorkHandler:
             refusal = await admit(self._serving, method, by)
             if refusal is not None:
                 return refusal
-        await context.send_initial_metadata(())  # tells the worker that it is authorised
+        await context.send_initial_metadata(((PEER, context.peer()),))  # tells the worker that it is authorised
         return await _Work(self._serving, by, context, self._streams, self._lag).hold(requests)
 
 
@@ -144,6 +149,7 @@ class _Work(WorkerStream):
         self._overdue: list[HeldAttempt] = []
         """The notices that are not written yet."""
         self._unsubscribe: Callable[[], None] = lambda: None
+        self._liveness: Liveness | None = None
 
     @property
     def owed(self) -> int:
@@ -162,6 +168,8 @@ class _Work(WorkerStream):
             raise invalid(f"`{field}` is allowed only in the first message of a stream")
         if self._worker is None:
             raise invalid("the first message of a stream must say in `worker` who asks for tasks, and for which")
+        if self._liveness is not None:
+            self._liveness.on_message()
         for chunk in request.chunks:
             await self._chunks.on_chunk(chunk)
         for report in request.reports[:]:
@@ -192,6 +200,27 @@ class _Work(WorkerStream):
             self._replace_previous(self._worker, request.held)
         self._held = list(map(_attempt, request.held.attempts[:REQUESTS_PER_STREAM_MAX]))
         self._subscribe(self._worker)
+        if request.keepalive:
+            self._liveness = Liveness(self._serving.partitions, self)
+        if request.previous_mailbox and request.held.process:
+            await mailboxes.post(self._serving.partitions, request.previous_mailbox, request.held.SerializeToString())
+
+    def send_keepalive(self, mailbox: str) -> None:
+        self._outcomes.MergeFrom(WorkResponse(keepalive=True, mailbox=mailbox))
+        self.wake_writer()
+
+    def on_silence(self) -> None:
+        self._end(refused(Code.UNAVAILABLE, "the worker has sent neither a message nor a pulse; open a new stream"))
+
+    def on_replaced(self, held: HeldAttempts) -> None:
+        if self._name is not None and self._name[1] == held.process and not self.is_half_closed:
+            self._return_lost(held)
+
+    def keep_connected(self) -> Callable[[], None]:
+        """The worker's next stream gets the notices that it has missed."""
+        if self._shared is None or self._serving.draining:
+            return lambda: None
+        return self._serving.tasks.connect(self._shared, list, lambda _: None, lambda _: None)
 
     def _on_shared_polls(self, worker: SharedWorker, request: WorkRequest) -> None:
         for excluded, alike in groupby(request.shared_polls):
@@ -211,6 +240,8 @@ class _Work(WorkerStream):
         finally:
             self._unsubscribe()
             self._lag.discard(self._on_lag_change)
+            if self._liveness is not None:
+                self._liveness.on_stream_end()
             if self._name is not None and self._streams.get(self._name) is self:
                 expires_at = max(self._delivered.values(), default=0.0)
                 asyncio.get_running_loop().call_at(expires_at, self._forget, self._name)
@@ -226,14 +257,16 @@ class _Work(WorkerStream):
         """
         self._name = self._by.tenant, held.process, worker.task_def_id.name
         previous, self._streams[self._name] = self._streams.get(self._name), self
-        if previous is None or previous.is_half_closed:
-            return
-        previous.polls.close()
+        if previous is not None and not previous.is_half_closed:
+            previous._return_lost(held)
+            self._delivered |= previous._delivered
+
+    def _return_lost(self, held: HeldAttempts) -> None:
+        """Stops polling, and requeues the attempts that were written to this stream but have not reached the worker."""
+        self.polls.close()
         known = set(map(_attempt, held.attempts))
-        for attempt, expires_at in previous._delivered.items():
-            if attempt in known:
-                self._delivered[attempt] = expires_at
-                continue
+        for attempt in [each for each in self._delivered if each not in known]:
+            del self._delivered[attempt]
             lost = ReportTaskRun(attempt_number=attempt[1], status=TASK_PENDING)
             lost.task_run_id.ParseFromString(attempt[0])
             self._serving.submit(self._call, lost.SerializeToString(deterministic=True), lambda _: None)

@@ -12,7 +12,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class WorkRequest(_message.Message):
-    __slots__ = ("worker", "reports", "polls", "held", "chunks", "tasks", "process", "shared_polls", "withdraws")
+    __slots__ = ("worker", "reports", "polls", "held", "chunks", "tasks", "process", "shared_polls", "withdraws", "keepalive", "previous_mailbox")
     WORKER_FIELD_NUMBER: _ClassVar[int]
     REPORTS_FIELD_NUMBER: _ClassVar[int]
     POLLS_FIELD_NUMBER: _ClassVar[int]
@@ -22,6 +22,8 @@ class WorkRequest(_message.Message):
     PROCESS_FIELD_NUMBER: _ClassVar[int]
     SHARED_POLLS_FIELD_NUMBER: _ClassVar[int]
     WITHDRAWS_FIELD_NUMBER: _ClassVar[int]
+    KEEPALIVE_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_MAILBOX_FIELD_NUMBER: _ClassVar[int]
     worker: _task_requests_pb2.PollTaskRequest
     reports: _containers.RepeatedCompositeFieldContainer[_task_requests_pb2.ReportTaskRun]
     polls: int
@@ -31,7 +33,9 @@ class WorkRequest(_message.Message):
     process: str
     shared_polls: _containers.RepeatedScalarFieldContainer[bytes]
     withdraws: bool
-    def __init__(self, worker: _Optional[_Union[_task_requests_pb2.PollTaskRequest, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]]] = ..., polls: _Optional[int] = ..., held: _Optional[_Union[HeldAttempts, _Mapping]] = ..., chunks: _Optional[_Iterable[_Union[StreamChunk, _Mapping]]] = ..., tasks: _Optional[_Union[_task_requests_pb2.TaskSet, _Mapping]] = ..., process: _Optional[str] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., withdraws: bool = ...) -> None: ...
+    keepalive: bool
+    previous_mailbox: str
+    def __init__(self, worker: _Optional[_Union[_task_requests_pb2.PollTaskRequest, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]]] = ..., polls: _Optional[int] = ..., held: _Optional[_Union[HeldAttempts, _Mapping]] = ..., chunks: _Optional[_Iterable[_Union[StreamChunk, _Mapping]]] = ..., tasks: _Optional[_Union[_task_requests_pb2.TaskSet, _Mapping]] = ..., process: _Optional[str] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., withdraws: bool = ..., keepalive: bool = ..., previous_mailbox: _Optional[str] = ...) -> None: ...
 
 class StreamChunk(_message.Message):
     __slots__ = ("task_run_id", "attempt_number", "scheduled_at", "name", "offset", "pieces", "is_complete", "has_failed", "tags")
@@ -74,7 +78,7 @@ class HeldAttempt(_message.Message):
     def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., is_killed: bool = ...) -> None: ...
 
 class WorkResponse(_message.Message):
-    __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging")
+    __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging", "keepalive", "mailbox")
     TASKS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUTS_S_FIELD_NUMBER: _ClassVar[int]
     ACCEPTED_FIELD_NUMBER: _ClassVar[int]
@@ -84,6 +88,8 @@ class WorkResponse(_message.Message):
     HAS_WITHDRAWN_FIELD_NUMBER: _ClassVar[int]
     OVERDUE_FIELD_NUMBER: _ClassVar[int]
     IS_LAGGING_FIELD_NUMBER: _ClassVar[int]
+    KEEPALIVE_FIELD_NUMBER: _ClassVar[int]
+    MAILBOX_FIELD_NUMBER: _ClassVar[int]
     tasks: _containers.RepeatedCompositeFieldContainer[_task_requests_pb2.ScheduledTask]
     timeouts_s: _containers.RepeatedScalarFieldContainer[int]
     accepted: _containers.RepeatedScalarFieldContainer[int]
@@ -93,7 +99,9 @@ class WorkResponse(_message.Message):
     has_withdrawn: bool
     overdue: _containers.RepeatedCompositeFieldContainer[HeldAttempt]
     is_lagging: bool
-    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: bool = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: bool = ...) -> None: ...
+    keepalive: bool
+    mailbox: str
+    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: bool = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: bool = ..., keepalive: bool = ..., mailbox: _Optional[str] = ...) -> None: ...
 
 class RefusedReport(_message.Message):
     __slots__ = ("number", "code", "message")

@@ -13,6 +13,7 @@ from konik.cluster.background import keep_running
 from konik.cluster.callers.proposer import Done
 from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
+from konik.cluster.gateway import mailboxes
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.links.server import LinkServer
 from konik.cluster.operations import recovery, removal
@@ -52,6 +53,7 @@ class HostedReplica:
         self._buffer = Buffer()
         if number == DEFINITIONS:
             self._buffer.serve(self.local)
+            mailboxes.register(self.local)
             announcements = Announcements(config.node)
             self.local.operations.update(announcements.operations)
             self.replica.transport.on_lost = announcements.on_disconnected

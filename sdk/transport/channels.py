@@ -80,9 +80,11 @@ def is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
-def open_channel(address: str, credentials: grpc.ChannelCredentials | None = None) -> grpc.aio.Channel:
-    """Opens a channel to a server, with TLS if there are credentials."""
-    options = (*CHANNEL_OPTIONS, ("grpc.enable_http_proxy", int(proxy_to(address) is not None)))
+def open_channel(
+    address: str, credentials: grpc.ChannelCredentials | None = None, more: Iterable[tuple[str, object]] = ()
+) -> grpc.aio.Channel:
+    """Opens a channel to a server, with TLS if there are credentials, and with `more` options."""
+    options = (*CHANNEL_OPTIONS, *more, ("grpc.enable_http_proxy", int(proxy_to(address) is not None)))
     if credentials is None:
         return grpc.aio.insecure_channel(address, options)
     return grpc.aio.secure_channel(address, credentials, options)

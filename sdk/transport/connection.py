@@ -40,7 +40,7 @@ from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
 from konik.sdk.transport import sizes
-from konik.sdk.transport.channels import listed
+from konik.sdk.transport.channels import listed, open_channel
 from konik.sdk.transport.credentials import FileCredentials
 from konik.sdk.transport.discovery import CLUSTER, HEALTH_CHECK, Discovery
 from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Metadata, Pause, Servers, Success, Try, attempts
@@ -406,6 +406,18 @@ class Connection:
 class _Route(NamedTuple):
     address: str
     channel: Any
+
+
+def own_channel(connection: Connection, address: str, options: Iterable[tuple[str, object]]) -> grpc.aio.Channel:
+    """Opens a channel with the connection's credentials. The caller closes it."""
+    given = connection._credentials
+    return open_channel(address, given.current() if isinstance(given, FileCredentials) else given, options)
+
+
+def latest_cluster_time_s(connection: Connection) -> float:
+    """Returns an upper bound of the cluster time. It does not depend on how the local clock is set."""
+    known = connection._cluster_time
+    return math.inf if known is None else int(known.time_ms) / 1000 + known.age_s(connection.clock)
 
 
 def discovery_of(connection: Connection) -> Discovery:

@@ -37,10 +37,17 @@ class Call(NamedTuple):
     sink: Sink
     permits: Permits
 
-    def run(self, interceptors: Sequence[Interceptor]) -> Coroutine[Any, Any, ReportTaskRun]:
+    async def run(self, interceptors: Sequence[Interceptor]) -> ReportTaskRun:
         """Runs the attempt in this process."""
         task, scheduled, lease, cancellation, sink, permits = self
-        return attempts.run(task, scheduled, lease, cancellation, interceptors, sink, permits)
+        if lease.is_late(scheduled) and not (await self.confirm() if task.is_async else lease.wait_for(self.confirm())):
+            return attempts.not_started(scheduled)
+        return await attempts.run(task, scheduled, lease, cancellation, interceptors, sink, permits)
+
+    async def confirm(self) -> bool:
+        """Returns whether a late attempt may start. Otherwise it is handed back, which has no effect if it is over."""
+        is_current = await self.lease.confirm(self.scheduled)
+        return is_current and not self.cancellation.is_requested() and not self.cancellation.is_ended
 
 
 class Crashed(Exception):

@@ -1,18 +1,21 @@
 """The lease of a task attempt: it expires at the task's timeout, and checkpoints and heartbeats renew it."""
 
 import asyncio
+import math
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import CheckpointId, TaskRunId
-from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
+from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import FailedPrecondition, KonikError, WorkerError
+from konik.sdk.language.task_context import heartbeat_of
 from konik.sdk.logs import logger
 from konik.sdk.resources.owners import tenant_of
+from konik.sdk.transport.connection import latest_cluster_time_s
 
 log = logger(__name__)
 
@@ -27,12 +30,18 @@ UNCONFIRMED_S_MAX = 5.0
 HEARTBEATS_PER_TIMEOUT = 4
 """The most heartbeats that are sent within one timeout. One or two of them may be lost."""
 
+LATE_S = 2.0
+"""An attempt that has waited this long to start, or for its whole timeout, may be over already."""
+
 
 class Lease:
     """The deadline of one attempt, and its calls to the cluster. Create it in the worker's event loop."""
 
     is_interrupted = False
     """A plain function that has the lease itself runs in a thread, which is never interrupted."""
+    postponed_s = 0.0
+    """How far the timeout was postponed since the last renewal."""
+    _beating_until = -math.inf
 
     def __init__(self, client: Client, timeout_s: float, *, is_supervised: bool = False) -> None:
         self._client, self.timeout_s, self._is_supervised = client, timeout_s, is_supervised
@@ -52,8 +61,39 @@ class Lease:
 
     def renew(self) -> None:
         """Call it when the cluster has restarted the attempt's timeout."""
-        self.expires_at = self._loop.time() + self._length_s
+        self.expires_at, self.postponed_s = self._loop.time() + self._length_s, 0.0
         self._expire_at(self.expires_at)
+
+    def postpone(self, seconds: float, scheduled: ScheduledTask) -> None:
+        """Postpones the timeout, and tells the cluster."""
+        self.expires_at += seconds
+        self.postponed_s += seconds
+        self._expire_at(self.expires_at)
+        asyncio.run_coroutine_threadsafe(self._send(heartbeat_of(scheduled)), self._loop)
+
+    @property
+    def is_beating(self) -> bool:
+        """Whether the function has offered a heartbeat within its timeout."""
+        return self._loop.time() < self._beating_until
+
+    def is_late(self, scheduled: ScheduledTask) -> bool:
+        """Whether the attempt needs `confirm` before it starts. An earlier release does not date its assignments."""
+        assigned_ms = scheduled.assigned_ms
+        age_s = latest_cluster_time_s(self._client) - assigned_ms / 1000 if assigned_ms else self.elapsed_s
+        return age_s >= LATE_S or age_s >= self.timeout_s
+
+    async def confirm(self, scheduled: ScheduledTask) -> bool:
+        """Returns whether the attempt is known to be current, and restarts its timeout."""
+        if self._timer is not None:
+            self._timer.cancel()
+        asked_at = self._loop.time()
+        try:
+            await self._client.call("ReportTask", heartbeat_of(scheduled), Empty, timeout_s=self.timeout_s)
+        except KonikError:
+            return False
+        finally:
+            self.renew()
+        return self._loop.time() - asked_at < self.timeout_s  # The answer can be late too.
 
     def _on_renewing(self) -> None:
         if self._is_supervised:
@@ -100,12 +140,17 @@ class Lease:
         if self._end_reason is not None:
             raise WorkerError(self._end_reason)
         now = self._loop.time()
+        self._beating_until = now + self.timeout_s
         if now >= self._last_heartbeat_at + self.timeout_s / HEARTBEATS_PER_TIMEOUT:
             self._last_heartbeat_at = now
             asyncio.run_coroutine_threadsafe(self._beat(heartbeat), self._loop)
 
     async def _beat(self, heartbeat: ReportTaskRun) -> None:
         self._on_renewing()
+        if await self._send(heartbeat):
+            self.renew()
+
+    async def _send(self, heartbeat: ReportTaskRun) -> bool:
         try:
             await self._client.call("ReportTask", heartbeat, Empty, timeout_s=self.timeout_s)
         except FailedPrecondition as refusal:
@@ -115,7 +160,8 @@ class Lease:
         except KonikError as error:
             log.debug("a heartbeat failed, and the next one will try again: %s", error)
         else:
-            self.renew()
+            return True
+        return False
 
     def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
         """Runs a call in the worker's event loop, and blocks the task's thread until it completes."""

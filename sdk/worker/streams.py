@@ -18,11 +18,12 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.worker_pb2 import DESCRIPTOR, WorkRequest, WorkResponse
 from konik.sdk.client.async_client import Client
 from konik.sdk.logs import logger
-from konik.sdk.transport.connection import discovery_of, is_cancelled
+from konik.sdk.transport.connection import by_key, discovery_of, is_cancelled
 from konik.sdk.transport.failover import SILENCE_MAX_S, backoffs
 from konik.sdk.transport.statuses import from_status
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.outputs import Output
+from konik.sdk.worker.pulses import PEER, Pulses, is_own_socket
 from konik.sdk.worker.slots import Slots
 
 log = logger(__name__)
@@ -35,6 +36,9 @@ REPORTS_MAX = 500
 
 # How long a node may take to end a half-closed stream before the worker cancels it.
 HALF_CLOSE_MAX_S = 2.0
+
+KEEPALIVE_S, SILENT_KEEPALIVES = 2.0, 5
+"""Behind a proxy, a stream ends when its node has been silent during so many. A blocked event loop costs only one."""
 
 POLLS_MAX = 1_000
 """A node takes no more unanswered polls on one stream."""
@@ -85,6 +89,8 @@ class WorkStream:
         """One queue, so that the last pieces of an attempt arrive before its report."""
         self._sent: dict[int, asyncio.Future[bool]] = {}
         self._backoffs = backoffs(client.chance)
+        self._pulses, self._silent_keepalives = Pulses(client, address), 0
+        self._is_proxied = self._is_keepalive_due = False
         self._task = asyncio.create_task(self._run(), name=f"work at {address}")
 
     @property
@@ -194,16 +200,19 @@ class WorkStream:
             WORK, WorkRequest.SerializeToString, WorkResponse.FromString
         )
         call = method(metadata=await self._client.metadata())
-        while_open: list[asyncio.Task[None] | asyncio.TimerHandle] = []
+        while_open: list[asyncio.Task[None] | asyncio.TimerHandle] = [asyncio.create_task(self._keep_alive(call))]
         try:
-            await call.initial_metadata()  # The node has accepted the stream.
+            peer = by_key(await call.initial_metadata()).get(PEER)  # The node has accepted the stream.
             if not call.done():
+                self._is_proxied = self._is_keepalive_due = peer is not None and not is_own_socket(str(peer))
                 self.is_open, self.is_broken = True, False
                 lasts = asyncio.get_running_loop().call_later(PATIENCE_S, self._outages.worked, self._name)
-                while_open = [asyncio.create_task(self._write(call)), lasts]
+                while_open += [asyncio.create_task(self._write(call)), lasts]
                 self._owner.on_stream_change()
             while isinstance(answer := await call.read(), WorkResponse):  # Anything else is EOF.
-                self._backoffs = backoffs(self._client.chance)
+                self._backoffs, self._silent_keepalives = backoffs(self._client.chance), 0
+                if answer.mailbox:
+                    await self._pulses.start(answer.mailbox)
                 self._on_response(answer)
                 self._outages.worked(self._name)
         finally:
@@ -211,6 +220,19 @@ class WorkStream:
                 each.cancel()
             call.cancel()
             self._on_disconnect()
+            await self._pulses.stop()
+
+    async def _keep_alive(self, call: Any) -> None:
+        """Replaces the pings that a proxy answers, also while the stream opens again."""
+        self._silent_keepalives = 0
+        while self._is_proxied or not self.is_open:
+            await asyncio.sleep(KEEPALIVE_S)
+            if self._is_proxied:
+                self._is_keepalive_due = True
+                self._wakeup.set()
+                self._silent_keepalives += 1
+                if self._silent_keepalives >= SILENT_KEEPALIVES:
+                    call.cancel()
 
     def _on_disconnect(self) -> None:
         self.is_open, self.is_broken, self.is_lagging = False, True, False
@@ -226,10 +248,12 @@ class WorkStream:
     async def _write(self, call: Any) -> None:
         """Writes batches of polls and reports until the stream closes or breaks."""
         number, request = 0, self._owner.first_message(self.address)
-        is_shared = request.HasField("tasks")
+        is_shared, request.previous_mailbox = request.HasField("tasks"), self._pulses.mailbox
         try:
             while True:
                 self._add_polls(request, is_shared)
+                if self._is_keepalive_due:
+                    request.keepalive, self._is_keepalive_due = True, False
                 size = 0
                 while self._unsent and len(request.reports) + len(request.chunks) < REPORTS_MAX:
                     if size >= REPORTS_BYTES_MAX:

@@ -37,6 +37,7 @@ from konik.sdk.resources.owners import tenant_of
 from konik.sdk.worker import backlog
 from konik.sdk.worker.carriers import Carrier, fitting
 from konik.sdk.worker.executors import STOP_GRACE_S, Executor, Loop, Threads
+from konik.sdk.worker.loop_watch import LoopWatch
 from konik.sdk.worker.monitoring import task_metrics
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.output_routes import OutputRoutes
@@ -67,10 +68,6 @@ LAST_REPORTS_S = 3.0 + STOP_GRACE_S
 
 CLOSING_S = 5.0
 """How long a signalled program may take to exit after its workers have stopped."""
-
-LOOP_CHECK_S = 1.0
-BLOCKED_S = 2.0
-"""An event loop that is this late counts as blocked rather than busy."""
 
 
 class Worker:
@@ -164,6 +161,7 @@ class Worker:
         named, numbers = None if queues is None else _checked_queues(queues), count()
         most = min(concurrency, concurrency_in_all or concurrency)
         self._runners = [self._runner(task, named, numbers, task.concurrency or most) for task in tasks]
+        self._loop_watch = LoopWatch(client, self._runners, has_children=has_children)
         if concurrency_in_all is not None:
             self._parts.slots.add_limit(sum(runner.limit.queues for runner in self._runners), concurrency_in_all)
         if processes is not None:
@@ -348,9 +346,8 @@ class Worker:
     async def _work(self) -> None:
         await self.register()
         await self._start_children()
+        self._loop_watch.start()
         async with asyncio.TaskGroup() as group:
-            if any(task.is_async for task in self._tasks):
-                group.create_task(self._watch_event_loop())
             if self._awaits_upgrade:
                 revisions = [each.revision for each in self._runners[: len(self._tasks)]]
                 group.create_task(standalone.register_after_upgrade(self._client, self._tasks, revisions))
@@ -383,22 +380,6 @@ class Worker:
         log.info("the worker stops, because its queues are empty")
         self.stop()
 
-    async def _watch_event_loop(self) -> None:
-        """Logs one warning if the event loop is blocked, which makes the whole worker appear to hang."""
-        loop = asyncio.get_running_loop()
-        late_s = 0.0
-        while late_s < BLOCKED_S:
-            due = loop.time() + LOOP_CHECK_S
-            await asyncio.sleep(LOOP_CHECK_S)
-            late_s = loop.time() - due
-        names = " or ".join(task.name for task in self._tasks if task.is_async)
-        log.warning(
-            "the event loop was blocked for %.1f s, perhaps by %s. An `async def` task must not block; "
-            "write a blocking task with `def`, which runs in a thread",
-            late_s,
-            names,
-        )
-
     async def _end(self) -> None:
         try:
             await self._drain()
@@ -410,6 +391,7 @@ class Worker:
             for runner in self._runners:
                 runner.cut()
             self._plain.close()
+            self._loop_watch.stop()
 
     async def _drain(self) -> None:
         """Stops polling, and gives running attempts the grace period. Every attempt is reported or handed back."""

@@ -76,14 +76,17 @@ class _Runner:
         self._running: AttemptProxy | None = None
         self._is_interrupted = False
 
-    def run(self, number: int, name: str, data: bytes) -> None:
+    def run(self, number: int, name: str, data: bytes, is_late: bool) -> None:
         scheduled = ScheduledTask.FromString(data)
         proxy = self._running = AttemptProxy(self._parent, number, scheduled, self._settings.tenant)
         if self._is_interrupted:
             raise AttemptStopped
         task, cancellation = self._tasks[name], proxy.cancellation
-        attempt = attempts.run(task, scheduled, proxy, cancellation, self._interceptors, proxy.write, proxy)
-        report = copy_context().run(attempts.run_blocking, attempt)
+        if is_late and not self._parent.ask(number, "confirm").result():
+            report = attempts.not_started(scheduled)
+        else:
+            attempt = attempts.run(task, scheduled, proxy, cancellation, self._interceptors, proxy.write, proxy)
+            report = copy_context().run(attempts.run_blocking, attempt)
         self._running = None
         proxy.close()
         flush_output()

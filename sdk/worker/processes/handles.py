@@ -87,7 +87,8 @@ class Child:
         assert call.task.name not in self.setup.incompatible, "a child would misread the call's arguments"
         self.state, self.attempts, self._execution = State.BUSY, self.attempts + 1, InChild(call, self)
         call.cancellation.on_request = partial(self._answers.send, "cancel", self.attempts, None)
-        self._link.send(self.attempts, call.task.name, call.scheduled.SerializeToString())
+        is_late = call.lease.is_late(call.scheduled)
+        self._link.send(self.attempts, call.task.name, call.scheduled.SerializeToString(), is_late)
         return self._execution
 
     def interrupt(self) -> None:

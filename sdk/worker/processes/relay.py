@@ -26,6 +26,7 @@ class Relay:
             "get": call.lease.get,
             "task_run": call.lease.task_run,
             "beat": lambda: call.lease.beat(heartbeat_of(call.scheduled)),
+            "confirm": call.confirm,
             "write": call.sink,
             "acquire": self._acquire,
             "release": call.permits.give_back,

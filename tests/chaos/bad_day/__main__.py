@@ -30,6 +30,7 @@ def main() -> int:
     parser.add_argument("--partitions", type=int, default=1)
     parser.add_argument("--seed", type=int, default=secrets.randbelow(1 << 32))
     parser.add_argument("--release", metavar="COMMIT", help="run the nodes and the workers of this commit")
+    parser.add_argument("--nginx", action="store_true", help="connect the workers through deploy/nginx/grpc.conf")
     parser.add_argument("--ledger", type=Path, help="only check the ledger of an earlier day")
     given = parser.parse_args()
     if given.ledger:
@@ -37,8 +38,9 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     directory = Path(tempfile.mkdtemp(prefix="konik-bad-day-"))
     print(f"seed {given.seed}; the ledger and the logs will be in {directory}", flush=True)
+    plan = Plan(60 * given.minutes, given.mode, given.seed, given.partitions, given.release, given.nginx)
     try:
-        with Day(Plan(60 * given.minutes, given.mode, given.seed, given.partitions, given.release), directory) as day:
+        with Day(plan, directory) as day:
             history = asyncio.run(day.run())
     except NotPermitted as refusal:
         print(f"not permitted on this machine: {refusal}", file=sys.stderr)

@@ -16,6 +16,7 @@ from konik.sdk.language.tasks import Task
 from tests.chaos.bad_day import history, tasks
 from tests.chaos.bad_day.checks import RESCUE_S
 from tests.chaos.bad_day.ledger import Ledger
+from tests.chaos.bad_day.proxy import nginx
 from tests.chaos.bad_day.workers import KONIK, WorkerProcess
 from tests.chaos.network import Network
 from tests.polling import eventually
@@ -45,6 +46,7 @@ class Plan:
     seed: int
     partitions: int = 1
     release: str | None = None
+    has_proxy: bool = False
 
     @property
     def has_processes(self) -> bool:
@@ -72,13 +74,15 @@ class Day:
     def __enter__(self) -> "Day":
         with ExitStack() as stack:
             self._network = stack.enter_context(Network(MACHINES)) if self._plan.needs_network else None
+            host = self._network.clients if self._network else "127.0.0.1"
             self._cluster = PartitionedCluster(
                 self._directory,
                 partitions=self._plan.partitions,
-                host=self._network.clients if self._network else "127.0.0.1",
+                host=host,
                 command=lambda node: (*self._konik, "server") if self._plan.release else SERVER,
                 allow_anonymous=True,
             )
+            self._proxy = stack.enter_context(nginx(self._cluster, host)) if self._plan.has_proxy else None
             self._servers = ",".join(stack.enter_context(self._cluster).bootstrap().addresses)
             self._stack = stack.pop_all()
         return self
@@ -143,7 +147,7 @@ class Day:
     # Workers
 
     async def _start_worker(self, machine: str) -> None:
-        arguments = [tasks.__name__, "--server", self._servers, *MODES[self._plan.mode]]
+        arguments = [tasks.__name__, "--server", self._proxy or self._servers, *MODES[self._plan.mode]]
         arguments += ["--grace", f"{GRACE_S}s", "--concurrency", str(CONCURRENCY)]
         konik, host = self._konik, "127.0.0.1"
         if self._network:

@@ -32,6 +32,12 @@ def test_each_fault_with_partitions(mode: str, tmp_path: Path) -> None:
     check(Plan(135, mode, FIRST_SEED, partitions=2), tmp_path)
 
 
+@pytest.mark.fuzz(minutes=6)
+@pytest.mark.parametrize(("mode", "partitions"), [("processes", 2), ("threads", 1)])
+def test_each_fault_through_nginx(mode: str, partitions: int, tmp_path: Path) -> None:
+    check(Plan(300, mode, FIRST_SEED, partitions, has_proxy=True), tmp_path)
+
+
 @pytest.mark.fuzz(minutes=11)
 @pytest.mark.parametrize("mode", MODES)
 def test_ten_minutes(mode: str, tmp_path: Path) -> None:

@@ -332,8 +332,8 @@ async def test_a_worker_without_a_client_says_how_to_make_one() -> None:
 async def test_an_async_task_that_blocks_the_event_loop_is_noticed(
     nodes: list[Node], serve: Serve, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("konik.sdk.worker.worker.LOOP_CHECK_S", 0.01)
-    monkeypatch.setattr("konik.sdk.worker.worker.BLOCKED_S", 0.05)
+    monkeypatch.setattr("konik.sdk.worker.loop_watch.LOOP_CHECK_S", 0.01)
+    monkeypatch.setattr("konik.sdk.worker.loop_watch.BLOCKED_S", 0.05)
     over = threading.Event()
 
     @task
