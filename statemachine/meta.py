@@ -36,7 +36,11 @@ def members(state: Readable) -> ConfigureCluster:
 
 def hosts(state: Readable) -> list[LHHostInfo]:
     """Returns the addresses that workers connect to, ordered by node id regardless of which node leads."""
-    ordered = sorted(members(state).members, key=lambda member: member.node)
+    return hosts_of(members(state))
+
+
+def hosts_of(cluster: ConfigureCluster) -> list[LHHostInfo]:
+    ordered = sorted(cluster.members, key=lambda member: member.node)
     return [LHHostInfo(host=member.host, port=member.port) for member in ordered]
 
 

@@ -80,8 +80,7 @@ def handlers(serving: Router, admin: AdminService, listener: Listener) -> Handle
     def answers(rpc: Rpc) -> Unary:
         if rpc.name == unary.REPORT:
             return Report(rpc, serving, listener)
-        readdressed = rpc.name == unary.REGISTRATION and listener.address is not None
-        return (Registration if readdressed else Unary)(rpc, serving, listener)
+        return (Registration if rpc.name == unary.REGISTRATION else Unary)(rpc, serving, listener)
 
     found: Handlers = {
         path: grpc.unary_unary_rpc_method_handler(answers(rpc).serve)

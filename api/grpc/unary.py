@@ -24,13 +24,14 @@ from konik.api.auth.callers import (
 )
 from konik.api.grpc.announcements import announcement
 from konik.api.grpc.methods import Rpc
-from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerResponse
+from konik.api.pb.internal_pb2 import ConfigureCluster
+from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest, RegisterTaskWorkerResponse
 from konik.api.responses import RpcContext, abort, timed
 from konik.cluster.gateway import starts
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
-from konik.statemachine import admission
-from konik.statemachine.entry import Result, refused
+from konik.statemachine import admission, meta
+from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.registry import Kind
 from konik.statemachine.rejection import Code, Rejection
 
@@ -125,14 +126,12 @@ class Report(Unary):
 
 
 class Registration(Unary):
-    """RegisterTaskWorker on a listener that the member list does not name. It returns addresses on that listener."""
+    """RegisterTaskWorker. On a listener that the member list does not name, it returns addresses on that listener."""
 
     async def _run(self, request: bytes, context: RpcContext) -> Result:
-        result = await super()._run(request, context)
-        if result.code is not Code.OK:
+        result = await self._register(*await self._read(request, context), context.time_remaining())
+        if result.code is not Code.OK or (own := self._listener.address) is None:
             return result
-        own = self._listener.address
-        assert own is not None, "the members' addresses are those of this listener"
         response = RegisterTaskWorkerResponse.FromString(result.body)
         if own.is_loopback:
             del response.your_hosts[:]
@@ -140,3 +139,13 @@ class Registration(Unary):
         for host in response.your_hosts:
             host.port = own.port
         return result._replace(body=response.SerializeToString())
+
+    async def _register(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
+        """A node that is current answers `only_hosts` itself, so that an idle worker causes no log entries."""
+        serving = self._serving
+        if RegisterTaskWorkerRequest.FromString(request).only_hosts and not serving.tasks.is_lagging:
+            if not serving.draining and announcement(serving.partitions):  # A restored cluster has none at first.
+                hosts = meta.hosts_of(ConfigureCluster.FromString(serving.partitions.records.members))
+                response = RegisterTaskWorkerResponse(your_hosts=hosts, is_cluster_healthy=True)
+                return await serving.admit(call, request) or ok(response.SerializeToString())
+        return await serving.command(call, request, deadline_s)

@@ -6,6 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.sdk import SyncClient
 from tests.chaos.bad_day import held_tasks
 from tests.chaos.bad_day.held_tasks import hold_a_slot, hold_the_gil, hold_the_loop
@@ -43,8 +44,11 @@ def test_a_frozen_worker_is_lost_and_blocked_ones_are_not(ledger, tmp_path, part
         assert [run.result(60) for run in runs] == ["hold_the_loop", "hold_the_gil", "spare"]
         assert len(ledger.read("start")) == 4
 
+        heartbeat = RegisterTaskWorkerRequest(task_def_id={"name": hold_a_slot.name}, only_hosts=True)
+
         def is_log_quiet():
             before = cluster.leader().status().applied_index
+            assert client.register_task_worker(heartbeat).your_hosts  # A worker sends it every minute.
             time.sleep(6)
             return cluster.leader().status().applied_index == before
 

@@ -1,6 +1,5 @@
 """An attempt that may be over starts only if the cluster confirms it, and a blocked loop times out no other one."""
 
-import asyncio
 import socket
 import threading
 import time
