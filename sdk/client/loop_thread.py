@@ -38,10 +38,12 @@ class LoopThread:
         self._is_closed = False
         self._lock = threading.RLock()
         """Keeps `close` from missing a call that the loop has already started."""
+        self._pid = os.getpid()
         _ALL.add(self)
 
     def wait_for(self, call: Coroutine[Any, Any, T]) -> T:
         """Runs a call in the loop, and returns its result. Raises ClientClosed or KonikError."""
+        self._notice_fork()
         with self._lock:
             try:
                 self._refuse_own_thread()
@@ -63,6 +65,7 @@ class LoopThread:
 
     def close(self) -> None:
         """Cancels the unfinished calls. If the loop has started, runs `last_call` in it and stops it."""
+        self._notice_fork()
         with self._lock:
             self._refuse_own_thread()
             self._is_closed = True
@@ -96,12 +99,17 @@ class LoopThread:
             self._running = _Running(loop, thread, finalizer)
         return self._running.loop
 
+    def _notice_fork(self) -> None:
+        """uWSGI forks without Python's hooks."""
+        if self._pid != os.getpid():
+            self.on_forked()
+
     def on_forked(self) -> None:
         """Forgets the parent's thread, which the child does not have."""
         if self._running is not None:
             self._running.finalizer.detach()
         _INHERITED.append(self._running)
-        self._running, self._calls, self._lock = None, set(), threading.RLock()
+        self._running, self._calls, self._lock, self._pid = None, set(), threading.RLock(), os.getpid()
 
 
 def _stop_after(last_call: Callable[[], Coroutine[Any, Any, None]]) -> None:

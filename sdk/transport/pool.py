@@ -41,6 +41,10 @@ FORKED_WHILE_IN_USE = (
     "this process was forked while its parent had a gRPC call, a stream or a worker running, and gRPC cannot continue "
     "in such a child. Fork before or between calls, or use multiprocessing's start method 'spawn' or 'forkserver'"
 )
+FORKED_WITHOUT_HOOKS = (
+    "this process was forked without Python's fork hooks after its parent had used a client, and gRPC cannot continue "
+    "in such a child. Start uWSGI with --lazy-apps, or make no call while the application is imported"
+)
 
 
 class _ServerChannels:
@@ -86,8 +90,8 @@ class ChannelPool:
         with _PROCESS.lock:
             if (task := asyncio.current_task()) is not None and task not in self._callers:
                 self._borrowers.add(task)
-            if _PROCESS.has_lost_poller:
-                raise KonikError(FORKED_WHILE_IN_USE)
+            if _PROCESS.problem:
+                raise KonikError(_PROCESS.problem)
             loop = asyncio.get_running_loop()
             if loop not in self._channels:
                 self.close_now([known for known in self._channels if known.is_closed()])
@@ -141,16 +145,24 @@ class _Process:
     """The pools of this process, and its fork handlers."""
 
     def __init__(self) -> None:
-        self.lock = threading.RLock()
-        """Guards all pools. A fork holds it, so that no other thread opens a channel meanwhile."""
+        self._lock, self._pid = threading.RLock(), os.getpid()
         self.pools: WeakSet[ChannelPool] = WeakSet()
         self.has_used_grpc = False
         """Whether a channel was opened since a fork last shut gRPC down."""
         self.has_configured_grpc = False
-        self.has_lost_poller = False
-        self._is_polling = False
+        self.problem = ""
+        """Why this process cannot use gRPC, if it has lost the poller in a fork."""
+        self._is_polling: bool | None = None
+        """Whether the poller has survived `before_fork`. None outside a fork that has called it."""
         self._inherited: list[grpc.aio.Channel] = []
         """The parent's channels. Closing them in the child would break the parent's connections."""
+
+    @property
+    def lock(self) -> "threading.RLock":
+        """Guards all pools. A fork holds it, so that no other thread opens a channel meanwhile."""
+        if self._pid != os.getpid():  # uWSGI forks without Python's hooks.
+            self.after_fork_in_child()
+        return self._lock
 
     def before_fork(self) -> None:
         self.lock.acquire()
@@ -162,13 +174,18 @@ class _Process:
         self._is_polling = _has_poller() if native_threads.knows_poller() else self.has_used_grpc
 
     def after_fork_in_parent(self) -> None:
+        self._is_polling = None
         self.lock.release()
 
     def after_fork_in_child(self) -> None:
-        self.lock = threading.RLock()
-        self.has_lost_poller |= self._is_polling
+        channels = [channel for pool in self.pools for channel in pool.take()]
+        if self._is_polling:
+            self.problem = FORKED_WHILE_IN_USE
+        elif self._is_polling is None and self.has_used_grpc and (channels or _has_poller()):
+            self.problem = FORKED_WITHOUT_HOOKS
         native_threads.on_forked()
-        self._inherited += (channel for pool in self.pools for channel in pool.take())
+        self._inherited += channels
+        self._is_polling, self._lock, self._pid = None, threading.RLock(), os.getpid()
 
 
 _PROCESS = _Process()

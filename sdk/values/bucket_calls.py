@@ -15,15 +15,16 @@ from typing import Any, Literal
 
 Method = Literal["put", "get", "head", "list", "delete"]
 
-_has_threads = _has_lost_threads = False
+_owner = 0
+"""The id of the process that has obstore's threads, or 0. It also reveals a fork without hooks, such as uWSGI's."""
 
 
 def call(store: Any, method: Method, path: str, *data: bytes) -> Any:
     """Raises OSError: FileNotFoundError for a missing object, and PermissionError for a denied request."""
-    global _has_threads
-    if _has_lost_threads and type(store).__name__ != "MemoryStore":
+    global _owner
+    _owner = _owner or os.getpid()
+    if _owner != os.getpid() and type(store).__name__ != "MemoryStore":
         return _call_in_new_process(store, method, path, *data)
-    _has_threads = True
     try:
         answer = getattr(store, method)(path, *data)
         return bytes(answer.bytes()) if method == "get" else _paths(answer) if method == "list" else None
@@ -70,15 +71,11 @@ def _call_in_new_process(store: Any, *arguments: object) -> Any:
 
 def _before_fork() -> None:
     """The application may have used obstore by itself. Linux shows that by the names of the threads."""
-    global _has_threads
-    for name in Path("/proc/self/task").glob("*/comm") if "obstore" in sys.modules and not _has_threads else ():
+    global _owner
+    for name in Path("/proc/self/task").glob("*/comm") if "obstore" in sys.modules and not _owner else ():
         with suppress(OSError):
-            _has_threads |= name.read_bytes().startswith(b"tokio-")
-
-
-def _in_child() -> None:
-    global _has_lost_threads
-    _has_lost_threads = _has_threads
+            if name.read_bytes().startswith(b"tokio-"):
+                _owner = os.getpid()
 
 
 def _answer_parent() -> None:
@@ -94,4 +91,4 @@ def _answer_parent() -> None:
 if __name__ == "__main__":
     _answer_parent()
 elif hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_before_fork, after_in_child=_in_child)
+    os.register_at_fork(before=_before_fork)

@@ -1,6 +1,7 @@
 """The programs of `test_forks.py`. Each runs in a process of its own: `python forking.py SCENARIO ADDRESS`."""
 
 import asyncio
+import ctypes
 import multiprocessing
 import os
 import sys
@@ -49,6 +50,29 @@ def used_before() -> None:
     print(ask_blocking("before"), ask_in_a_new_loop("before"))
     in_a_child(child)
     print(ask_blocking("after"), ask_in_a_new_loop("after"))
+
+
+def without_hooks() -> None:
+    """Forks as uWSGI does: by default, and with `py-call-osafterfork`."""
+
+    def fork(after: Callable[[], object]) -> None:
+        if (child := ctypes.PyDLL(None).fork()) == 0:
+            after()
+            for ask in (ask_blocking, ask_in_a_new_loop):
+                try:
+                    print(ask("child"))
+                except KonikError as error:
+                    print(error)
+            blocking.close()
+            os._exit(0)
+        assert os.waitpid(child, 0)[1] == 0
+
+    fork(lambda: None)
+    ask_blocking("before")
+    time.sleep(0.5)  # A thread that still waits for the GIL would leave the child unable to release it.
+    fork(lambda: None)
+    fork(ctypes.pythonapi.PyOS_AfterFork_Child)
+    print(ask_blocking("after"))
 
 
 def inside_an_event_loop() -> None:

@@ -20,7 +20,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Client, KonikError, SyncClient
 from konik.sdk.errors import ClientClosed
 from konik.sdk.transport import native_threads, poller_stack
-from konik.sdk.transport.pool import FORKED_WHILE_IN_USE
+from konik.sdk.transport.pool import FORKED_WHILE_IN_USE, FORKED_WITHOUT_HOOKS
 from tests.unit.sdk.conftest import GRPC
 
 
@@ -176,3 +176,8 @@ def test_a_loop_that_finds_the_pollers_socket_empty_or_closed_logs_no_error(node
     handle_events.__qualname__ = "PollerCompletionQueue._handle_events"
     asyncio.run(main())
     assert bool(caplog.records) == is_logged
+
+
+@pytest.mark.slow
+def test_after_a_fork_without_hooks_a_client_works_or_names_the_remedy(node):
+    assert run("without_hooks", node).stdout.splitlines() == ["child", "child", *[FORKED_WITHOUT_HOOKS] * 4, "after"]
