@@ -77,9 +77,11 @@ class Lease:
         return self._loop.time() < self._beating_until
 
     def is_late(self, scheduled: ScheduledTask) -> bool:
-        """Whether the attempt needs `confirm` before it starts. An earlier release does not date its assignments."""
-        assigned_ms = scheduled.assigned_ms
-        age_s = latest_cluster_time_s(self._client) - assigned_ms / 1000 if assigned_ms else self.elapsed_s
+        """Whether the attempt needs `confirm` before it starts. That call also refreshes the known cluster time."""
+        if assigned_ms := scheduled.assigned_ms:
+            age_s = latest_cluster_time_s(self._client) - assigned_ms / 1000
+        else:  # The server has an earlier release. Unless it supervises the attempt, it may not know heartbeats.
+            age_s = self.elapsed_s if self._is_supervised else -math.inf
         return age_s >= LATE_S or age_s >= self.timeout_s
 
     async def confirm(self, scheduled: ScheduledTask) -> bool:

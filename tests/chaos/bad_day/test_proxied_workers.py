@@ -48,7 +48,7 @@ def test_a_frozen_worker_is_lost_and_blocked_ones_are_not(ledger, tmp_path, part
 
         def is_log_quiet():
             before = cluster.leader().status().applied_index
-            assert client.register_task_worker(heartbeat).your_hosts  # A worker sends it every minute.
+            assert client.wait_for(client.client.register_task_worker(heartbeat)).your_hosts
             time.sleep(6)
             return cluster.leader().status().applied_index == before
 

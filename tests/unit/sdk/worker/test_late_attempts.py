@@ -50,6 +50,19 @@ async def test_a_late_attempt_starts_only_if_it_is_current(nodes, serve, importa
         assert await status(100) == TASK_PENDING
 
 
+async def test_a_wrong_estimate_of_the_cluster_time_costs_one_confirmation(nodes, serve, monkeypatch):
+    monkeypatch.setattr(leases, "LATE_S", 50)
+    (stream,), _ = serve(nodes[:1])
+    async with Client(nodes[0].address) as client, Worker(client, [in_loop]):
+        await stream.polled.wait()
+        client._cluster_time = client._cluster_time._replace(asked_wall=0)  # As after a laptop's sleep.
+        for guid in "abc":
+            stream.put(guid)
+            stream._tasks[0].assigned_ms = int(NOW_MS)
+            assert (await stream.next()).status == TASK_SUCCESS
+    assert len(nodes[0].named("ReportTask")) == 1
+
+
 async def test_an_attempt_can_also_become_late_inside_the_worker(nodes, serve, monkeypatch):
     monkeypatch.setattr(leases, "LATE_S", 0.01)
     (stream,), _ = serve(nodes[:1])
@@ -58,6 +71,7 @@ async def test_an_attempt_can_also_become_late_inside_the_worker(nodes, serve, m
         start = worker._runners[0].on_task
         worker._runners[0].on_task = lambda *arguments: (start(*arguments), time.sleep(0.02))
         stream.put("t")
+        stream._tasks[0].is_supervised = True
         assert (await stream.next()).status == TASK_PENDING
 
 
