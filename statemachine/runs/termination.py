@@ -11,9 +11,10 @@ from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import deletion, failures, wf_runs
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.incidents import membership
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
-from konik.statemachine.runs.tasks import attempts, holds, task_runs
+from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import NODE_RUNS, node_run_key
@@ -24,7 +25,7 @@ from konik.statemachine.values import work
 def terminate(run: Run, request: TerminateWfRunRequest) -> None:
     engine_of(run.plan).terminate(run, failures.terminated(request.reason))
     if request.kill:
-        run.context.send(_on_kill, NodeRunId(wf_run_id=run.wf_run.id))  # That first NodeRun is the entrypoint.
+        run.context.send(_on_kill, NodeRunId(wf_run_id=run.wf_run.id))
 
 
 def stop_work(at: At, failure: Failure) -> None:
@@ -49,24 +50,26 @@ def _on_parent_terminated(context: Context, request: TerminateWfRunRequest) -> N
 
 
 @batches.on("KillAttempts", NodeRunId)
-def _on_kill(context: Context, after: NodeRunId) -> None:
-    """Visits one portion of a terminated run's NodeRuns. Its threads may have ended long ago."""
-    run = wf_runs.find(context, after.wf_run_id)
-    if run is None or not holds.is_terminated(run):
+def _on_kill(context: Context, first: NodeRunId) -> None:
+    """Visits one portion of a terminated or aborted run's NodeRuns. Its threads may have ended long ago."""
+    run = wf_runs.find(context, first.wf_run_id)
+    if run is None or not membership.is_stopped(run.wf_run):
         return
-    begin, end = node_run_key(context.tenant, after) + b"\0", keys.after(run.prefix + keys.PART_NODE_RUN)
-    for count, (_, raw) in enumerate(list(islice(context.scan(begin, end), limits.HELD_PER_TRANSACTION_MAX)), 1):
-        context.spend(work.PER_OBJECT + len(raw) // work.STORED_BYTES_PER_UNIT)
-        if (node_run := NODE_RUNS.parse(raw)).status != COMPLETED:
-            _kill_work(run, node_run)
-        if count == limits.HELD_PER_TRANSACTION_MAX or context.has_spent_slice():
+    found = context.scan(node_run_key(context.tenant, first), keys.after(run.prefix + keys.PART_NODE_RUN))
+    for count, (_, raw) in enumerate(list(islice(found, limits.HELD_PER_TRANSACTION_MAX + 1))):
+        node_run = NODE_RUNS.parse(raw)
+        if count == limits.HELD_PER_TRANSACTION_MAX or (count and context.has_spent_slice()):
             batches.send(context, _on_kill, node_run.id)
             return
+        context.spend(work.PER_OBJECT + len(raw) // work.STORED_BYTES_PER_UNIT)
+        if node_run.status != COMPLETED:
+            _kill_work(run, node_run)
 
 
 def _kill_work(run: Run, node_run: NodeRun) -> None:
     context, failure = run.context, run.wf_run.failure
     if node_run.task.HasField("task_run_id") and (task := task_runs.find(context, node_run.task.task_run_id)):
+        context.spend(work.PER_OBJECT + task.task_run.ByteSize() // work.STORED_BYTES_PER_UNIT)
         attempts.kill(task)
     elif node_run.wait_for_child_wf.HasField("child_wf_run_id"):
         # A child continues if the run had stopped waiting for it before the termination.

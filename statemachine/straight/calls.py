@@ -113,7 +113,8 @@ class FirstAttempt:
         writes[route.running + self.suffix] = self.id
         writes[key] = task_run.SerializeToString(deterministic=True)
         context.counted.append((route.subject, "taskattempt_scheduled_to_running", now_ms - self.created_ms))
-        secret, classes = signatures.secret(context.txn), route.plan.programs.class_names
+        secret = signatures.secret(context.txn)
+        classes = route.plan.programs.class_names if task_run.non_retryable or task_run.retry_on else None
         context.effects.append(Delivery(node, nonce, stream, number, 0, task_run, key, secret, True, 0, True, classes))
         return holder
 

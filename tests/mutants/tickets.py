@@ -20,6 +20,21 @@ MUTANTS = (
         SUPERVISED + "test_a_last_attempt_and_one_under_a_lock_wait_for_their_timeout",
     ),
     Mutant(
+        "a kill reaches child workflows",
+        "statemachine/runs/termination.py",
+        ", kill=True",
+        "",
+        "tests/engine/python/test_cancellation.py::test_a_kill_reaches_every_running_attempt",
+    ),
+    Mutant(
+        "a twin that expires first drops no start",
+        "statemachine/runs/twins.py",
+        " and expiry.requested_ms(context, request) <= milliseconds(twin.expires_at)",
+        "",
+        "tests/workflows/standalone/test_start_options.py"
+        "::test_with_match_times_a_start_is_dropped_only_for_a_twin_that_serves_it",
+    ),
+    Mutant(
         "a late success waits for the running retry",
         SUPERVISION,
         "        attempts.ask_to_stop(task)\n",

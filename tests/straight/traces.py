@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from google.protobuf.message import Message
 
+from konik.api.programs.class_names import ClassNames
 from konik.statemachine.entry import Batch, Effect, TransactionOutput
 from konik.statemachine.execution.transactions import EntryProgress
 from konik.statemachine.machine import Machine
@@ -114,4 +115,6 @@ def _comparable(effect: Effect) -> dict[str, Any]:
     for name, value in described.items():
         if isinstance(value, Message):
             described[name] = Serialised(type(value), value.SerializeToString(deterministic=True))
+        elif isinstance(value, ClassNames):
+            described[name] = vars(value)
     return described

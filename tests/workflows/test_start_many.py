@@ -24,6 +24,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.client import start_batches
+from konik.sdk.transport import shared_calls
 from konik.statemachine.rejection import Code
 from konik.testing import Cluster
 
@@ -158,6 +159,18 @@ def start_with_trouble(cluster, items, trouble):
 
 def kinds(errors):
     return {index: type(error) for index, error in errors.items()}
+
+
+@pytest.mark.parametrize(
+    ("count", "size"),
+    [
+        (start_batches.STARTS_MAX, start_batches.BYTES_MAX // start_batches.STARTS_MAX),
+        (shared_calls.CALLERS_MAX, shared_calls.REQUEST_BYTES_MAX),
+    ],
+)
+def test_the_largest_batch_fits_the_default_limit_of_nginx(count, size):
+    batch = RunWfsRequest(starts=[{"number": 2**63, "request": bytes(size)}] * count)
+    assert batch.ByteSize() + 5 <= 1 << 20  # gRPC adds five bytes.
 
 
 def test_batches_are_split_by_count_and_by_bytes(monkeypatch):

@@ -74,7 +74,8 @@ def _end(
         run = await existing(client, id)
         if kill:
             await require_version(client, "--kill", needed=KILLS)
-        if run.status in (COMPLETED, ERROR, EXCEPTION) and not (kill and run.failure.failure_name == "terminated"):
+        is_stopped = run.failure.failure_name in ("aborted", "terminated")
+        if run.status in (COMPLETED, ERROR, EXCEPTION) and not (kill and is_stopped):
             typer.echo(f"{id} has already finished with {LHStatus.Name(run.status)}; nothing was changed", err=True)
         else:
             await client.call(method, request, Empty)

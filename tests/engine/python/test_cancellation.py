@@ -3,7 +3,9 @@
 import pytest
 
 from konik.api.pb.enums_pb2 import EXCEPTION, TASK_PENDING
+from konik.api.pb.runs_pb2 import TerminateWfRunRequest
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
+from konik.statemachine import limits
 from konik.statemachine.entry import Cancellation
 from tests.engine import invariants
 from tests.engine.python.specs import (
@@ -91,6 +93,27 @@ def test_terminating_runs_no_more_code(engine, step):
     run = engine.read()
     assert (run.status, run.failure.failure_name, run.failure.text) == (EXCEPTION, "terminated", "enough")
     assert_nothing_is_left(engine)
+
+
+@pytest.mark.parametrize("step", ["task", "group", "child", "built child"])
+@pytest.mark.parametrize("earlier", ["read", "abort", "terminate"])
+def test_a_kill_reaches_every_running_attempt(engine, monkeypatch, step, earlier):
+    def killed():
+        return {each.attempts[-1].is_killed for _, each in invariants.objects(engine.view, invariants.tables.TASK_RUNS)}
+
+    monkeypatch.setattr(limits, "HELD_PER_TRANSACTION_MAX", 2)
+    launch_at(engine, STEPS[step])
+    for _ in range(2 if step == "group" else 1):
+        taken = engine.take()
+    getattr(engine, earlier)()
+    assert killed() == {False}
+    id = engine.read().id
+    if (earlier, step) == ("abort", "built child"):  # That child has ended at once, so its parent has completed.
+        id = taken.task_run_id.wf_run_id
+    engine.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id=id, kill=True))
+    for _ in range(5):
+        engine.wait(1)
+    assert killed() == {True}
 
 
 def test_a_timeout_of_zero_still_takes_an_event_that_is_there(engine):

@@ -132,8 +132,10 @@ class Tasks:
         self._tasks.append(scheduled(guid, *values, attempt=attempt))
         self._stirred.set()
 
-    def cancel(self, guid: str, attempt: int = 0) -> None:
-        self._cancelled.append(HeldAttempt(task_run_id=TaskRunId(task_guid=guid), attempt_number=attempt))
+    def cancel(self, guid: str, attempt: int = 0, *, kill: bool = False) -> None:
+        self._cancelled.append(
+            HeldAttempt(task_run_id=TaskRunId(task_guid=guid), attempt_number=attempt, is_killed=kill)
+        )
         self._stirred.set()
 
     def put_on_its_way(self, guid: str) -> None:

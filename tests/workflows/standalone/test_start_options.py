@@ -313,3 +313,30 @@ def test_a_cluster_that_would_ignore_a_feature_is_refused(started, monkeypatch):
     monkeypatch.setattr("konik.testing.cluster.Engine", partial(Engine, active_version=4))
     with pytest.raises(WorkflowError, match="needs Konik 0.5.0"):
         asyncio.run(Cluster().client().start(started, "a"))
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "is_dropped"),
+    [
+        ({}, {}, True),
+        ({}, {"expires": MINUTE}, True),
+        ({"expires": 5 * MINUTE}, {"expires": 4 * MINUTE}, True),
+        ({"expires": 5 * MINUTE}, {"expires": 5 * MINUTE}, False),
+        ({"expires": 5 * MINUTE}, {}, False),
+        ({"delay": MINUTE / 2}, {}, True),
+        ({"delay": 5 * MINUTE}, {"delay": 4 * MINUTE}, True),
+        ({"delay": 5 * MINUTE}, {}, False),
+        ({}, {"delay": MINUTE}, False),
+    ],
+)
+def test_with_match_times_a_start_is_dropped_only_for_a_twin_that_serves_it(cluster, first, second, is_dropped):
+    twin = cluster.start(unserved.options(unless_waiting="key", **first), "a")
+    cluster.skip(MINUTE)
+    assert cluster.start(unserved.options(unless_waiting="key", **second), "a").id == twin.id
+    matched = cluster.start(unserved.options(unless_waiting="key", match_times=True, **second), "a")
+    assert (matched.id == twin.id) == is_dropped
+
+
+def test_match_times_needs_a_key(cluster):
+    with pytest.raises(WorkflowError, match="unless_waiting"):
+        cluster.start(poll.options(match_times=True), "a")

@@ -11,6 +11,7 @@ from konik.sdk import Client, Worker, task, task_context
 from konik.sdk.language import attempts
 from konik.sdk.language.attempts import Cancellation
 from konik.sdk.language.task_context import CANCELLED
+from tests.polling import until
 from tests.unit.sdk.conftest import PATIENCE_S, scheduled
 
 pytestmark = pytest.mark.asyncio
@@ -118,3 +119,21 @@ async def test_a_cancellation_before_the_start_arrives_at_the_first_suspension(s
     cancellation = Cancellation()
     cancellation.request()
     assert (await asyncio.create_task(attempts.run(work, scheduled("t"), None, cancellation))).status == status
+
+
+async def test_a_kill_of_a_thread_is_a_warning_and_its_report_waits_for_the_function(nodes, serve, caplog):
+    has_started, may_end = threading.Event(), threading.Event()
+
+    @task
+    def waits() -> None:
+        has_started.set()
+        may_end.wait(PATIENCE_S)
+
+    (stream,), _ = serve(nodes[:1])
+    stream.put("t")
+    async with Client(nodes[0].address) as client, Worker(client, [waits]):
+        await until(has_started.is_set)
+        stream.cancel("t", kill=True)
+        await until(lambda: "cannot be killed" in caplog.text)
+        may_end.set()
+        assert (await stream.next()).status == TASK_SUCCESS

@@ -96,6 +96,16 @@ async def test_a_timeout_ends_the_child_and_its_descendants_before_the_report(wo
 
 
 @slow
+async def test_a_kill_ends_the_child_and_frees_its_slot(working):
+    async with working() as stream:
+        stream.put("job", "hang")
+        await until(lambda: notes("waiting"))
+        stream.cancel("job", kill=True)
+        assert "terminated" in (await stream.reports.get()).error.message
+        assert have_ended("waiting") and await result(stream, "echo", "next") == "next"
+
+
+@slow
 async def test_the_end_of_the_grace_period_stops_an_attempt(working):
     async with working(grace_s=0, interceptors=[resources]) as stream:
         stream.put("job", "hang")

@@ -69,3 +69,13 @@ def test_a_missing_or_misspelt_name_is_reported(cluster):
     assert "no task named psot" in konik("queue", "psot", code=1).stderr
     assert "check its name" in konik("queue", "pause", "--queue", "mali").stderr
     assert "check its name" in konik("queue", "move", "post", "--to", "mali", "--dry-run").stderr
+
+
+def test_a_resume_names_the_pause_that_remains(cluster, caplog):
+    cluster.resume_queue(queue="mial")
+    cluster.pause_queue(queue="mial")
+    cluster.resume_queue(post)
+    cluster.resume_queue(queue="other")
+    cluster.resume_queue(queue="mial")
+    said = [each.partition(",")[0] for each in caplog.messages]
+    assert said == ["The task post is still paused", "The queue mial is still paused"]
