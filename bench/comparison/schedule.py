@@ -17,7 +17,7 @@ from rich.progress import Progress
 
 from konik.bench import machine
 from konik.bench.cluster import own_packages_only, started
-from konik.bench.comparison import job_lives, partition_instructions, sampling, sizes
+from konik.bench.comparison import job_lives, partition_instructions, sampling, sizes, worker_cpu
 from konik.bench.comparison.partition_instructions import FEW, MANY
 from konik.bench.comparison.sampling import Sample, Window
 from konik.bench.comparison.servers import NODES, Launch, Security, Servers, Subject, in_turn, new_cluster
@@ -57,6 +57,7 @@ class Part(StrEnum):
     TLS = "tls"
     SAGA = "saga"
     JOBS = "jobs"
+    WORKERS = "workers"
     INSTRUCTIONS = "instructions"
     GENERAL_PATH = "general-path"
     PARTITIONS = "partitions"
@@ -100,6 +101,8 @@ class Results:
     sagas: dict[Subject, list[Report]] = field(default_factory=dict)
     job_cpu_ms: dict[Subject, list[dict[str, float]]] = field(default_factory=dict)
     """By `Way`."""
+    worker_cpu_ms: dict[Subject, list[dict[str, float]]] = field(default_factory=dict)
+    """By `Mode`."""
     sizes: list[Series] = field(default_factory=list)
     warm_up: list[Window] = field(default_factory=list)
     key_writes: dict[Subject, list[float]] = field(default_factory=dict)
@@ -133,6 +136,7 @@ async def compare(settings: Settings, progress: Progress) -> Results:
     found.tls.update(await run(Part.TLS, (Subject.CHECKOUT, *SECURITY), rounds, _sample))
     found.sagas.update(await run(Part.SAGA, VERSIONS, rounds, _saga))
     found.job_cpu_ms.update(await run(Part.JOBS, VERSIONS, rounds, _jobs))
+    found.worker_cpu_ms.update(await run(Part.WORKERS, VERSIONS, rounds, _workers))
     found.key_writes.update(await run(Part.INSTRUCTIONS, VERSIONS, 1, _key_writes))
     if Part.INSTRUCTIONS in parts:
         await _count_instructions(settings, found, progress)
@@ -291,6 +295,13 @@ async def _jobs(settings: Settings, subject: Subject) -> dict[str, float]:
     async with new_cluster(python, Security.PLAIN, settings.directory, launch) as servers:
         arguments = json.dumps([servers.addresses, servers.pids, settings.seconds])
         return dict(json.loads(await _output(python, job_lives.__file__, arguments)))
+
+
+async def _workers(settings: Settings, subject: Subject) -> dict[str, float]:
+    python = _python(subject, settings)
+    async with new_cluster(python, Security.PLAIN, settings.directory, Launch()) as servers:
+        arguments = json.dumps([servers.addresses, settings.seconds])
+        return dict(json.loads(await _output(python, worker_cpu.__file__, arguments)))
 
 
 async def _output(*command: Any) -> bytes:

@@ -15,6 +15,7 @@ from konik.bench.comparison.partition_instructions import FEW, MANY
 from konik.bench.comparison.schedule import SIZES, Results, Settings
 from konik.bench.comparison.servers import Subject
 from konik.bench.comparison.sizes import IN_FLIGHT
+from konik.bench.comparison.worker_cpu import Mode
 from konik.bench.report import Report
 from konik.bench.scaling import results as scaling
 from konik.bench.workloads import Style, Workload
@@ -25,6 +26,7 @@ KEY_WRITES_RATIO_MAX = 1.0
 INSTRUCTIONS_RATIO_MAX = 1.05
 TIME_RATIO_MAX = 1.1
 MEMORY_RATIO_MAX = 1.1
+WORKER_RATIO_MAX = 1.05
 
 SECURITY_RATIO_MAX = 1.15
 PARTITIONS_RATIO_MAX = 1.3
@@ -48,6 +50,7 @@ CPU = Metric("Server CPU per task", attrgetter("cpu_ms_per_task"), "{:.2f} ms")
 THROUGHPUT = Metric("Tasks per second", attrgetter("tasks_per_s"), "{:,.0f}")
 SAGA_CPU = Metric("Server CPU per task of the order saga", attrgetter("server_cpu_ms_per_task"), "{:.2f} ms")
 JOB_CPU = [Metric(f"Server CPU per job with its deletion, `{way}`", itemgetter(way), "{:.2f} ms") for way in Way]
+WORKER_CPU = [Metric(f"Worker CPU per job {mode}", itemgetter(mode), "{:.2f} ms") for mode in Mode]
 MEMORY = Metric("A node's memory", attrgetter("memory_mib"), "{:.0f} MiB")
 INSTRUCTIONS = Metric("Instructions per task with a number", float, MILLIONS)
 KEY_WRITES = Metric("Key writes per task", float, "{:.1f}")
@@ -271,6 +274,7 @@ def _release_rows(results: Results) -> list[Row]:
         (results.samples, MEMORY, MEMORY_RATIO_MAX),
         (results.sagas, SAGA_CPU, TIME_RATIO_MAX),
         *((results.job_cpu_ms, metric, TIME_RATIO_MAX) for metric in JOB_CPU),
+        *((results.worker_cpu_ms, metric, WORKER_RATIO_MAX) for metric in WORKER_CPU),
         *((results.general_path, metric, INSTRUCTIONS_RATIO_MAX) for metric in general),
         (results.million_instructions, INSTRUCTIONS, INSTRUCTIONS_RATIO_MAX),
         (results.key_writes, KEY_WRITES, KEY_WRITES_RATIO_MAX),

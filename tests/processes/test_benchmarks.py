@@ -84,7 +84,7 @@ def test_the_comparison_measures_the_last_release_and_every_kind_of_authenticati
     results = json.loads((ROOT / "build" / "benchmark" / "results.json").read_text())
     rounds = {subject: len(samples) for subject, samples in results["samples"].items()}
     assert rounds == {"release": 1, "checkout": 1} and set(results["tls"]) == {"checkout", "certificates", "tokens"}
-    for part in ("million_instructions", "general_path", "sagas", "job_cpu_ms"):
+    for part in ("million_instructions", "general_path", "sagas", "job_cpu_ms", "worker_cpu_ms"):
         assert set(results[part]) == {"release", "checkout"}
     assert set(results["partitions"]) == {"1", "4"}
     failover = results["failover"]
