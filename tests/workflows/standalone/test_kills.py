@@ -15,7 +15,7 @@ def test_a_job_that_was_terminated_can_still_be_killed(monkeypatch):
         held = [HeldAttempt(task_run_id=task_context().task_run_id)]
         for options in ([], ["--kill"]):
             konik("terminate", task_context().wf_run_id, *options)
-            Cancellations(cluster._engine.view).follow("default", "mail", "worker", lambda: held, notices.append)
+            Cancellations(cluster.engine.view).follow("default", "mail", "worker", lambda: held, notices.append)
 
     cluster = connect(monkeypatch, Cluster(mail))
     assert cluster.start(mail).failure == "terminated"
