@@ -62,7 +62,7 @@ class ProxiedStream(Protocol):
         """Keeps the worker connected without the stream, until the returned function is called."""
 
 
-class Liveness:
+class PulseWatch:
     """Watches the worker of one stream. It outlasts the stream, which a blocked worker cannot replace."""
 
     def __init__(self, partitions: ClusterPartitions, stream: ProxiedStream) -> None:

@@ -15,7 +15,7 @@ from typing import Final
 
 from konik.api.auth.callers import Caller, Listener, caller
 from konik.api.grpc.chunk_gate import ChunkGate
-from konik.api.grpc.pulses import Liveness
+from konik.api.grpc.pulses import PulseWatch
 from konik.api.grpc.streams import REQUESTS_PER_STREAM_MAX, WorkerStream
 from konik.api.grpc.unary import admit
 from konik.api.pb.enums_pb2 import TASK_PENDING
@@ -149,7 +149,7 @@ class _Work(WorkerStream):
         self._overdue: list[HeldAttempt] = []
         """The notices that are not written yet."""
         self._unsubscribe: Callable[[], None] = lambda: None
-        self._liveness: Liveness | None = None
+        self._pulse_watch: PulseWatch | None = None
 
     @property
     def owed(self) -> int:
@@ -168,8 +168,8 @@ class _Work(WorkerStream):
             raise invalid(f"`{field}` is allowed only in the first message of a stream")
         if self._worker is None:
             raise invalid("the first message of a stream must say in `worker` who asks for tasks, and for which")
-        if self._liveness is not None:
-            self._liveness.on_message()
+        if self._pulse_watch is not None:
+            self._pulse_watch.on_message()
         for chunk in request.chunks:
             await self._chunks.on_chunk(chunk)
         for report in request.reports[:]:
@@ -201,7 +201,7 @@ class _Work(WorkerStream):
         self._held = list(map(_attempt, request.held.attempts[:REQUESTS_PER_STREAM_MAX]))
         self._subscribe(self._worker)
         if request.keepalive:
-            self._liveness = Liveness(self._serving.partitions, self)
+            self._pulse_watch = PulseWatch(self._serving.partitions, self)
         if request.previous_mailbox and request.held.process:
             await mailboxes.post(self._serving.partitions, request.previous_mailbox, request.held.SerializeToString())
 
@@ -240,8 +240,8 @@ class _Work(WorkerStream):
         finally:
             self._unsubscribe()
             self._lag.discard(self._on_lag_change)
-            if self._liveness is not None:
-                self._liveness.on_stream_end()
+            if self._pulse_watch is not None:
+                self._pulse_watch.on_stream_end()
             if self._name is not None and self._streams.get(self._name) is self:
                 expires_at = max(self._delivered.values(), default=0.0)
                 asyncio.get_running_loop().call_at(expires_at, self._forget, self._name)
