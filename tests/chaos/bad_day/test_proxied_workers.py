@@ -40,6 +40,7 @@ def test_a_frozen_worker_is_lost_and_blocked_ones_are_not(ledger, tmp_path, part
         workers[-1].signal(signal.SIGSTOP)
         start("spare")
         eventually(lambda: len(ledger.read("start")) > 3, "the spare worker repeats a job", 90)
+        time.sleep(6)  # The blocked workers fell silent at about the same time.
         file.touch()
         assert [run.result(60) for run in runs] == ["hold_the_loop", "hold_the_gil", "spare"]
         assert len(ledger.read("start")) == 4
