@@ -82,6 +82,7 @@ EXTENSION_MESSAGES = {
     "PermitRequest",
     "PostponedEnd",
     "LateFailure",
+    "NamedClasses",
     "SharedPoll",
     "TaskSet",
     "Repair",

@@ -21,14 +21,14 @@ MUTANTS = (
     ),
     Mutant(
         "a kill reaches child workflows",
-        "statemachine/runs/termination.py",
+        "konik.statemachine.runs.termination",
         ", kill=True",
         "",
         "tests/engine/python/test_cancellation.py::test_a_kill_reaches_every_running_attempt",
     ),
     Mutant(
         "a twin that expires first drops no start",
-        "statemachine/runs/twins.py",
+        "konik.statemachine.runs.twins",
         " and expiry.requested_ms(context, request) <= milliseconds(twin.expires_at)",
         "",
         "tests/workflows/standalone/test_start_options.py"
