@@ -24,14 +24,14 @@ MUTANTS = (
         "konik.statemachine.runs.termination",
         ", kill=True",
         "",
-        "tests/engine/python/test_cancellation.py::test_a_kill_reaches_every_running_attempt",
+        "engine/python/test_cancellation.py::test_a_kill_reaches_every_running_attempt",
     ),
     Mutant(
         "a twin that expires first drops no start",
         "konik.statemachine.runs.twins",
         " and expiry.requested_ms(context, request) <= milliseconds(twin.expires_at)",
         "",
-        "tests/workflows/standalone/test_start_options.py"
+        "workflows/standalone/test_start_options.py"
         "::test_with_match_times_a_start_is_dropped_only_for_a_twin_that_serves_it",
     ),
     Mutant(
