@@ -14,8 +14,9 @@ from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId, WfRunId
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import TaskNodeReference, TaskRunSource, VarNameAndVal
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk import NotFound, Task, TaskContext, TaskException, from_value, task, to_value
+from konik.sdk import Client, NotFound, Task, TaskContext, TaskException, from_value, task, to_value
 from konik.sdk.worker.executors import Call, Loop, Threads
+from konik.sdk.worker.leases import Lease
 
 
 @dataclass
@@ -38,7 +39,7 @@ def run(target: Task[Any], *values: object) -> ReportTaskRun:
 
     async def attempt() -> ReportTaskRun:
         executor = Loop(()) if target.is_async else Threads(())
-        return await executor.start(Call(target, scheduled(*values), None, None, None, None)).ended
+        return await executor.start(Call(target, scheduled(*values), Lease(Client(), 60), None, None, None)).ended
 
     return asyncio.run(attempt())
 
