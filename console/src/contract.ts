@@ -2368,6 +2368,7 @@ export interface RunWfRequest {
   expiresMs?: string;
   expiresFrom?: string;
   unlessWaiting?: boolean;
+  matchTimes?: boolean;
   ifVersion?: WfSpecId;
 }
 
@@ -2978,6 +2979,7 @@ export interface TaskAttempt {
   overdueUntil?: string;
   isLost?: boolean;
   isSuperseded?: boolean;
+  isKilled?: boolean;
 }
 
 export interface TaskBlockId {
@@ -3189,6 +3191,7 @@ export interface TenantIdList {
 export interface TerminateWfRunRequest {
   wfRunId?: WfRunId;
   reason?: string;
+  kill?: boolean;
 }
 
 export interface ThreadGroup {

@@ -91,6 +91,12 @@ DECLARED_RESULTS: Final = 6
 RUN_ACTIONS: Final = 6
 """The first version of the state machine that records who acts on a run."""
 
+MATCHED_TIMES: Final = 6
+"""The first version of the state machine that has `match_times`."""
+
+KILLS: Final = 6
+"""The first version of the state machine whose terminations can kill running attempts."""
+
 USUAL_LANGUAGE: Final = 5
 """The language version of code that needs no later one. Those only add features, so a deploy has no reason to move."""
 

@@ -37,6 +37,7 @@ from konik.sdk.resources.owners import tenant_of
 from konik.sdk.worker import backlog
 from konik.sdk.worker.carriers import Carrier, fitting
 from konik.sdk.worker.executors import STOP_GRACE_S, Executor, Loop, Threads
+from konik.sdk.worker.loop_watch import LoopWatch
 from konik.sdk.worker.monitoring import task_metrics
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.output_routes import OutputRoutes
@@ -68,10 +69,6 @@ LAST_REPORTS_S = 3.0 + STOP_GRACE_S
 CLOSING_S = 5.0
 """How long a signalled program may take to exit after its workers have stopped."""
 
-LOOP_CHECK_S = 1.0
-BLOCKED_S = 2.0
-"""An event loop that is this late counts as blocked rather than busy."""
-
 
 class Worker:
     """Runs tasks for a cluster: in the background with `async with Worker(client, [greet]): …`, or `await
@@ -85,6 +82,9 @@ class Worker:
     timeout then stops the function, and a crash fails only its own attempt. A child is replaced after
     `max_attempts_per_child` attempts, or when an attempt leaves it with more than `max_memory_per_child` bytes of
     resident memory. The children import the program, so start the worker below `if __name__ == "__main__":`.
+
+    Pass `preload=False`, so that each child imports the program by itself. By default the children are forked after one
+    import. That saves memory, but they get copies of its random generators, and skip its `atexit` handlers.
 
     A thread cannot be stopped at its timeout, so the retry waits for it, for up to three further timeouts. With
     `abandon_at_timeout` the retry does not wait, and runs beside the thread.
@@ -127,11 +127,12 @@ class Worker:
         interceptors: Iterable[Interceptor] = (),
         until_empty: bool = False,
         processes: int | None = None,
+        preload: bool = True,
         max_attempts_per_child: int | None = None,
         max_memory_per_child: int | None = None,
         abandon_at_timeout: bool = False,
     ) -> None:
-        of_processes = ProcessOptions(processes, max_attempts_per_child, max_memory_per_child)
+        of_processes = ProcessOptions(processes, max_attempts_per_child, max_memory_per_child, preload)
         concurrency = max(CONCURRENCY, processes or 0) if concurrency is None else concurrency
         tasks = _checked(
             client, tasks, concurrency if concurrency_in_all is None else min(concurrency, concurrency_in_all)
@@ -160,6 +161,7 @@ class Worker:
         named, numbers = None if queues is None else _checked_queues(queues), count()
         most = min(concurrency, concurrency_in_all or concurrency)
         self._runners = [self._runner(task, named, numbers, task.concurrency or most) for task in tasks]
+        self._loop_watch = LoopWatch(client, self._runners, has_children=has_children)
         if concurrency_in_all is not None:
             self._parts.slots.add_limit(sum(runner.limit.queues for runner in self._runners), concurrency_in_all)
         if processes is not None:
@@ -198,14 +200,17 @@ class Worker:
         return runner
 
     def _on_children_ready(self, children: int) -> None:
+        assert self._pool is not None
         self._parts.slots.set_ready(self._children, children)
+        for runner in self._runners[: len(self._tasks)]:
+            self._parts.slots.set_ready(runner.limit, 0 if runner.task.name in self._pool.incompatible else None)
         self._poll()
 
     async def _start_children(self, find: Callable[[], Served] | None = None) -> None:
         """A child calls `find` for its tasks and interceptors. Raises WorkerError if the first child cannot start."""
         if self._pool is not None and not self._pool.is_opened:
             plain = [task for task in self._tasks if not task.is_async]
-            await self._pool.open(find or References(Served(plain, self._interceptors)), tenant_of(self._client))
+            await self._pool.open(plain, find or References(Served(plain, self._interceptors)), tenant_of(self._client))
 
     def _poll(self, reporting: WorkStream | None = None) -> None:
         if self._pool is not None:
@@ -326,6 +331,8 @@ class Worker:
             return f"abandoned functions block the slots of {', '.join(crippled)}"
         if self._pool is not None and not self._children.ready:
             return "no child process is ready"
+        if self._pool is not None and self._pool.incompatible:
+            return f"a child process has incompatible code for {', '.join(sorted(self._pool.incompatible))}"
         return "" if self._pollers and all(poller.nodes for poller in self._pollers) else "no node can give it work"
 
     def polled(self) -> dict[str, list[str]]:
@@ -339,9 +346,8 @@ class Worker:
     async def _work(self) -> None:
         await self.register()
         await self._start_children()
+        self._loop_watch.start()
         async with asyncio.TaskGroup() as group:
-            if any(task.is_async for task in self._tasks):
-                group.create_task(self._watch_event_loop())
             if self._awaits_upgrade:
                 revisions = [each.revision for each in self._runners[: len(self._tasks)]]
                 group.create_task(standalone.register_after_upgrade(self._client, self._tasks, revisions))
@@ -374,22 +380,6 @@ class Worker:
         log.info("the worker stops, because its queues are empty")
         self.stop()
 
-    async def _watch_event_loop(self) -> None:
-        """Logs one warning if the event loop is blocked, which makes the whole worker appear to hang."""
-        loop = asyncio.get_running_loop()
-        late_s = 0.0
-        while late_s < BLOCKED_S:
-            due = loop.time() + LOOP_CHECK_S
-            await asyncio.sleep(LOOP_CHECK_S)
-            late_s = loop.time() - due
-        names = " or ".join(task.name for task in self._tasks if task.is_async)
-        log.warning(
-            "the event loop was blocked for %.1f s, perhaps by %s. An `async def` task must not block; "
-            "write a blocking task with `def`, which runs in a thread",
-            late_s,
-            names,
-        )
-
     async def _end(self) -> None:
         try:
             await self._drain()
@@ -401,6 +391,7 @@ class Worker:
             for runner in self._runners:
                 runner.cut()
             self._plain.close()
+            self._loop_watch.stop()
 
     async def _drain(self) -> None:
         """Stops polling, and gives running attempts the grace period. Every attempt is reported or handed back."""

@@ -11,7 +11,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.runs import failures, run_actions, wf_runs
+from konik.statemachine.runs import run_actions, termination, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import compensations, holds
 from konik.statemachine.runs.tasks import supervision
@@ -64,7 +64,7 @@ def terminate_wf_run(context: Context, request: TerminateWfRunRequest) -> Empty:
     """Ends the run without its `finally` blocks and compensations. Raises NOT_FOUND."""
     run = wf_runs.require(context, request.wf_run_id)
     run_actions.record_if_live(run, RunAction.TERMINATED, run_actions.by_caller(context, request.reason))
-    engine_of(run.plan).terminate(run, failures.terminated(request.reason))
+    termination.terminate(run, request)
     return Empty()
 
 

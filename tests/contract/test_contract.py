@@ -84,6 +84,7 @@ EXTENSION_MESSAGES = {
     "PermitRequest",
     "PostponedEnd",
     "LateFailure",
+    "NamedClasses",
     "SharedPoll",
     "TaskSet",
     "Repair",
