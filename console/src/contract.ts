@@ -2917,6 +2917,7 @@ export interface SubscriptionSummary {
   waitingSince?: string;
   sizeBytes?: string;
   hasGap?: boolean;
+  addedKinds?: ChangeKind[];
 }
 
 export interface SurvivingReplica {

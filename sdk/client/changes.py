@@ -327,6 +327,11 @@ def status_names(numbers: Iterable[LHStatus]) -> list[Status]:
     return [cast(Status, LHStatus.Name(number).lower()) for number in numbers]
 
 
+def kind_names(summary: pb.SubscriptionSummary) -> list[Kind]:
+    """Omits the kinds of later releases."""
+    return [KINDS[kind] for kind in (*summary.subscription.kinds, *summary.added_kinds) if kind in KINDS]
+
+
 def kind_numbers(kinds: Iterable[Kind]) -> list[pb.ChangeKind]:
     if isinstance(kinds, str):
         raise WorkflowError(f"kinds is a list; write kinds=[{kinds!r}]")
@@ -354,7 +359,7 @@ async def statuses(client: ApiClient) -> list[SubscriptionStatus]:
         SubscriptionStatus(
             name=each.subscription.name,
             created_at=each.subscription.created_at.ToDatetime(UTC),
-            kinds=[KINDS[kind] for kind in each.subscription.kinds],
+            kinds=kind_names(each),
             max_bytes=each.subscription.max_bytes,
             size_bytes=each.size_bytes,
             waiting=each.waiting,

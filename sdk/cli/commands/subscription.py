@@ -93,7 +93,7 @@ def _table(found: list[SubscriptionSummary]) -> Table:
     waiting, size = Column("waiting", justify="right"), Column("size", justify="right")
     table = Table("subscription", "kinds", waiting, "waiting since", size, "gap")
     for each in found:
-        kinds = [changes.KINDS[kind] for kind in each.subscription.kinds]
+        kinds = changes.kind_names(each)
         shown = "all" if {*kinds, "gap"} == set(changes.KINDS.values()) - {"action"} else ", ".join(kinds)
         if only := [*each.subscription.workflows, *changes.status_names(each.subscription.statuses)]:
             shown += f" (only {', '.join(only)})"
