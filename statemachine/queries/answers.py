@@ -9,6 +9,7 @@ from konik.api.pb.forms_pb2 import AnsweredForm, AnswerList, ListAnswersRequest
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.security_pb2 import ACL_USER_TASK, READ
 from konik.api.pb.user_task_pb2 import UserTaskRun
+from konik.api.programs.exchanges import UNKNOWN
 from konik.api.programs.json_schema import has_keyword
 from konik.api.programs.notes import NOTES
 from konik.statemachine import limits
@@ -27,6 +28,9 @@ from konik.statemachine.values.value import MASK
 
 _READ: Final = (ACL_USER_TASK, READ)
 
+_MASK_TABLES_SINCE, _NOTES_SINCE = 4, 6
+"""From these language versions on, a module lacks that part only if it would be empty."""
+
 
 @query("ListAnswers", ListAnswersRequest, _READ, traits=Traits(filters_names=True))
 def list_answers(reader: Reader, request: ListAnswersRequest) -> AnswerList:
@@ -36,7 +40,7 @@ def list_answers(reader: Reader, request: ListAnswersRequest) -> AnswerList:
     workflow, person = request.wf_spec_name or None, folded(request.user_id) if request.user_id else None
     if workflow:
         require_version(reader, workflow, None, None)
-    masks = dict[tuple[bytes, str, str], set[str]]()
+    shown = dict[tuple[bytes, str, str], set[str] | None]()
 
     def pick(id: bytes) -> bytes | None:
         task, work = forms.load(reader, id), reader.work
@@ -44,9 +48,9 @@ def list_answers(reader: Reader, request: ListAnswersRequest) -> AnswerList:
         task.wf_spec_name = task.wf_spec_name or step.wf_spec_id.name
         if workflow not in (None, task.wf_spec_name):
             return None
-        if (place := (step.wf_spec_id.SerializeToString(), step.thread_spec_name, step.node_name)) not in masks:
-            masks[place] = _masked_fields(reader, task, step)
-        row = answer_lines.formatted(_described(reader, task, masks[place]), request.format).SerializeToString()
+        if (place := (step.wf_spec_id.SerializeToString(), step.thread_spec_name, step.node_name)) not in shown:
+            shown[place] = _unmasked_fields(reader, task, step)
+        row = answer_lines.formatted(_described(reader, task, shown[place]), request.format).SerializeToString()
         reader.loaded_bytes += len(row) + reader.work - work  # The page ends before the limit of work is reached.
         return row
 
@@ -75,9 +79,9 @@ def _readable_names(reader: Reader) -> list[str | None]:
     return [name for name in forms.stored_names(reader) if reader.allows(_READ, name)]
 
 
-def _described(reader: Reader, task: UserTaskRun, masked: set[str]) -> AnsweredForm:
+def _described(reader: Reader, task: UserTaskRun, unmasked: set[str] | None) -> AnsweredForm:
     for values in (task.initial, task.results):
-        for name in masked.intersection(values):
+        for name in () if unmasked is None else set(values) - unmasked:
             values[name].CopyFrom(MASK)
     try:
         document = forms.as_json(reader, task)
@@ -101,25 +105,31 @@ def _described(reader: Reader, task: UserTaskRun, masked: set[str]) -> AnsweredF
     )
 
 
-def _masked_fields(reader: Reader, task: UserTaskRun, step: NodeRun) -> set[str]:
-    """Returns the fields that have a masked part, or may have one."""
+def _unmasked_fields(reader: Reader, task: UserTaskRun, step: NodeRun) -> set[str] | None:
+    """Returns the fields that the workflow's version records as having no masked part. None stands for all."""
     types = schemas.types_of_form(reader, task)
-    if (plan := types.plan) is None or not (fields := set(types.fields)):
+    if (plan := types.plan) is None:
+        return set()
+    if not plan.spec.module:  # The builder cannot mask a form's field.
+        return None
+    language = plan.programs.module.definitions.language
+    if not types.fields or language < _MASK_TABLES_SINCE:
         return set()
     try:
         schema = json.loads(schemas.of_form(reader, task, None)[0])
         table = mask_tables.read(plan.programs.document)
     except Rejection:
+        return set()
+    fields = {name for name, each in schema["properties"].items() if not has_keyword(schema, each, "x-masked")}
+    is_noted = NOTES in plan.programs.document or language >= _NOTES_SINCE
+    if table is None:  # No value that the code reads is masked.
+        is_read = plan.programs.output_type(step.thread_spec_name, step.node_name) != UNKNOWN
+        return fields if is_noted or is_read else set()
+    edges = plan.spec.thread_specs[step.thread_spec_name].nodes[step.node_name].outgoing_edges
+    outputs = [table.outputs.get(f"{step.thread_spec_name}/{edge.sink_node_name}", {}) for edge in edges]
+    if any(each.get("") for each in outputs):  # The whole answer is masked.
+        return set()
+    if is_noted or types.answer[1] not in table.declared:
         return fields
-    masked = {name for name, each in schema["properties"].items() if has_keyword(schema, each, "x-masked")}
-    if NOTES in plan.programs.document:
-        return masked
-    # Before 0.6.0, only the graph node that reads the answer knows its masks. Before 0.4.0, it knows no single fields.
-    nodes = plan.spec.thread_specs[step.thread_spec_name].nodes
-    following = [edge.sink_node_name for edge in nodes[step.node_name].outgoing_edges]
-    if table is None:
-        return fields if any(nodes[each].nop.masked for each in following) else masked
-    if types.answer[1] not in table.declared:
-        return masked
-    outputs = [table.outputs.get(f"{step.thread_spec_name}/{each}", {}) for each in following]
-    return {name for name in fields if all(each.get(f"{name}.", True) for each in outputs)}
+    # Before 0.6.0, only the graph node that reads the answer knows its masks.
+    return {name for name in fields if not all(each.get(f"{name}.", True) for each in outputs)}

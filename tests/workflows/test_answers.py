@@ -18,6 +18,7 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import PermissionDenied, Var, ask, workflow
 from konik.sdk.cli.commands import answers as commands
 from konik.sdk.client import answers
+from konik.sdk.resources.machine_version import with_language
 from konik.statemachine import limits, version
 from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.machine import Machine
@@ -47,6 +48,17 @@ class Login:
 def verify() -> bool:
     given = ask(Login, group="credit", show=Login(True, "1111"), initial=Login(False, "2222"))
     return given.is_valid
+
+
+@workflow
+def ignores() -> None:
+    ask(Login, group="credit")
+
+
+@workflow
+def hides() -> bool:
+    given: Annotated[Vote, Var(masked=True)] = ask(Vote, group="credit")
+    return given is not None
 
 
 def runs(cluster, **filters):
@@ -109,19 +121,37 @@ def test_a_caller_gets_only_the_forms_that_it_may_read(office):
         office.answers()
 
 
-@pytest.mark.filterwarnings("ignore:.*can read the masked data")
-@pytest.mark.parametrize(("lacking", "is_valid"), [("", True), ("notes", True), ("notes masks", "*****")])
-def test_masked_fields_stay_masked_also_in_the_modules_of_earlier_releases(lacking, is_valid):
-    cluster = Cluster(verify)
-    cluster.answer(Login(True, "3333"), "ada", id=cluster.forms(cluster.start(verify))[0].id)
+def listed(flow, answer, language, **replaced):
+    """Returns the answer as it is listed if the module has only what that language version records."""
+    cluster = Cluster(flow)
+    cluster.answer(answer, "ada", id=cluster.forms(cluster.start(flow))[0].id)
     ((key, raw),) = cluster.engine.view.scan(keys.WF_SPEC, keys.after(keys.WF_SPEC))
     spec = tables.WF_SPECS.parse(raw)
-    spec.module = json.dumps({name: x for name, x in json.loads(spec.module).items() if name not in lacking.split()})
+    spec.module = json.dumps(json.loads(with_language(spec.module, language)) | replaced)
     cluster.engine.view.put(key, spec.SerializeToString())
     cluster.engine.machine = Machine(cluster.engine.view, print)  # It has cached no plan.
     (found,) = cluster.answers().forms
+    return found
+
+
+@pytest.mark.filterwarnings("ignore:.*can read the masked data")
+@pytest.mark.parametrize(("language", "is_valid"), [(6, True), (4, True), (3, "*****")])
+def test_masked_fields_stay_masked_also_in_the_modules_of_earlier_releases(language, is_valid):
+    found = listed(verify, Login(True, "3333"), language)
     assert {each["pin"] for each in (found.shown, found.initial, found.values)} == {"*****"}
     assert found.values["is_valid"] == is_valid
+
+
+@pytest.mark.filterwarnings("ignore:.*can read the masked data")
+@pytest.mark.parametrize(("language", "replaced"), [(6, {}), (4, {}), (4, {"classes": {}}), (3, {})])
+def test_an_answer_that_no_code_reads_stays_masked(language, replaced):
+    assert listed(ignores, Login(True, "3333"), language, **replaced).values["pin"] == "*****"
+
+
+@pytest.mark.filterwarnings("ignore:.*given is masked")
+@pytest.mark.parametrize("language", [6, 4])
+def test_an_answer_that_is_assigned_to_a_masked_variable_is_masked(language):
+    assert set(listed(hides, Vote(True), language).values.values()) == {"*****"}
 
 
 def test_earlier_answers_are_found_after_an_upgrade_and_leave_with_their_runs():
