@@ -26,6 +26,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.client import form_values, open_forms
 from konik.sdk.client.open_forms import FormId, OpenForm, user_or_caller
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, RequestError
+from konik.sdk.resources.machine_version import require_history
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
@@ -214,6 +215,7 @@ async def send_assignment(
     override_claim: bool,
     reason: str = "",
 ) -> None:
+    await require_history(client, reason)
     request = AssignUserTaskRunRequest(
         user_task_run_id=task.id, user_id=user, user_group=group, override_claim=override_claim, reason=reason
     )

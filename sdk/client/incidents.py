@@ -21,7 +21,7 @@ from konik.sdk.language.sealed_errors import HIDDEN_TEXT, opened
 from konik.sdk.logs import logger
 from konik.sdk.registration.specs import latest_version, version_text, versions
 from konik.sdk.resources import jobs, migrations, repairs
-from konik.sdk.resources.machine_version import REPAIRS, require_version
+from konik.sdk.resources.machine_version import REPAIRS, require_history, require_version
 from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.settings import keyring
@@ -304,6 +304,8 @@ async def repair(
 
 async def resolve(client: ApiClient, request: pb.ResolveIncidentRequest, on_progress: OnProgress | None) -> Resolution:
     """Starts the bulk job and follows it to its end."""
+    if request.action != request.ABORT:  # Every version keeps that reason, as the failure's message.
+        await require_history(client, request.reason)
     with _requiring_incidents():
         job = started = await client.call("ResolveIncident", request, BulkJob)
     async for job in jobs.follow(client, started):

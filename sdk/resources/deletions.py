@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from konik.api.pb.bulk_job_pb2 import BulkDeleteWfRun, BulkJob, CreateBulkJobRequest
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.sdk.resources import jobs
+from konik.sdk.resources.machine_version import require_history
 from konik.sdk.resources.searches import count_runs, search_request
 
 if TYPE_CHECKING:
@@ -47,6 +48,7 @@ async def count(client: "ApiClient", operations: Sequence[BulkDeleteWfRun]) -> i
 
 async def delete(client: "ApiClient", operations: Sequence[BulkDeleteWfRun], reason: str = "") -> None:
     """Starts all jobs before it waits for them, so that none depends on the caller. Raises WorkflowError."""
+    await require_history(client, reason)
     requests = [CreateBulkJobRequest(bulk_delete_wf_run=each, reason=reason) for each in operations]
     for job in [await client.call("CreateBulkJob", request, BulkJob) for request in requests]:
         async for _ in jobs.follow(client, job):

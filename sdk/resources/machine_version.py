@@ -185,6 +185,12 @@ async def require_types(client: "Caller", task: PutTaskDefRequest) -> None:
         await require_version(client, feature, ", or declare a single type", needed=JOB_OPTIONS)
 
 
+async def require_history(client: "Caller", reason: str) -> None:
+    """Raises WorkflowError if a reason is given, and the cluster has no history to record it in."""
+    if reason:
+        await require_version(client, "a reason", ", or give no reason", needed=RUN_ACTIONS)
+
+
 async def has_version(client: "Caller", needed: int) -> bool:
     """Returns whether the version is active, without waiting for it. Raises Unimplemented for LittleHorse and 0.1."""
     return _ACTIVE.get(client, 0) >= needed or (await _ask(client)).active >= needed

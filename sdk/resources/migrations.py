@@ -17,7 +17,7 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.errors import NotFound, WorkflowError, abridged
 from konik.sdk.logs import logger
 from konik.sdk.resources import jobs, repairs, switches
-from konik.sdk.resources.machine_version import REPAIRS, SWITCHES, require_version
+from konik.sdk.resources.machine_version import REPAIRS, SWITCHES, require_history, require_version
 from konik.sdk.resources.migration_reports import VERDICTS, Finding, MigrationGroup, MigrationReport, group_of
 from konik.sdk.resources.searches import pages
 
@@ -122,6 +122,7 @@ async def migrate(
     if failed and from_now_on:
         raise WorkflowError("a failed run has no next round; pass either failed=True or from_now_on=True")
     await require_migrations(client, from_now_on=from_now_on)
+    await require_history(client, reason)
     finished, could_switch, renewed = list[MigrationGroup](), list[str](), set[str]()
     warnings = list[str]()
 

@@ -20,7 +20,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import step_label
 from konik.sdk.resources.input_types import variable_types
 from konik.sdk.resources.inspection import value_of
-from konik.sdk.resources.machine_version import REPAIRS, require_version
+from konik.sdk.resources.machine_version import REPAIRS, require_history, require_version
 from konik.sdk.resources.schedule_ids import is_hidden
 from konik.sdk.resources.searches import pages
 from konik.sdk.resources.unchanged_inputs import keep_envelopes
@@ -48,6 +48,7 @@ log = logger(__name__)
 async def repair(client: "ApiClient", run: WfRunId, action: RepairAction, reason: str = "") -> RepairResult:
     """Repeats the request until the cluster has retraced the whole history."""
     await require_version(client, "repairing a run", needed=REPAIRS)
+    await require_history(client, reason)
     request = RepairWfRunRequest(wf_run_id=run, action=action, reason=reason)
     await keep_envelopes(client, run, request.action.assign)
     while not (result := await client.call("RepairWfRun", request, RepairResult)).is_done:

@@ -38,7 +38,7 @@ from konik.sdk.resources.long_polls import (
     send_request,
     stream,
 )
-from konik.sdk.resources.machine_version import KILLS, REPAIRS, require_version
+from konik.sdk.resources.machine_version import KILLS, REPAIRS, require_history, require_version
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.stream_readers import ADDRESS_LIFETIME, OnReset, StreamReader, signed_address
@@ -367,11 +367,13 @@ class Run(Generic[R]):
         A running task finishes, and its result is kept. With the builder, child workflows are not paused.
         """
         await self._check()
+        await require_history(self._client, reason)
         await self._client.call("StopWfRun", StopWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
 
     async def resume(self, reason: str = "") -> None:
         """Continues a paused run."""
         await self._check()
+        await require_history(self._client, reason)
         await self._client.call("ResumeWfRun", ResumeWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
 
     async def rescue(
@@ -388,6 +390,7 @@ class Run(Generic[R]):
         needs the permission REPAIR, and raises FailedPrecondition if none has failed.
         """
         consents = migrations.consents(accept)
+        await require_history(self._client, reason)
         if compensations:
             if skip or consents:
                 raise WorkflowError("rescue(compensations=True) takes neither skip nor accept")
@@ -413,6 +416,7 @@ class Run(Generic[R]):
         """
         await self._check()
         await require_version(self._client, "fail()", needed=REPAIRS)
+        await require_history(self._client, reason)
         await self._client.call("FailWfRun", FailWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
 
     async def retry_compensations(self) -> None:

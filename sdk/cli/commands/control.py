@@ -28,7 +28,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, NotFound
 from konik.sdk.ids import wf_run_id
 from konik.sdk.resources import job_states
-from konik.sdk.resources.machine_version import KILLS, require_version
+from konik.sdk.resources.machine_version import KILLS, require_history, require_version
 from konik.sdk.resources.runs import Run
 
 Id = Annotated[str, typer.Argument(metavar="RUN", help="The run's id.")]
@@ -114,8 +114,11 @@ def resume(
     ask_cluster(server, certificates, lambda client: _pause_or_resume(client, run, "ResumeWfRun", request))
 
 
-async def _pause_or_resume(client: Client, id: str, method: str, request: Message) -> None:
+async def _pause_or_resume(
+    client: Client, id: str, method: str, request: StopWfRunRequest | ResumeWfRunRequest
+) -> None:
     """The cluster accepts both for any run, so this says if the run will not continue anyway."""
+    await require_history(client, request.reason)
     await client.call(method, request, Empty)
     with suppress(KonikError):  # The command has succeeded, even if the caller may not read the run.
         run = Run[object](client, wf_run_id(id), object)
@@ -164,7 +167,12 @@ def rescue(
     request = RescueThreadRunRequest(
         wf_run_id=wf_run_id(run), thread_run_number=thread, skip_current_node=skip, reason=reason
     )
-    ask_cluster(server, certificates, lambda client: job_states.rescue(client, request))
+
+    async def send(client: Client) -> None:
+        await require_history(client, reason)
+        await job_states.rescue(client, request)
+
+    ask_cluster(server, certificates, send)
 
 
 def fail(run: Id, reason: Reason = "", server: Server = None, certificates: Certificates = None) -> None:

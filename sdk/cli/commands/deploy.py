@@ -42,7 +42,7 @@ from konik.sdk.registration.specs import nodes_of, task_calls, version_text
 from konik.sdk.registration.tasks import TaskChange
 from konik.sdk.registration.zone_rules import changed_zones
 from konik.sdk.resources import migrations
-from konik.sdk.resources.machine_version import STANDALONE_TASKS, language_of, require_version
+from konik.sdk.resources.machine_version import STANDALONE_TASKS, language_of, require_history, require_version
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.migrations import Destination
 from konik.sdk.resources.searches import count_runs
@@ -111,6 +111,7 @@ def deploy(
             await require_version(client, "deploying a task without a workflow", needed=STANDALONE_TASKS)
         if reached:
             await migrations.require_migrations(client, from_now_on=not migrate)
+        await require_history(client, reason)
         plan = await plans.plan_deploy(client, found) if found else DeployPlan([], [], [], [], {})
         for name, spec in plan.declared.items():
             typer.echo(f"{name} is only a declaration, so {version_text(spec.id)} stays current")
@@ -240,6 +241,7 @@ def rollback(
     async def show(client: Client) -> tuple[str, WorkflowChange]:
         if from_now_on:
             await migrations.require_migrations(client, from_now_on=True)
+        await require_history(client, reason)
         target, change = await plans.plan_rollback(client, workflow, version)
         await _show_workflow(client, change, None, migrates=from_now_on)
         await _show_needed_workers(client, change)
