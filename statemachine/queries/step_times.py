@@ -17,7 +17,7 @@ from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.pagination import Pair, created, in_key
 from konik.statemachine.queries.shared.visits import VisitReader
 from konik.statemachine.registry import query
-from konik.statemachine.rejection import invalid
+from konik.statemachine.rejection import Code, invalid
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 
@@ -44,7 +44,7 @@ class _Stay(NamedTuple):
 
 @query("GetStepTimes", GetStepTimesRequest, (ACL_WORKFLOW, READ), "wf_spec_name")
 def get_step_times(reader: Reader, request: GetStepTimesRequest) -> StepTimes:
-    """Raises INVALID_ARGUMENT for a job or an unknown version, and UNAVAILABLE if it needs an incomplete index."""
+    """Raises INVALID_ARGUMENT for a job, NOT_FOUND for an unknown version, and UNAVAILABLE for an incomplete index."""
     found = sample(reader, request)
     return summarised(request, [found.totals], list(found.by_rank.values()), reader.now_ms + reader.lag_ms)
 
@@ -68,7 +68,7 @@ def _candidates(reader: Reader, request: GetStepTimesRequest) -> tuple[int, list
     name, (major, revision) = request.wf_spec_name, _version(request) or (None, None)
     if is_task_name(name):
         raise invalid(f"{name} is a job, which has no steps; GetTaskTimes has the times of its task")
-    require_version(reader, name, major, revision)
+    require_version(reader, name, major, revision, Code.NOT_FOUND)
     level, prefix = 0, indexes.wf_runs(reader.tenant, name, major, revision)
     while True:
         _, start, stop = created(prefix, request)

@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 from typer.testing import CliRunner
 
-from konik.sdk import Event, InvalidArgument, Limit, ask, parallel, sleep, task, workflow
+from konik.sdk import Event, InvalidArgument, Limit, NotFound, ask, parallel, sleep, task, workflow
 from konik.sdk.cli.commands import steps
 from konik.sdk.cli.main import app
 from konik.statemachine import limits
@@ -215,8 +215,8 @@ def test_a_wait_counts_once_through_a_migration():
 
 def test_a_job_and_an_unknown_workflow_are_refused():
     cluster = Cluster(charge)
-    for name in (charge, "absent", ""):
-        with pytest.raises(InvalidArgument):
+    for name, error in ((charge, InvalidArgument), ("absent", NotFound), ("", NotFound)):
+        with pytest.raises(error):
             cluster.step_times(name)
 
 

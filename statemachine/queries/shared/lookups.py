@@ -7,7 +7,7 @@ from google.protobuf.message import Message
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import latest_deleted_key, latest_key
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.rejection import invalid, not_found
+from konik.statemachine.rejection import Code, Rejection, not_found
 from konik.statemachine.storage.tables import Table
 
 M = TypeVar("M", bound=Message)
@@ -29,15 +29,17 @@ def require_natural(*numbers: int, missing: str = MISSING) -> None:
         raise not_found(missing)
 
 
-def require_version(reader: Reader, name: str, major: int | None, revision: int | None) -> Plan:
+def require_version(
+    reader: Reader, name: str, major: int | None, revision: int | None, code: Code = Code.INVALID_ARGUMENT
+) -> Plan:
     """Returns the WfSpec that a search names: the latest version, the latest of a major version, or an exact one.
 
     The WfRuns of a deleted WfSpec can still be searched, so a deleted version is used if no live one matches. Raises
-    INVALID_ARGUMENT if there is neither.
+    `code` if there is neither.
     """
     key = latest_key(reader, name, major, revision) or latest_deleted_key(reader, name, major, revision)
     plan = None if key is None else reader.plan(key)
     if plan is None:
         version = "".join(f".{number}" for number in (major, revision) if number is not None)
-        raise invalid(f"there is no WfSpec {name}{version and f' {version[1:]}'}")
+        raise Rejection(code, f"there is no WfSpec {name}{version and f' {version[1:]}'}")
     return plan
