@@ -18,16 +18,19 @@ from playwright.sync_api import Page, Route, expect
 from konik.api.http.connect import EVENTS, JSON, SERVED
 from konik.sdk import SyncClient
 from tests.console.browsing import PATHS, open_run
-from tests.console.sample import bill
+from tests.console.sample import SECRET, Approval, bill, refund
 from tests.console.test_limits import sync
+from tests.polling import eventually
 
 pytestmark = pytest.mark.slow
 
-READS = ("Get", "List", "Search", "Count", "Status", "Health", "Audit", "Who", "Preview")
+READS = ("Get", "List", "Search", "Count", "Status", "Health", "Audit", "Who", "Find", "Preview")
 CALLS = re.compile("/(littlehorse|konik)[.][A-Za-z0-9.]+/[A-Za-z]+$")
 MARK = "⚑"
 """Is in all that is put around texts, and shows that it has come to the page."""
 ODD = "<>&\"'`\\/{}[]$%#?=;:,. \t\r\n\0\x1b\x7f\u200d\u202e\u2028\ufeff\uffff\U0001f434éß漢aZ09"
+DOCUMENTS = {f"konik.v1.{each}" for each in ("AnsweredForm.json", "Form.json", "Form.schema", "Form.shown_schema")}
+"""The page parses these strings as JSON, so the stored answer itself contains markup."""
 
 Put = Callable[[str], str]
 
@@ -36,8 +39,9 @@ def odd(seed: int) -> str:
     return "".join(random.Random(seed).choices(ODD, k=60))
 
 
+ELEMENT = f'<img src=x onerror="alert(1)"> {{{{1+1}}}} </script>{MARK}'
 AROUND = {
-    "an element": ("", f'<img src=x onerror="alert(1)"> {{{{1+1}}}} </script>{MARK}'),
+    "an element": ("", ELEMENT),
     "an address": (f"javascript:alert(1)//{MARK}", ""),
     "odd characters": (odd(1), f"{odd(2)}{MARK}"),
     "a long word": ("", "m" * 5_000 + MARK),
@@ -53,6 +57,8 @@ def told(answer: dict[str, Any], of: Descriptor, put: Put) -> dict[str, Any]:
 def _value(value: Any, of: FieldDescriptor, put: Put) -> Any:
     if isinstance(value, list):
         return [_value(each, of, put) for each in value]
+    if of.full_name in DOCUMENTS:
+        return value
     if of.message_type is None:
         return put(value) if of.type == FieldDescriptor.TYPE_STRING else value
     if of.message_type.GetOptions().map_entry:
@@ -72,9 +78,12 @@ def asked(request: Any, before: str, after: str) -> Any:
 
 @pytest.fixture(scope="module", autouse=True)
 def subjects(cluster):
-    """The page of limits needs a limit, and the first page of runs a failed run, whatever other tests have started."""
+    """The pages need a limit, an answer and a recent failed run, whatever other tests have started."""
     with SyncClient(cluster.addresses) as client:
         client.deploy(sync)
+        run = client.start(refund, "Zoe", SECRET)
+        (form,) = eventually(lambda: client.forms(run), "the form is open")
+        client.answer(run, Approval(False, ELEMENT), "grace", id=form.id)
         client.start(bill, 7).ended()
 
 
@@ -131,6 +140,27 @@ def test_a_text_stays_a_text(page: Page, put: Put, path: str) -> None:
         is_text_only(page)
     for action in set(page.locator("button:visible:has(+ dialog)").all_inner_texts()):
         try_out(page, action, put)
+    is_text_only(page)
+
+
+@pytest.mark.parametrize(
+    "put",
+    [each if each == "an element" else pytest.param(each, marks=pytest.mark.fuzz) for each in AROUND],
+    indirect=True,
+)
+def test_a_text_stays_a_text_in_matches_answers_and_step_times(page: Page, put: Put) -> None:
+    page.goto("/#/find/zo")
+    expect(page.locator("tbody tr").first).to_contain_text(MARK)
+    is_text_only(page)
+
+    page.goto("/#/forms/answers")
+    page.locator("tbody button").first.click()
+    expect(page.get_by_role("region", name="Answer", exact=True)).to_contain_text(ELEMENT)
+    is_text_only(page)
+
+    page.goto(f"/#/workflows/{quote(put('buy'), safe='')}/times")
+    page.get_by_role("region", name="Graph").get_by_role("button", name="slowest").dispatch_event("click")
+    expect(page.get_by_role("region", name="Step", exact=True).get_by_role("listitem").first).to_contain_text(MARK)
     is_text_only(page)
 
 

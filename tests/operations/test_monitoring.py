@@ -8,6 +8,7 @@ import time
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
+from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -16,7 +17,7 @@ import pytest
 import yaml
 
 from konik.api.telemetry.metrics import FIGURES
-from konik.sdk import Limit, SyncClient, sleep, workflow
+from konik.sdk import Limit, SyncClient, ask, sleep, workflow
 from tests import programs
 from tests.polling import eventually
 from tests.ports import free_ports
@@ -126,6 +127,16 @@ def queues_up() -> None:
         sleep(timedelta(hours=1))
 
 
+@dataclass
+class Vote:
+    yes: bool
+
+
+@workflow
+def asks() -> None:
+    ask(Vote, group="credit")
+
+
 @workflow(hold_failures=timedelta(hours=1))
 def divides(by: int) -> int:
     return 1 // by
@@ -138,7 +149,8 @@ def test_every_panel_shows_something_of_a_cluster_that_works(prometheus: tuple[C
     subprocess.run([konik, "backup", tmp_path / "backup", "--server", cluster.nodes[0].client], check=True)
     with SyncClient(cluster.addresses) as own:
         own.subscribe("unread")
-        own.deploy(queues_up, divides)
+        own.deploy(queues_up, divides, asks)
+        own.start(asks)
         own.start(divides, 0)
         for _ in range(2):
             own.start(queues_up)

@@ -6,6 +6,7 @@ import threading
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import timedelta
 from itertools import count
 
 import pytest
@@ -19,6 +20,7 @@ from littlehorse.model import (
 )
 from littlehorse.workflow import WorkflowThread
 
+from konik.sdk import SyncClient, sleep, workflow
 from tests.polling import eventually
 from tests.processes.callers import runs
 from tests.processes.partitioned import PartitionedCluster, children_of
@@ -112,6 +114,11 @@ def test_a_backup_under_load_is_a_consistent_cut(tmp_path):
             assert before <= runs(client, WORKFLOW, LHStatus.COMPLETED)
 
 
+@workflow
+def sleeps() -> None:
+    sleep(timedelta(days=1))
+
+
 def test_a_cluster_that_has_split_is_restored_and_splits_again(tmp_path):
     ids = {f"order-{number}" for number in range(20)}
     with PartitionedCluster(tmp_path / "old", size=1, partitions=1) as old:
@@ -119,6 +126,12 @@ def test_a_cluster_that_has_split_is_restored_and_splits_again(tmp_path):
             deploy(client)
             for id in ids:
                 client.run(WORKFLOW, id, key=id)
+        with SyncClient(old.addresses) as own:
+            own.deploy(sleeps)
+            for id in "abcdef":
+                own.start(sleeps.options(id=id)).pause(f"check {id}")
+            histories = {id: own.run(sleeps, id).history() for id in "abcdef"}
+        assert [(each.kind, each.reason) for each in histories["a"].actions] == [("started", ""), ("paused", "check a")]
         done("partition", "split", 0, "-y", "--server", old.addresses[0])
         assert "with 2 partitions" in done("backup", tmp_path / "file", "--server", old.addresses[0])
 
@@ -126,6 +139,8 @@ def test_a_cluster_that_has_split_is_restored_and_splits_again(tmp_path):
         done("restore", tmp_path / "file", "--config", new.nodes[0].configuration)
         new.start()
         done("partition", "split", 1, "-y", "--server", new.addresses[0])
+        with SyncClient(new.addresses) as own:
+            assert {id: own.run(sleeps, id).history() for id in histories} == histories
         with PublishedClient(new.addresses[0]) as client:
             for id in ids:
                 pay(client, id)
