@@ -216,6 +216,10 @@ class Reader:
         """Whether the caller has the permission for that name. The empty name stands for all, and None for any one."""
         return access.allows(self.txn, self.tenant, self._caller, permission, name)
 
+    def only_views(self, resource: ACLResource, name: str) -> bool:
+        """Whether the caller has VIEW for that name, but not READ."""
+        return access.only_views(self.txn, self.tenant, self._caller, resource, name)
+
     @contextmanager
     def as_context(self) -> Iterator["Context"]:
         """Provides a context over the same state for code that needs one. It must not be committed."""

@@ -14,6 +14,7 @@ from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.feed import queues, subscriptions
 from konik.statemachine.feed.queues import Queue
+from konik.statemachine.queries.form_masks import FormMasks
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import not_yet
@@ -72,6 +73,8 @@ def await_changes(reader: Reader, request: pb.AwaitChangesRequest) -> pb.ChangeB
         _fill(reader, queue, own, batch)
         # The queue may hold kinds that the subscription had earlier.
         subscriptions.require_readable(reader, _kinds_in(batch).difference(subscription.kinds))
+        forms = (each.record.user_task_run for each in batch.changes if each.kind == pb.CHANGE_USER_TASK_RUN)
+        FormMasks(reader).hide_from_viewer(*forms)
     elif request.id and not request.no_wait and request.after.end_slot == own.stop:
         raise not_yet(queue.key, f"the subscription {request.name} has no further change")
     return batch

@@ -17,6 +17,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.indexing.index_keys import bounded_text
 from konik.statemachine.queries import schemas
 from konik.statemachine.queries.calls import union
+from konik.statemachine.queries.form_masks import FormMasks
 from konik.statemachine.queries.plain_json.outgoing import plain
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared.lookups import get
@@ -49,6 +50,7 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
     """Raises NOT_FOUND or PERMISSION_DENIED."""
     task = require_form(reader, request)
     people.require_visible(reader, task)
+    FormMasks(reader).hide_from_viewer(task)
     if (user := request.user_id or reader.principal) != reader.principal:
         reader.require(_READ, task.user_task_def_id.name)
     definition = reader.definition(USER_TASK_DEFS, user_task_def_key(reader.tenant, task.user_task_def_id))

@@ -73,10 +73,18 @@ class FormTypes(NamedTuple):
 
     @property
     def fields(self) -> dict[str, Json]:
+        return {key: each.get("type", "any") for key, each in self._entries().items()}
+
+    @property
+    def defaults(self) -> dict[str, Json]:
+        """Only the constant ones. The result of a factory is not stored with the form."""
+        return {key: each["default"] for key, each in self._entries().items() if "default" in each}
+
+    def _entries(self) -> dict[str, Json]:
         match self.answer:
             case ["record", id, *_] if self.plan is not None:
                 fields = self.plan.programs.document["classes"][id].get("fields", ())
-                return {each.get("key", each["name"]): each.get("type", "any") for each in fields}
+                return {each.get("key", each["name"]): each for each in fields}
         return {}
 
 

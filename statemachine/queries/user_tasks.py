@@ -16,6 +16,7 @@ from konik.statemachine.context import Reader
 from konik.statemachine.definitions import StoredDefinitions
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN
+from konik.statemachine.queries.form_masks import FormMasks
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.pagination import beginning_with, created, everything, fill, in_key
 from konik.statemachine.registry import query
@@ -51,13 +52,17 @@ def search_user_task_def(reader: Reader, request: SearchUserTaskDefRequest) -> U
 
 @query("GetUserTaskRun", UserTaskRunId, (ACL_USER_TASK, READ))
 def get_user_task_run(reader: Reader, request: UserTaskRunId) -> UserTaskRun:
-    return get(reader, USER_TASK_RUNS, user_task_run_key(reader.tenant, request))
+    task = get(reader, USER_TASK_RUNS, user_task_run_key(reader.tenant, request))
+    FormMasks(reader).hide_from_viewer(task)
+    return task
 
 
 @query("ListUserTaskRuns", ListUserTaskRunRequest, (ACL_USER_TASK, READ))
 def list_user_task_runs(reader: Reader, request: ListUserTaskRunRequest) -> UserTaskRunList:
     prefix = keys.wf_run(reader.tenant, request.wf_run_id) + keys.PART_USER_TASK_RUN
-    return fill(reader, request, UserTaskRunList(), everything(prefix))
+    page = fill(reader, request, UserTaskRunList(), everything(prefix))
+    FormMasks(reader).hide_from_viewer(*page.results)
+    return page
 
 
 @query("SearchUserTaskRun", SearchUserTaskRunRequest, (ACL_USER_TASK, READ), "user_task_def_name")

@@ -23,6 +23,13 @@ def may_see(reader: Reader, task: UserTaskRun) -> bool:
     return has(reader, task, READ) or (_is_assignee(reader, task) and has(reader, task, ANSWER))
 
 
+def is_viewer(reader: Reader, task: UserTaskRun) -> bool:
+    """Whether the caller sees the form only through VIEW, and has no permission to answer it."""
+    if not reader.only_views(ACL_USER_TASK, task.user_task_def_id.name):
+        return False
+    return is_person(reader, task) and not (_is_assignee(reader, task) and has(reader, task, ANSWER))
+
+
 def require_visible(reader: Reader, task: UserTaskRun) -> None:
     """Raises PERMISSION_DENIED unless the caller may see the form."""
     if not may_see(reader, task):

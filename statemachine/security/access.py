@@ -10,7 +10,7 @@ Each `principal` in this module is a packed `CallerIdentity`.
 """
 
 from collections.abc import Callable, Sequence
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from typing import Final, NamedTuple
 
 from konik.api.pb.security_pb2 import (
@@ -105,8 +105,14 @@ def allows(
     return any(_any_allows(state, holders, tenant, (resource, each), subject) for each in actions)
 
 
+def only_views(state: Readable, tenant: str, principal: str, resource: ACLResource, name: str) -> bool:
+    """Whether the caller has VIEW for that name, but not READ."""
+    has = partial(_any_allows, state, _holders(state, principal), tenant, name=lambda: name)
+    return not has((resource, READ)) and has((resource, VIEW))
+
+
 def query_alternatives(permission: Permission) -> tuple[ACLAction, ...]:
-    """VIEW shows all that READ does. Only READ admits a command or a stream, such as a worker's poll."""
+    """VIEW admits each query that READ does. Only READ admits a command or a stream, such as a worker's poll."""
     return (VIEW,) if permission is not None and permission[1] == READ else ()
 
 

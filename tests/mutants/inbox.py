@@ -14,6 +14,13 @@ MUTANTS = (
         "workflows/test_answers.py::test_a_caller_gets_only_the_forms_that_it_may_read",
     ),
     Mutant(
+        "a viewer gets no masked draft",
+        "konik.statemachine.queries.form_masks",
+        'if x.HasField("saved")',
+        "if False",
+        "workflows/test_form_masks.py::test_a_caller_that_only_views_a_form_gets_no_masked_value",
+    ),
+    Mutant(
         "VIEW admits no poll",
         "konik.statemachine.execution.calls",
         "        if registered.kind is Kind.QUERY:\n            alternatives",

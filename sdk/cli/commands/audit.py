@@ -17,7 +17,7 @@ from konik.sdk.cli.output import Format, Output, print_all, printable
 from konik.sdk.cli.requests import METHODS
 from konik.sdk.cli.searches import period
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import RequestError
+from konik.sdk.errors import PermissionDenied, RequestError
 
 
 def audit(
@@ -99,5 +99,10 @@ def _ms(moment: datetime | None) -> int | None:
 
 
 def _on_member_failure(node: str, error: RequestError | None) -> None:
+    if isinstance(error, PermissionDenied):
+        typer.echo(
+            printable(f"{node} refused: the audit trail covers all tenants, and needs an administrator"), err=True
+        )
+        return
     why = "cannot be reached" if error is None else f"returned an incomplete trail: {error.message}"
     typer.echo(printable(f"{node} {why}; records that only it has are missing"), err=True)

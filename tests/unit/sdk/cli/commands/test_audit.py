@@ -83,6 +83,7 @@ async def test_a_cluster_that_refuses_to_tell_is_an_error(nodes: Any, run: Any) 
     result = await run()
     assert result.exit_code == 1 and result.stdout == ""
     assert result.stderr.splitlines()[-1].startswith("konik audit: ") and "it says why" in result.stderr
+    assert "n1 refused" in result.stderr and "administrator" in result.stderr and "incomplete" not in result.stderr
 
 
 async def test_what_is_asked_for_reaches_the_nodes(nodes: Any, run: Any) -> None:

@@ -1,0 +1,78 @@
+"""Masks a form's own fields. They are stored without flags, so the workflow's version says which are masked."""
+
+import json
+
+from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.user_task_pb2 import UserTaskRun
+from konik.api.programs.exchanges import UNKNOWN
+from konik.api.programs.json_schema import has_keyword
+from konik.api.programs.notes import NOTES
+from konik.statemachine.context import Reader
+from konik.statemachine.plan import mask_tables
+from konik.statemachine.queries import schemas
+from konik.statemachine.rejection import Rejection
+from konik.statemachine.runs import people
+from konik.statemachine.storage.tables import NODE_RUNS, node_run_key
+from konik.statemachine.values.value import MASK
+
+_MASK_TABLES_SINCE, _NOTES_SINCE = 4, 6
+"""From these language versions on, a module lacks that part only if it would be empty."""
+
+
+class FormMasks:
+    """Masks the forms of one query in place, and analyses each graph node once."""
+
+    def __init__(self, reader: Reader) -> None:
+        self._reader = reader
+        self._unmasked: dict[tuple[bytes, str, str], set[str] | None] = {}
+
+    def hide_from_viewer(self, *tasks: UserTaskRun) -> None:
+        for task in tasks:
+            if people.is_viewer(self._reader, task):
+                self.hide(task, step_of(self._reader, task))
+
+    def hide(self, task: UserTaskRun, step: NodeRun) -> None:
+        if (
+            place := (step.wf_spec_id.SerializeToString(), step.thread_spec_name, step.node_name)
+        ) not in self._unmasked:
+            self._unmasked[place] = _unmasked_fields(self._reader, task, step) if step.node_name else set()
+        if (unmasked := self._unmasked[place]) is not None:
+            for values in (task.initial, task.results, *(x.saved.results for x in task.events if x.HasField("saved"))):
+                for name in set(values) - unmasked:
+                    values[name].CopyFrom(MASK)
+
+
+def step_of(reader: Reader, task: UserTaskRun) -> NodeRun:
+    """Returns an empty step if it was deleted. A form in the change feed can outlive its run, whose id is reused."""
+    step = reader.load(NODE_RUNS, node_run_key(reader.tenant, task.node_run_id))
+    return step if step is not None and step.user_task.user_task_run_id == task.id else NodeRun()
+
+
+def _unmasked_fields(reader: Reader, task: UserTaskRun, step: NodeRun) -> set[str] | None:
+    """Returns the fields that the workflow's version records as having no masked part. None stands for all."""
+    types = schemas.types_of_form(reader, task)
+    if (plan := types.plan) is None:
+        return set()
+    if not plan.spec.module:  # The builder cannot mask a form's field.
+        return None
+    language = plan.programs.module.definitions.language
+    if not types.fields or language < _MASK_TABLES_SINCE:
+        return set()
+    try:
+        schema = json.loads(schemas.of_form(reader, task, None)[0])
+        table = mask_tables.read(plan.programs.document)
+    except Rejection:
+        return set()
+    fields = {name for name, each in schema["properties"].items() if not has_keyword(schema, each, "x-masked")}
+    is_noted = NOTES in plan.programs.document or language >= _NOTES_SINCE
+    if table is None:  # No value that the code reads is masked.
+        is_read = plan.programs.output_type(step.thread_spec_name, step.node_name) != UNKNOWN
+        return fields if is_noted or is_read else set()
+    edges = plan.spec.thread_specs[step.thread_spec_name].nodes[step.node_name].outgoing_edges
+    outputs = [table.outputs.get(f"{step.thread_spec_name}/{edge.sink_node_name}", {}) for edge in edges]
+    if any(each.get("") for each in outputs):  # The whole answer is masked.
+        return set()
+    if is_noted or types.answer[1] not in table.declared:
+        return fields
+    # Before 0.6.0, only the graph node that reads the answer knows its masks.
+    return {name for name in fields if not all(each.get(f"{name}.", True) for each in outputs)}

@@ -1,0 +1,85 @@
+"""Who reads the masked fields of a form."""
+
+from dataclasses import dataclass, field
+from typing import Annotated
+
+import pytest
+
+from konik.api.pb.changes_pb2 import AwaitChangesRequest, PutSubscriptionRequest
+from konik.api.pb.forms_pb2 import GetFormRequest, ListAnswersRequest
+from konik.api.pb.queries_pb2 import ListNodeRunsRequest, ListUserTaskRunRequest, ListVariablesRequest, UserTaskRunList
+from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
+from konik.api.pb.security_pb2 import PutPrincipalRequest
+from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, SaveUserTaskRunProgressRequest
+from konik.sdk import Var, ask, workflow
+from konik.sdk.admin.roles import ROLES
+from konik.statemachine.rejection import Code
+from konik.statemachine.security.identity import CallerIdentity
+from konik.testing import Cluster
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*can read the masked data")
+
+RUN = {"id": "a"}
+WITH_FORMS = {"GetForm", "GetUserTaskRun", "ListUserTaskRuns", "AwaitChanges"}
+
+
+@dataclass
+class Reset:
+    note: str
+    pin: Annotated[str, Var(masked=True)]
+    delta: int = -5
+    tags: list[str] = field(default_factory=list)
+
+
+@workflow
+def reset(pin: Annotated[str, Var(masked=True)]) -> int:
+    return ask(Reset, group="credit", initial=Reset("proposed", pin, delta=7)).delta
+
+
+def answered():
+    cluster = Cluster(reset)
+    call = cluster.engine.call
+    for name, role in ROLES.items():
+        call("PutPrincipal", PutPrincipalRequest(id=f"/{name}", per_tenant_acls={"default": role.acls}))
+    call("PutSubscription", PutSubscriptionRequest(name="all"))
+    assert cluster.forms(cluster.start(reset.options(**RUN), "secret proposal"))
+    (form,) = cluster.engine.get("ListUserTaskRuns", ListUserTaskRunRequest(wf_run_id=RUN), UserTaskRunList).results
+    results = {"note": {"str": "public"}, "pin": {"str": "secret answer"}}
+    given = {"user_task_run_id": form.id, "user_id": "ada", "results": results}
+    call("SaveUserTaskRunProgress", SaveUserTaskRunProgressRequest(policy="IGNORE_CLAIM", **given))
+    call("CompleteUserTaskRun", CompleteUserTaskRunRequest(**given))
+    return cluster, form.id
+
+
+def read(cluster, groups, method, request):
+    caller = CallerIdentity("sam", tuple(groups.split()), is_login=True).pack()
+    result = cluster.engine.machine.query(method, "default", caller, request.SerializeToString())
+    assert result.code is Code.OK, result.message
+    return result.body
+
+
+def test_a_caller_that_only_views_a_form_gets_no_masked_value():
+    cluster, id = answered()
+    requests = {
+        "GetForm": GetFormRequest(user_task_run_id=id, with_json=True),
+        "GetUserTaskRun": id,
+        "ListUserTaskRuns": ListUserTaskRunRequest(wf_run_id=RUN),
+        "AwaitChanges": AwaitChangesRequest(name="all", after={"end_slot": 4096}),
+        "ListAnswers": ListAnswersRequest(),
+        "GetWfRun": id.wf_run_id,
+        "ListNodeRuns": ListNodeRunsRequest(wf_run_id=RUN),
+        "ListVariables": ListVariablesRequest(wf_run_id=RUN),
+    }
+    readers = "operator", "support supervisor", "support reviewer credit"
+    for groups in ("support", "auditor", "support reviewer", "support credit", *readers):
+        for method, request in requests.items():
+            body = read(cluster, groups, method, request)
+            assert (b"secret" in body) == (groups in readers and method in WITH_FORMS), (groups, method)
+            assert b"public" in body or method not in WITH_FORMS
+    cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=RUN))
+    assert b"secret" not in read(cluster, "support", "AwaitChanges", requests["AwaitChanges"])
+
+
+def test_an_omitted_field_is_listed_with_its_default():
+    (found,) = answered()[0].answers().forms
+    assert found.values == {"note": "public", "pin": "*****", "delta": -5, "tags": []}
