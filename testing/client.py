@@ -8,7 +8,7 @@ import functools
 import math
 from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
 from contextlib import closing
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any, Never, TypeVar, cast
 from uuid import uuid4
 
@@ -76,6 +76,9 @@ class EngineClient(Client):
         self._engine, self._adapt = engine, adapt
         self._has_random_run_ids = wants_random_run_ids()
         self._feed_readers.poll_interval_s = 0  # A pause would move the test's clock.
+
+    def _now(self) -> datetime:
+        return datetime.fromtimestamp(self._engine.now_ms / 1000, UTC)
 
     async def call(
         self,

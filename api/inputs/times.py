@@ -1,11 +1,14 @@
 """Parses points in time."""
 
 import re
+from calendar import monthrange
+from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
 
 from konik.api.inputs.quantities import parse_seconds
 
 _ADVICE = "write 2026-12-31T18:00, 2026-12-31T18:00+01:00, 30m ago, or Unix time in seconds or milliseconds"
+_FILTER_ADVICE = "write 7d, 30m ago, today, yesterday, 2026-12, 2026-12-31, 2026-12-31T18:00+01:00, or Unix time"
 
 _UNIX_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECONDS_BY_DIGITS = {10: 1000, 13: 1}
@@ -30,8 +33,11 @@ def parse_time(
     Accepts ISO 8601, Unix time, `now`, `30m ago` and `in 30m`. A time without an offset is in `zone`, by default the
     machine's. With `durations_are_past`, which suits search filters, `30m` means `30m ago`. A date without a time is
     the start of its day, or with `is_end` its last microsecond, so that a period includes its last day.
+    A filter also accepts `today`, `yesterday`, `1 Jan 2027`, and a month such as `2027-01`.
     """
     given = text.strip()
+    if durations_are_past and (day := _named_day(given, zone, is_end)):
+        given = day.isoformat()
     try:
         found = _absolute(given, zone, is_end) or _relative(given, durations_are_past)
         if found is not None:
@@ -42,7 +48,7 @@ def parse_time(
         raise ValueError(f"{text!r} is not a time: {error}") from None
     if re.match(r"\d\d?[-/.]\d\d?[-/.]\d", given):
         raise ValueError(f"{text!r} does not start with the year, so day and month are ambiguous; write 2026-12-31")
-    raise ValueError(f"{text!r} is not a time; {_ADVICE}")
+    raise ValueError(f"{text!r} is not a time; {_FILTER_ADVICE if durations_are_past else _ADVICE}")
 
 
 def parse_duration_or_time(text: str) -> timedelta | datetime:
@@ -80,9 +86,20 @@ def is_relative(text: str) -> bool:
 
 
 def is_whole_day(text: str) -> bool:
-    """Whether `parse_time` reads the text as a date without a time."""
+    """Whether `parse_time` reads a filter as a date or a month, without a time."""
     match = _CALENDAR.fullmatch(text.strip())
-    return match is not None and not match["clock"]
+    return not match["clock"] if match else _named_day(text.strip(), UTC, is_end=False) is not None
+
+
+def _named_day(given: str, zone: tzinfo | None, is_end: bool) -> date | None:
+    """A month stands for its first day, or with `is_end` for its last."""
+    if (days_ago := {"today": 0, "yesterday": 1}.get(given.lower())) is not None:
+        return datetime.now(zone).date() - timedelta(days=days_ago)
+    for spelling in "%Y-%m", "%b %Y", "%B %Y", "%d %b %Y", "%d %B %Y", "%d-%b-%Y", "%b %d %Y", "%B %d %Y":
+        with suppress(ValueError):
+            day = datetime.strptime(given.replace(",", " "), spelling).replace(tzinfo=zone).date()
+            return day.replace(day=monthrange(day.year, day.month)[1]) if is_end and "%d" not in spelling else day
+    return None
 
 
 def _iso_date(match: re.Match[str]) -> str:

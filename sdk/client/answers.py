@@ -58,8 +58,6 @@ def list_request(
 ) -> ListAnswersRequest:
     if "" in (user, workflow):  # The cluster would list all answers.
         raise ValueError(f"{'user' if user == '' else 'workflow'} is empty; pass a name, or leave it out")
-    if any(each is not None and each.utcoffset() is None for each in (since, until)):
-        raise ValueError("since and until need a time zone")
     return ListAnswersRequest(since=since, until=until, user_id=user, wf_spec_name=workflow)
 
 

@@ -2,7 +2,7 @@
 
 import random
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
-from datetime import datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeAlias, TypeVar, Unpack, overload
 from uuid import UUID
@@ -35,6 +35,7 @@ from konik.sdk.client import (
     inbox,
     incidents,
     open_forms,
+    periods,
     queues,
     standalone,
     start_batches,
@@ -573,7 +574,7 @@ class Client(Connection):
         groups: Sequence[str] | None = None,
         name: str | None = None,
         title: str | None = None,
-        due_before: datetime | None = None,
+        due_before: datetime | date | timedelta | None = None,
         limit: int = 50,
         after: str | None = None,
     ) -> InboxPage:
@@ -581,15 +582,16 @@ class Client(Connection):
 
         "mine" and "answered" are about `user`, and "groups" has the unclaimed forms of `groups`. Both default to the
         caller's. "open" has every open form that the caller may see, or only those of the given user and groups.
-        `title` matches any part of a title, in any letter case.
+        `title` matches any part of a title, in any letter case. A timedelta in `due_before` counts from now.
         """
+        due_before = periods.bound("due_before", due_before, self._now())
         return await inbox.page(self, inbox.list_request(box, user, groups, name, title, due_before), limit, after)
 
     async def answers(
         self,
         *,
-        since: datetime | None = None,
-        until: datetime | None = None,
+        since: datetime | date | timedelta | None = None,
+        until: datetime | date | timedelta | None = None,
         user: str | None = None,
         workflow: WorkflowFunction[..., Any] | str | None = None,
         limit: int = 50,
@@ -597,9 +599,11 @@ class Client(Connection):
     ) -> AnswerPage:
         """Returns a page of the forms that were answered from `since` on and before `until`, the latest first.
 
-        `user` is the name that was given or the authenticated caller, in any letter case.
+        `user` is the name that was given or the authenticated caller, in any letter case. A timedelta means that
+        long ago, and a date includes its whole day in this machine's time zone.
         """
         name = None if workflow is None else standalone.name_of(workflow)
+        since, until = periods.bounds(since, until, self._now())
         return await answers.page(self, answers.list_request(since, until, user, name), limit, after)
 
     async def form(self, id: str, *, user: str | None = None) -> FormDetails:
@@ -794,12 +798,17 @@ class Client(Connection):
         self,
         workflow: WorkflowFunction[..., Any] | str,
         *,
-        since: datetime | None = None,
-        until: datetime | None = None,
+        since: datetime | date | timedelta | None = None,
+        until: datetime | date | timedelta | None = None,
         version: str | None = None,
     ) -> StepTimes:
         """Returns how long runs stay at each step, from a random sample of those that started in the period."""
+        since, until = periods.bounds(since, until, self._now())
         return await step_times.read(self, standalone.name_of(workflow), since, until, version)
+
+    def _now(self) -> datetime:
+        """The test kit overrides this with its simulated time."""
+        return datetime.now(UTC)
 
     def changes(self, name: str, *, follow: bool = True) -> AsyncGenerator[Change]:
         """Yields the changes of a subscription that are not acknowledged: at least once, and in order for each run.

@@ -94,8 +94,6 @@ def list_request(
         raise TypeError(f"groups must be a list, such as [{groups!r}]")
     if user == "":  # The cluster would list the forms of everybody.
         raise ValueError("user is empty; pass a name, or None for the caller")
-    if due_before is not None and due_before.utcoffset() is None:
-        raise ValueError("due_before needs a time zone")
     if groups is not None and not groups:
         groups = [""]  # No form has this group. An empty list would stand for the default.
     return ListFormsRequest(

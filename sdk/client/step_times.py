@@ -10,7 +10,6 @@ from konik.sdk.errors import Unimplemented, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.registration.specs import version_text
 from konik.sdk.transport.interfaces import ApiClient
-from konik.sdk.values.codec.times import require_aware
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,7 +18,7 @@ class StepTime:
 
     `passed` runs have left the step, and `waiting` ones are at it. `median` and `p95` are of single `visits`, and are
     lower bounds if too few have finished. `total` is the time of all sampled runs, and the step with the most
-    `is_slowest`. `slowest_runs` maps up to ten run ids to their longest visit, the slowest first.
+    `is_slowest`. `slowest_runs` maps up to ten run ids to their total time at the step, the slowest first.
     """
 
     version: str
@@ -54,10 +53,7 @@ class StepTimes:
 async def read(
     client: ApiClient, workflow: str, since: datetime | None, until: datetime | None, version: str | None
 ) -> StepTimes:
-    request = pb.GetStepTimesRequest(wf_spec_name=workflow)
-    for bound, time in (request.earliest_start, since), (request.latest_start, until):
-        if time is not None:
-            bound.FromDatetime(require_aware(time))
+    request = pb.GetStepTimesRequest(wf_spec_name=workflow, earliest_start=since, latest_start=until)
     if version is not None:
         (id,) = await stored_versions(client, workflow, version)
         request.wf_spec_major_version, request.wf_spec_revision = id.major_version, id.revision

@@ -23,6 +23,9 @@ _WORD_VALUE: Final = re.compile(
 )
 """What a spreadsheet converts although it begins with a letter."""
 
+_ID_START: Final = re.compile(r"\d[-\d]*[a-z]+[-\d]+[a-z]", re.IGNORECASE)
+"""A word with two groups of letters. A number or a date has at most one: its exponent, or its month in any language."""
+
 _INNER_FORMULA: Final = re.compile(r'(?<=[;\t\n])(?=[ "]*[-+=@])')
 """A spreadsheet that expects semicolons or tabs overlooks the quotes, and begins a cell after each of these."""
 
@@ -65,7 +68,7 @@ def cell(value: Json) -> str:
         return ""
     text = value.replace("\r\n", "\n") if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
     text = _INNER_FORMULA.sub("'", _escaped(text[: _CELL_UNITS_MAX + 1]))
-    if not (text[0].isalpha() or text[0] in "{[") or _WORD_VALUE.fullmatch(text):
+    if not (text[0].isalpha() or text[0] in "{[" or _ID_START.match(text)) or _WORD_VALUE.fullmatch(text):
         text = f"'{text}"
     if len(units := text.encode("utf-16-le")) > 2 * _CELL_UNITS_MAX:
         text = units[: 2 * _CELL_UNITS_MAX].decode("utf-16-le", "ignore") + "… (cut: export JSON lines for all of it)"

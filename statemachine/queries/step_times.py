@@ -117,18 +117,20 @@ def _order(step: StepTime) -> tuple[int, int, str, str]:
 
 
 def _step_time(step: bytes, ordered: Sequence[_Stay], runs: Sequence[RunVisits]) -> StepTime:
+    totals, waiting = _ms_by_run(ordered), {each.run for each in ordered if each.is_waiting}
     found = StepTime(
         passed=len({each.run for each in ordered if not each.is_waiting}),
-        waiting=len({each.run for each in ordered if each.is_waiting}),
+        waiting=len(waiting),
         visits=len(ordered),
         median=_percentile(ordered, 0.5),
         p95=_percentile(ordered, 0.95),
-        total_ms=_total_ms(ordered),
+        total_ms=sum(totals.values()),
     )
     found.MergeFromString(step)
-    longest = {each.run: each for each in ordered}
-    for each in sorted(longest.values(), reverse=True)[: limits.SLOWEST_RUNS_MAX]:
-        found.slowest_runs.add(wf_run_id=runs[each.run].wf_run_id, ms=each.ms, is_waiting=each.is_waiting)
+    for run in sorted(totals, key=lambda run: (totals[run], run in waiting, run), reverse=True)[
+        : limits.SLOWEST_RUNS_MAX
+    ]:
+        found.slowest_runs.add(wf_run_id=runs[run].wf_run_id, ms=totals[run], is_waiting=run in waiting)
     return found
 
 
@@ -146,10 +148,11 @@ def _percentile(ordered: Sequence[_Stay], share: float) -> StepTime.Percentile:
     return StepTime.Percentile(ms=ordered[-1].ms, is_lower_bound=True)
 
 
-def _total_ms(stays: Iterable[_Stay]) -> int:
-    """Adds up the time during which each run had at least one of these visits."""
-    total_ms, covered_ms = 0, defaultdict[int, int](int)
+def _ms_by_run(stays: Iterable[_Stay]) -> dict[int, int]:
+    """Returns the time during which each run had at least one of these visits."""
+    total_ms, covered_ms = defaultdict[int, int](int), defaultdict[int, int](int)
     for ms, _, run, start_ms in sorted(stays, key=lambda each: each.start_ms):
-        if (added_ms := min(ms, start_ms + ms - covered_ms[run])) > 0:
-            total_ms, covered_ms[run] = total_ms + added_ms, start_ms + ms
+        end_ms = max(covered_ms[run], start_ms + ms)
+        total_ms[run] += min(ms, end_ms - covered_ms[run])
+        covered_ms[run] = end_ms
     return total_ms

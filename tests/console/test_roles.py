@@ -139,6 +139,7 @@ def test_a_manager_sees_the_times_that_were_skipped(visit, images):
     expect(region(page, "Graph").get_by_role("button", name="form sign")).to_contain_text("median: 20 min · p95: 3 h")
     look_at_both_widths(page, images / "step-times.png")
 
+    expect(region(page, "Time by step")).to_contain_text("in total")
     slowest.click()
     runs = region(page, "Step").get_by_role("listitem")
     expect(runs).to_contain_text(["1 d 6 h"] * 10)

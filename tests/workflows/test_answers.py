@@ -208,6 +208,38 @@ def test_an_export_has_each_answer_once_and_reports_its_progress(office, monkeyp
         assert list(line) == list(rows[0])
 
 
+def test_a_generated_id_is_exported_as_it_is():
+    id = "01a2d97ce0237c11b5f0a3d2e4c6b798"
+    for text in (id, f"{id}_child", f"{id}~0-1~17", "550e8400-e29b-41d4-a716-446655440000"):
+        assert read(text) == text
+    for text in ("0012", "12e345", "1e-5", "1dec2027", "1-Okt-27", "1jan27 5pm", "2027-01-01T10:00Z", "(5)", "$5"):
+        assert read(text) == f"'{text}"
+
+
+def test_the_suffix_chooses_the_default_format(office, monkeypatch, tmp_path):
+    connect(monkeypatch, office)
+    for name, options, is_json in ("a.jsonl", (), True), ("b.JSON", (), True), ("c.jsonl", ("--format=csv",), False):
+        konik("form", "export", "--to", str(tmp_path / name), *options)
+        assert (tmp_path / name).read_bytes().startswith(b"{") == is_json
+
+
+def test_an_empty_result_says_what_is_searched(office, monkeypatch, tmp_path):
+    connect(monkeypatch, office)
+    for command, user in product((["answers"], ["export", f"--to={tmp_path}/a", "--force"]), ("ad", "ada")):
+        assert ("whole name" in konik("form", *command, "--user", user).stderr) == (user == "ad")
+
+
+def test_a_bound_is_a_datetime_a_date_or_a_timedelta(office):
+    day, recently = office.now.astimezone().date(), timedelta(seconds=90)
+    assert runs(office, since=recently) == runs(office, since=day, until=day)[:2] == ["007", "d"]
+    assert runs(office, until=recently) == list("cba") and not runs(office, since=day + timedelta(days=1))
+    assert office.step_times(dated, since=timedelta(hours=1), until=day).runs == 1
+    assert office.inbox(due_before=day).forms == office.inbox(due_before=-recently).forms == []
+    for wrong, error in ("7d", TypeError), (-recently, ValueError), (office.now.replace(tzinfo=None), ValueError):
+        with pytest.raises(error, match="since"):
+            office.answers(since=wrong)
+
+
 def test_the_command_lists_answers(office, monkeypatch):
     connect(monkeypatch, office)
     printed = konik("form", "answers", "--limit", "3")

@@ -173,7 +173,8 @@ def test_filters_fill_a_page_although_the_cluster_ends_its_own_early(office, mon
     page = office.inbox(title="LOAN C")
     assert [each.title for each in page.forms] == ["Loan claimed", "Loan colleague"]
     assert (page.next, page.count, page.is_count_capped) == (None, 7, True)
-    assert runs(office, due_before=page.forms[0].due) == "foreign slash direct"
+    for due in page.forms[0].due, page.forms[0].due - office.now:
+        assert runs(office, due_before=due) == "foreign slash direct"
     assert runs(office, name="terms") == "terms"
 
 

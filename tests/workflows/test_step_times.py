@@ -13,6 +13,7 @@ from konik.sdk.cli.main import app
 from konik.statemachine import limits
 from konik.testing import Cluster
 from konik.testing.client import finish
+from tests.unit.sdk.cli.terminal import connect, konik
 
 MINUTE = timedelta(minutes=1)
 
@@ -151,6 +152,20 @@ def test_each_caught_timeout_is_a_visit():
     cluster.start(reminding)
     cluster.skip(10 * MINUTE)
     assert [(each.visits, each.median) for each in cluster.step_times(reminding).steps] == [(3, MINUTE)]
+
+
+def test_a_loop_and_its_runs_are_ranked_by_their_totals(monkeypatch):
+    @workflow
+    def looping(rounds: int, length: int) -> None:
+        for _ in range(rounds):
+            sleep(length * MINUTE)
+
+    cluster = connect(monkeypatch, Cluster(looping))
+    cluster.start(looping.options(id="often"), 3, 1)
+    cluster.start(looping.options(id="once"), 1, 2)
+    cluster.skip(10 * MINUTE)
+    table = konik("steps", "looping", "--times").stdout
+    assert all(each in table for each in ("total", "5 min in 4 visits", "often  3 min\n  once  2 min"))
 
 
 def test_large_histories_shrink_the_sample(monkeypatch):

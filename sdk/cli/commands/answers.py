@@ -30,6 +30,8 @@ Until = Annotated[str | None, typer.Option(metavar="TIME", help="Only answers be
 Person = Annotated[str | None, typer.Option(help="Only answers of this user or caller, in any letter case.")]
 Workflow = Annotated[str | None, typer.Option(help="Only answers in this workflow.")]
 
+_USER_HINT = "--user needs the whole name, as `konik form answers` shows it."
+
 
 class FileFormat(StrEnum):
     CSV = "csv"
@@ -54,6 +56,8 @@ def list_answers(
     print_all(Format.JSON if is_json else output, documents, lambda: _table(page.forms) if page.forms else "no answers")
     if page.next is not None:
         typer.echo("There may be earlier answers. Raise --limit, or use `konik form export`.", err=True)
+    if user and not page.forms:
+        typer.echo(_USER_HINT, err=True)
 
 
 def export(
@@ -62,8 +66,13 @@ def export(
     user: Person = None,
     workflow: Workflow = None,
     file_format: Annotated[
-        FileFormat, typer.Option("--format", case_sensitive=False, help="CSV for spreadsheets, or exact JSON lines.")
-    ] = FileFormat.CSV,
+        FileFormat | None,
+        typer.Option(
+            "--format",
+            case_sensitive=False,
+            help="CSV for spreadsheets, or exact JSON lines (default: by the file's suffix, or CSV).",
+        ),
+    ] = None,
     to: Annotated[
         Path | None,
         typer.Option(dir_okay=False, help="The file, which appears once it is complete (default: standard output)."),
@@ -74,10 +83,14 @@ def export(
 ) -> None:
     """Export answered forms as CSV or JSON lines."""
     request = _request(since, until, user, workflow)
-    request.format = request.CSV if file_format is FileFormat.CSV else request.JSON_LINES
+    if file_format is None and to is not None and to.suffix.lower() in (".jsonl", ".ndjson", ".json"):
+        file_format = FileFormat.JSONL
+    request.format = request.JSON_LINES if file_format is FileFormat.JSONL else request.CSV
     with nullcontext(sys.stdout.buffer) if to is None else atomic_file(to, replace=force) as file:
         total = ask_cluster(server, certificates, lambda client: _write(client, request, file))
     typer.echo(f"exported {counted(total, 'answer')}", err=True)
+    if user and not total:
+        typer.echo(_USER_HINT, err=True)
 
 
 async def _write(client: Client, request: ListAnswersRequest, file: BinaryIO) -> int:

@@ -152,7 +152,13 @@ def find_runs(
     if matches := found.results[:limit]:
         print_all(Format.JSON if as_json else output, map(as_dict, matches), lambda: _matches(matches))
     elif not found.incomplete:
-        typer.echo("No id, searchable input or searchable variable starts with this text.", err=True)
+        typer.echo(
+            "No id, searchable input or searchable variable starts with this text. "
+            "Later words do not match, and * is no wildcard.\n"
+            "By default, inputs are a workflow's first 8 strings or ids, and a job's first 2 str or int arguments. "
+            'Choose others for new runs with @workflow(searchable=["order.number"]), or try `konik list JOB --where`.',
+            err=True,
+        )
     if len(found.results) > limit:
         typer.echo("More runs match. Give more text, or raise --limit.", err=True)
     if found.incomplete:

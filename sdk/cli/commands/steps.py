@@ -13,6 +13,7 @@ from rich.text import Text
 from konik.sdk.cli.commands.runs import Since, Until
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.output import Format, Output, Watch, print_all, print_one, watch
+from konik.sdk.cli.previews import counted
 from konik.sdk.cli.searches import period
 from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.cli.values import duration
@@ -88,16 +89,18 @@ def _count_table(counts: list[StepCount]) -> RenderableType:
 def _time_table(times: StepTimes) -> RenderableType:
     if not times.runs:
         return "no stored run has started in this period"
-    table = _columns("passed", "waiting", "median", "p95")
+    table = _columns("passed", "waiting", "median", "p95", "total")
     notes = [f"Counts and times are of {times.sampled:,} of {'about ' * times.is_estimate}{times.runs:,} runs."]
     if times.truncated:
         notes.append(f"Some steps of {times.truncated:,} of them are left out, because their histories are long.")
     for each in times.steps:
         median, p95 = _time(each.median, each.median_is_lower_bound), _time(each.p95, each.p95_is_lower_bound)
         cells = each.version, each.step, each.place, f"{each.passed:,}", f"{each.waiting:,}", median, p95
-        table.add_row(*map(Text, cells), style="bold" if each.is_slowest else None)
+        table.add_row(*map(Text, cells), _time(each.total), style="bold" if each.is_slowest else None)
         if each.is_slowest:
-            notes.append(f"Most time goes to {each.step}{each.place and f' ({each.place})'}. Its slowest runs:")
+            total = f"{_time(each.total)} in {counted(each.visits, 'visit')}"
+            notes.append(f"Most time goes to {each.step}{each.place and f' ({each.place})'}: {total}.")
+            notes.append("Its slowest runs, by their total time at this step:")
             notes += [f"  {id}  {_time(took)}" for id, took in each.slowest_runs.items()]
     return Group(table, *map(Text, notes))
 

@@ -32,8 +32,9 @@ function sampleText({ wfRuns = "0", isEstimate, sampled = 0, truncated }: StepTi
   return `Counts and times are of ${basis}.${truncated ? ` Of ${runsText(truncated)}, only the latest steps count.` : ""}`;
 }
 
-function markOf({ passed = 0, waiting, median, p95, isSlowest }: StepTime): Mark {
-  const counts = `${passed} passed${waiting ? `, ${waiting} waiting` : ""}`;
+function markOf({ passed = 0, waiting = 0, visits = 0, median, p95, isSlowest }: StepTime): Mark {
+  const repeats = visits > passed + waiting ? `, ${visits.toLocaleString()} visits` : "";
+  const counts = `${passed} passed${waiting ? `, ${waiting} waiting` : ""}${repeats}`;
   const times = `median: ${lasted(median)} · p95: ${lasted(p95)}`;
   return {
     mood: isSlowest ? "still slowest" : undefined,
@@ -105,7 +106,7 @@ function Ranking({ of: steps, choose }: { of: StepTime[]; choose: (step: StepTim
               {step.isSlowest && <span class="status">slowest</span>}
               <span class="share" style={{ "--share": `${(100 * totalOf(step)) / (totalOf(steps[0]!) || 1)}%` }} />
               <span class="faint">
-                {markOf(step).caption} · {markOf(step).badges}
+                {duration(totalOf(step))} in total · {markOf(step).caption} · {markOf(step).badges}
               </span>
             </button>
           </li>
@@ -126,14 +127,17 @@ function SlowestRuns({ of: step, close }: { of: StepTime; close: () => void }) {
         </button>
       </h2>
       <Facts>
+        <Fact name="Total">{duration(totalOf(step))}</Fact>
         <Fact name="Median">{lasted(median)}</Fact>
         <Fact name="p95">{lasted(p95)}</Fact>
         <Fact name="Passed">{passed}</Fact>
         <Fact name="Waiting">{waiting}</Fact>
       </Facts>
-      {visits > passed + waiting && <p class="faint">The times are of {visits.toLocaleString()} rounds or branches.</p>}
+      {visits > passed + waiting && (
+        <p class="faint">Median and p95 are of {visits.toLocaleString()} rounds or branches.</p>
+      )}
       {p95?.isLowerBound && <p class="faint">Too many runs still wait here, so a time with ≥ will grow.</p>}
-      <h3>The slowest runs of the sample</h3>
+      <h3>The slowest runs of the sample, by total time here</h3>
       <ul class="entries slow-runs">
         {step.slowestRuns?.map(({ wfRunId, ms, isWaiting }) => (
           <li key={idText(wfRunId)}>

@@ -10,6 +10,7 @@ from konik.api.inputs.cron_steps import step_warnings
 from konik.api.inputs.times import parse_time
 from konik.sdk import WorkflowError, workflow
 from konik.sdk.cli.commands import audit
+from konik.sdk.cli.searches import period
 from konik.sdk.resources import time_zones
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
@@ -65,6 +66,17 @@ def test_a_bulk_job_is_not_widened_and_says_so(cluster):
 @pytest.mark.parametrize("command", ["list", "audit"])
 def test_a_period_that_ends_before_it_starts_is_refused(cluster, command):
     assert "is after --until" in konik(command, "--since", "1h", "--until", "2h", code=2).stderr
+
+
+def test_a_period_takes_named_days_and_months(cluster):
+    for text in ("1 Jan 2027", "january 1, 2027", "01-JAN-2027"):
+        assert period(text, text) == period("2027-01-01", "2027-01-01")
+    for text in ("2028-02", "Feb 2028"):
+        assert period(text, text) == period("2028-02-01", "2028-02-29")
+    before, (start, end) = datetime.now(UTC), period("Yesterday", "today", UTC)
+    assert start.hour == 0 and start + timedelta(days=1) <= datetime.now(UTC) and before <= end
+    for text in ("1 Jan", "1 Jan 27", "2027-13", "30 Feb 2027"):
+        assert "7d" in konik("list", "--since", text, code=2).stderr
 
 
 def test_a_day_whose_midnight_a_clock_change_skips_or_repeats_is_whole():

@@ -118,5 +118,5 @@ async def test_a_record_is_a_line_for_people_and_an_object_for_programs(nodes: A
 
 
 async def test_a_time_that_is_none_is_refused(run: Any) -> None:
-    result = await run("--since", "yesterday")
-    assert result.exit_code == 2 and "yesterday" in result.stderr
+    result = await run("--since", "lately")
+    assert result.exit_code == 2 and "lately" in result.stderr

@@ -52,6 +52,15 @@ async def test_find_shows_what_matched_and_what_is_left_out(nodes):
     assert [json.loads(line)["run"]["id"]["id"] for line in lines.stdout.splitlines()] == ["a", "b"]
 
 
+async def test_find_without_a_match_says_what_is_searched(nodes):
+    async def serve(request, context):
+        return b""
+
+    nodes[0].answers["FindRuns"] = serve
+    done = await asyncio.to_thread(CliRunner().invoke, app, ["find", "ada*", "--server", nodes[0].address])
+    assert not done.stdout and "wildcard" in done.stderr and "@workflow(searchable=" in done.stderr
+
+
 async def test_a_failed_request_shows_the_content_of_its_failure(nodes):
     failure = {"classes": ["TooMany"], "text": "too-many", "content": to_value({"fee": 9})}
     answers = {
