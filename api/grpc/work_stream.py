@@ -39,6 +39,8 @@ PATH: Final = f"/{DESCRIPTOR.services_by_name['Worker'].full_name}/{METHOD}"
 
 PEER: Final = "konik-peer"
 """The response header from which a worker learns whether it is behind a proxy."""
+FLUSH: Final = ("konik-flush", "1")
+"""The request header that asks for an empty first response. With TLS, nginx holds headers back until data follows."""
 
 POLL, REPORT = "PollTask", "ReportTask"
 """The methods that this stream replaces. A caller needs the permissions for both."""
@@ -78,6 +80,8 @@ class WorkHandler:
             if refusal is not None:
                 return refusal
         await context.send_initial_metadata(((PEER, context.peer()),))  # tells the worker that it is authorised
+        if FLUSH in tuple(context.invocation_metadata() or ()):
+            await context.write(b"")
         return await _Work(self._serving, by, context, self._streams, self._lag).hold(requests)
 
 

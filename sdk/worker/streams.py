@@ -37,6 +37,9 @@ REPORTS_MAX = 500
 # How long a node may take to end a half-closed stream before the worker cancels it.
 HALF_CLOSE_MAX_S = 2.0
 
+FLUSH = ("konik-flush", "1")
+"""Asks the node for an empty first response, which makes a proxy pass the response headers on."""
+
 KEEPALIVE_S, SILENT_KEEPALIVES = 2.0, 5
 """Behind a proxy, a stream ends when its node has been silent during so many. A blocked event loop costs only one."""
 
@@ -199,7 +202,7 @@ class WorkStream:
         method: Any = self._client.channel(self.address).stream_stream(
             WORK, WorkRequest.SerializeToString, WorkResponse.FromString
         )
-        call = method(metadata=await self._client.metadata())
+        call = method(metadata=(*await self._client.metadata(), FLUSH))
         while_open: list[asyncio.Task[None] | asyncio.TimerHandle] = [asyncio.create_task(self._keep_alive(call))]
         try:
             peer = by_key(await call.initial_metadata()).get(PEER)  # The node has accepted the stream.
@@ -210,7 +213,10 @@ class WorkStream:
                 while_open += [asyncio.create_task(self._write(call)), lasts]
                 self._owner.on_stream_change()
             while isinstance(answer := await call.read(), WorkResponse):  # Anything else is EOF.
-                self._backoffs, self._silent_keepalives = backoffs(self._client.chance), 0
+                self._silent_keepalives = 0
+                if not answer.ListFields():  # The node may still refuse the first request.
+                    continue
+                self._backoffs = backoffs(self._client.chance)
                 if answer.mailbox:
                     await self._pulses.start(answer.mailbox)
                 self._on_response(answer)

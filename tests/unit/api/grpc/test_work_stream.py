@@ -12,6 +12,7 @@ from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId, WfRunId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.worker_pb2 import WorkRequest, WorkResponse
+from konik.sdk.worker.streams import FLUSH
 from konik.statemachine.entry import Cancellation, ok, refused
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.tables import task_run_key
@@ -61,6 +62,12 @@ async def how_it_ends(call):
 async def test_a_worker_is_let_in_before_it_says_anything(client):
     call = client.work()
     await asyncio.wait_for(call.initial_metadata(), 5)
+    call.cancel()
+
+
+async def test_data_follows_the_headers_so_that_a_proxy_forwards_them(client):
+    call = client.work(metadata=[FLUSH])
+    assert await asyncio.wait_for(call.read(), 5) == b""
     call.cancel()
 
 
