@@ -13,7 +13,7 @@ from konik.api.programs.json_schema import DIALECT, NamedSchemas, Property, Sche
 from konik.api.programs.notes import BLANK, Notes
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.loader import Loaded, load
-from konik.sdk.compiler.module import content_type
+from konik.sdk.compiler.translation.module import content_type
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration.job_types import ClassTable

@@ -25,43 +25,34 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import dump
-from konik.sdk.compiler import catalog, decimals, graph, ir, sent_values, zones
-from konik.sdk.compiler.children import Traits, compiling, descendants, is_for_parent
-from konik.sdk.compiler.constant_listing import constant_lines
-from konik.sdk.compiler.constructs import (
-    awaitables,
-    blocks,
-    calls,
-    compensation,
-    deadlines,
-    forms,
-    imports,
-    members,
-    names,
-    omitted,
-    patterns,
-    restarts,
-    semaphores,
-    task_scopes,
-)
-from konik.sdk.compiler.constructs.concurrency import exit_step
-from konik.sdk.compiler.constructs.functions import new_scope
-from konik.sdk.compiler.factory_digests import factory_digests
-from konik.sdk.compiler.identity import Identities
-from konik.sdk.compiler.input_index import input_index
+from konik.sdk.compiler import catalog, ir
+from konik.sdk.compiler.checks import sent_values
+from konik.sdk.compiler.checks.identity import Identities
+from konik.sdk.compiler.checks.shared_state.write_guards import add_guards
+from konik.sdk.compiler.codegen import decimals, graph
+from konik.sdk.compiler.codegen.constant_listing import constant_lines
+from konik.sdk.compiler.codegen.factory_digests import factory_digests
+from konik.sdk.compiler.codegen.input_index import input_index
+from konik.sdk.compiler.codegen.mask_table import mask_table
+from konik.sdk.compiler.codegen.notes import with_notes
+from konik.sdk.compiler.codegen.restart_digests import restart_digests
+from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_scopes
+from konik.sdk.compiler.constructs.common import names
+from konik.sdk.compiler.constructs.common.functions import new_scope
+from konik.sdk.compiler.constructs.python import blocks, calls, imports, members, omitted, patterns
+from konik.sdk.compiler.constructs.steps import compensation, deadlines, forms, restarts
+from konik.sdk.compiler.constructs.steps.concurrency import exit_step
 from konik.sdk.compiler.ir import Place, Thread, Variable
-from konik.sdk.compiler.libraries import refusing_at_users_line
-from konik.sdk.compiler.mask_table import mask_table
-from konik.sdk.compiler.masking import holds_mask
-from konik.sdk.compiler.module import Module, content_type, unique
-from konik.sdk.compiler.notes import with_notes
-from konik.sdk.compiler.omissions import Omissions, further_refusals
-from konik.sdk.compiler.operands import Known
-from konik.sdk.compiler.restart_digests import restart_digests
 from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
-from konik.sdk.compiler.translator import IMPORT_IT, Activation, Context, Crash, Translator
+from konik.sdk.compiler.translation import zones
+from konik.sdk.compiler.translation.children import Traits, compiling, descendants, is_for_parent
+from konik.sdk.compiler.translation.libraries import refusing_at_users_line
+from konik.sdk.compiler.translation.masking import holds_mask
+from konik.sdk.compiler.translation.module import Module, content_type, unique
+from konik.sdk.compiler.translation.omissions import Omissions, further_refusals
+from konik.sdk.compiler.translation.operands import Known
+from konik.sdk.compiler.translation.translator import IMPORT_IT, Activation, Context, Crash, Translator
 from konik.sdk.compiler.types import is_exception_class, unwrapped
-from konik.sdk.compiler.write_guards import add_guards
 from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure

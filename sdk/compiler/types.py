@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import date, time, timedelta, tzinfo
 from decimal import Decimal
-from typing import Annotated, Any, Literal, TypeGuard, Union
+from typing import Annotated, Any, Literal, TypeGuard, Union, get_type_hints
 from uuid import UUID
 
 from konik.sdk.values.markers import marking_in, marking_of
@@ -116,3 +116,11 @@ def named(annotation: Annotation) -> str:
     """The annotation as a user would write it."""
     is_class = isinstance(annotation, type) and not typing.get_args(annotation)
     return annotation.__name__ if is_class else str(annotation)
+
+
+def hints_of(function: object) -> dict[str, Annotation]:
+    """A function's annotations as hints. Those that cannot be evaluated give none."""
+    try:
+        return get_type_hints(function, include_extras=True)
+    except Exception:  # An annotation can be any expression.
+        return {}

@@ -3,7 +3,7 @@
 A parent starts the current version of a declared child, so the owner's deploy checks it like any parent with
 `version="current"`. Programs also write `...` for "do nothing". A declaration is therefore registered, as a
 *placeholder*, while the cluster has no other code of that name. A parent that uses a placeholder's result fails at
-that call (`sdk/compiler/constructs/declared_results.py`).
+that call (`sdk/compiler/constructs/steps/declared_results.py`).
 """
 
 import ast

@@ -1,4 +1,4 @@
-"""Decides whether two versions restart alike, in arguments and time. See `sdk/compiler/restart_digests.py`."""
+"""Decides whether two versions restart alike, in arguments and time. See `sdk/compiler/codegen/restart_digests.py`."""
 
 import json
 from collections.abc import Container

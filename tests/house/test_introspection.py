@@ -13,7 +13,7 @@ EXCEPTIONS = {
     # The name of a folder that `konik worker` does not import.
     "sdk/cli/sources.py": {"-packages"},
     # Release 0.4.0 has stored these digests.
-    "sdk/compiler/factory_digests.py": {"getclosurevars"},
+    "sdk/compiler/codegen/factory_digests.py": {"getclosurevars"},
     # Released programs depend on these checks, also for functions without a source file.
     "sdk/released_bytecode.py": {"import dis", "co_code", "co_consts", "co_names"},
     # It tests whole code objects for equality, to prove that a file is the one that Python has loaded.

@@ -5,7 +5,7 @@ from tests.mutants.mutant import Mutant
 ENGINE = "konik.statemachine.engines.python"
 BLOCKS, STALLS = (f"{ENGINE}.live.{each}" for each in ("control.blocks", "repairs.stalls"))
 IDLENESS, LOCKS = (f"{ENGINE}.live.control.{each}" for each in ("idleness", "locks"))
-UNDO = "konik.sdk.compiler.constructs.compensation"
+UNDO = "konik.sdk.compiler.constructs.steps.compensation"
 TEST = "workflows/test_locks.py::test_"
 
 MUTANTS = (

@@ -14,7 +14,7 @@ MUTANTS = (
     ),
     Mutant(
         "only coroutines go unguarded across an await",
-        "konik.sdk.compiler.write_guards",
+        "konik.sdk.compiler.checks.shared_state.write_guards",
         "counts_coroutines or not each.is_asyncio",
         "counts_coroutines",
         "workflows/branches/test_aliases.py::test_a_coroutine_is_still_guarded_against_the_other_branches_of_parallel",
@@ -28,7 +28,7 @@ MUTANTS = (
     ),
     Mutant(
         "masked stays masked: in a caught exception",
-        "konik.sdk.compiler.masking",
+        "konik.sdk.compiler.translation.masking",
         "[_Flow(target, sources) for target in targets]",
         "[]",
         SECRETS + "[caught]",

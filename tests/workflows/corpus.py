@@ -19,7 +19,7 @@ from types import FunctionType
 from konik.sdk import WorkflowError, WorkflowSyntaxError
 from konik.sdk.compiler.compiled import compile_source
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, source_of
-from konik.sdk.compiler.translator import Crash
+from konik.sdk.compiler.translation.translator import Crash
 from konik.sdk.source_files import SourceLost
 from konik.testing.engine import Engine
 

@@ -7,7 +7,7 @@ import traceback
 import pytest
 
 from konik.sdk import WorkflowSyntaxError
-from konik.sdk.compiler import translator
+from konik.sdk.compiler.translation import translator
 from konik.testing import Cluster
 from tests.workflows.python import module_of
 

@@ -7,7 +7,7 @@ import pydantic
 import pytest
 
 from konik.sdk import WorkflowSyntaxError
-from konik.sdk.compiler.constructs import built_ins
+from konik.sdk.compiler.constructs.python import built_ins
 from konik.testing import Cluster
 from tests.workflows import corpus
 from tests.workflows.generated.comparison import load

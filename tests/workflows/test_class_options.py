@@ -18,8 +18,8 @@ import pydantic
 import pytest
 
 from konik.sdk import WorkflowSyntaxError
-from konik.sdk.compiler import class_options
-from konik.sdk.compiler.class_options import OPTIONS, options_in
+from konik.sdk.compiler.checks import class_options
+from konik.sdk.compiler.checks.class_options import OPTIONS, options_in
 from konik.sdk.values.annotations import PORTABLE, unportable_constraints
 from konik.testing import Cluster
 from tests.workflows.python import both_outcomes, module_of, outcomes_for_each

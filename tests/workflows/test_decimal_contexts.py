@@ -8,7 +8,7 @@ from decimal import Decimal
 import pytest
 
 from konik.sdk import WorkflowSyntaxError, task, workflow
-from konik.sdk.compiler import decimals
+from konik.sdk.compiler.codegen import decimals
 from konik.sdk.resources.machine_version import with_language
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import link_module

@@ -7,8 +7,9 @@ import pytest
 
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import parse_block, parse_functions
-from konik.sdk.compiler import catalog, translator
-from konik.sdk.compiler.constructs import blocks, calls, operators
+from konik.sdk.compiler import catalog
+from konik.sdk.compiler.constructs.python import blocks, calls, operators
+from konik.sdk.compiler.translation import translator
 from konik.sdk.resources.machine_version import LANGUAGE
 from konik.statemachine.programs.library.attributes import TYPES
 from konik.statemachine.programs.library.tables import LIBRARIES

@@ -2,7 +2,7 @@
 
 import pytest
 
-from konik.sdk.compiler import libraries
+from konik.sdk.compiler.translation import libraries
 from tests.workflows.values import assert_refused, assert_same, flow_of
 
 CHOICES = """

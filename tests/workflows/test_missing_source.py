@@ -7,7 +7,7 @@ from types import ModuleType
 import pytest
 
 from konik.sdk import WorkflowSyntaxError
-from konik.sdk.compiler.constructs.options import is_assigned_by
+from konik.sdk.compiler.constructs.python.options import is_assigned_by
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.values.records import record_of
 from konik.sdk.values.schema import has_constant_default

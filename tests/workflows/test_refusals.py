@@ -29,7 +29,7 @@ from konik.sdk import (
     wait_until,
     workflow,
 )
-from konik.sdk.compiler.constructs.refusals import refusal_of
+from konik.sdk.compiler.constructs.common.refusals import refusal_of
 from tests.workflows.generated.comparison import load
 
 

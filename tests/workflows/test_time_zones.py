@@ -9,7 +9,7 @@ import pytest
 import tzdata
 
 from konik.sdk import sleep, workflow
-from konik.sdk.compiler import zones
+from konik.sdk.compiler.translation import zones
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import fingerprints
 from konik.sdk.registration.zone_rules import Zones

@@ -1,4 +1,4 @@
-"""The rules of the named time zones that a module carries. `sdk/compiler/zones.py` writes them.
+"""The rules of the named time zones that a module carries. `sdk/compiler/translation/zones.py` writes them.
 
 Hosts have different time zone data, so programs use no other. A datetime stores the offset that it had when it was
 made (`Zone`), so it keeps its instant when a migration brings other rules.

@@ -6,7 +6,7 @@ import pytest
 
 from konik.sdk import workflow
 from konik.sdk.compiler import compiled
-from konik.sdk.compiler.constructs import bound_calls
+from konik.sdk.compiler.constructs.steps import bound_calls
 from konik.testing import Cluster
 from tests.samples import sample
 from tests.workflows.branches.library import flow_of, same_as_python

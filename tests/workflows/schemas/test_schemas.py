@@ -25,8 +25,8 @@ from konik.api.programs.notes import Notes
 from konik.sdk import Multiline, Sealed, ValueConversionError, Var, ask, task, to_value, workflow
 from konik.sdk.cli.commands.schema import schema_of_workflow
 from konik.sdk.client.open_forms import FormId
-from konik.sdk.compiler.module import Module
-from konik.sdk.compiler.notes import with_notes
+from konik.sdk.compiler.codegen.notes import with_notes
+from konik.sdk.compiler.translation.module import Module
 from konik.sdk.registration.workflows import fingerprints
 from konik.statemachine.plan.notes import checked_notes
 from konik.statemachine.programs.codec import Codec

@@ -10,7 +10,7 @@ import json
 import uuid
 import warnings
 
-from konik.sdk.compiler.zones import with_zones
+from konik.sdk.compiler.translation.zones import with_zones
 from konik.sdk.resources.machine_version import LANGUAGE, with_language
 from konik.statemachine.programs.errors import Error
 from konik.statemachine.programs.meter import Meter

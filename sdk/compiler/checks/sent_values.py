@@ -1,0 +1,214 @@
+"""Warns of values that lose their class or their mask when they leave a workflow, or that are masked too late.
+
+It reads the expression that is sent, with its parts. A variable stands for an expression only if that is its one value.
+"""
+
+from collections import defaultdict
+from collections.abc import Container, Iterator, Mapping
+from typing import Any
+
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.ir import Variable
+from konik.sdk.compiler.source import Source
+from konik.sdk.compiler.translation.masking import is_masked_whole
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.types import Annotation, class_of, element_of, hints_of, item_of
+from konik.sdk.values import narrowing, schema
+from konik.sdk.values.losses import JSON_SCALARS, NATIVE, losses_in, lost_class
+from konik.sdk.values.records import is_record, record_of
+from konik.sdk.values.type_json import ModuleTypes
+from konik.sdk.values.type_tree import UNKNOWN, ArrayOf, DictOf, RecordRef, Type, without_none
+
+_SENDING = frozenset({"task", "run_child_wf", "send_event", "throw_event", "exit"})
+
+
+def check(source: Source, to: Translator, inputs: Container[Variable]) -> None:
+    """The masks must be solved."""
+    values = _Values(to, inputs)
+    for step in (each for each in values.steps if each.node.WhichOneof("node") in _SENDING):
+        messages = [
+            loss
+            for each in step.arguments
+            for loss in values.losses(each.code, values.types.parse(each.type), set(), NATIVE)
+        ]
+        if child := to.definitions.children.get(step.node.run_child_wf.wf_spec_name):
+            hints = hints_of(child.function)
+            messages += [
+                f"{field} may hold masked data, which {child.name} would show. Mask that field, or all of {name!r}"
+                for name, assignment in step.node.run_child_wf.inputs.items()
+                for each in step.arguments
+                if each.field is assignment and schema.is_masked(hints.get(name, object))
+                for field in values.exposed_fields(each.code, hints[name], set())
+            ]
+        for message in messages:
+            if isinstance(place := step.refuse(message), SyntaxError):
+                to.warnings.add((place.filename or "", place.lineno or 1, message))
+            else:
+                to.warn(source.tree, f"in a result, {message}", source)
+    assigned = [(name, code) for each, name in to.masking.names.items() for code in to.masking.values_of(each)]
+    for name, code in assigned + to.masking.arguments:
+        for origin in values.readable_sources(code, set()):
+            to.warn(source.tree, f"{name} is masked, but every reader sees its value in {origin}", source)
+
+
+class _Values:
+    def __init__(self, to: Translator, inputs: Container[Variable]) -> None:
+        self._to, self._inputs = to, inputs
+        self.types = ModuleTypes(to.module.classes)
+        self.steps: list[ir.Step] = []
+        self._assigned = defaultdict[Variable, list[Expression]](list)
+        self._assigned_fields = defaultdict[Variable, dict[str, Expression]](dict)
+        for node in (node for thread in to.threads for node in walker.walk_values(thread.body)):
+            match node:
+                case ir.Step():
+                    self.steps.append(node)
+                case tree.Assign(Variable() as variable, value) | tree.Let(Variable() as variable, value):
+                    self._assigned[variable].append(value)
+                case tree.Assign(tree.Attribute(Variable() as variable, field), value):
+                    self._assigned_fields[variable][field] = value
+                case _:
+                    pass
+
+    def _origins(self, code: walker.Code, role: object, seen: set[tuple[int, str]]) -> Iterator[walker.Code]:
+        """The expression, and those that it takes its value from. Each is visited once in a role."""
+        pending, name = [code], repr(role)
+        while pending:
+            if (key := (id(each := pending.pop()), name)) in seen:
+                continue
+            seen.add(key)
+            yield each
+            match ir.built(each):
+                case Variable() as variable if variable not in self._inputs and len(self._assigned[variable]) == 1:
+                    pending += self._assigned[variable]
+                case (
+                    ir.Sensitivity(inner)
+                    | tree.Let(_, inner)
+                    | tree.SharedConstant(_, inner)
+                    | tree.Item(tree.TupleDisplay([*_, inner]), -1)
+                ):
+                    pending.append(inner)
+                case tree.Choose(_, then, otherwise):
+                    pending += then, otherwise
+                case tree.OrOp(choices):
+                    pending += choices
+                case _:
+                    pass
+
+    def _type_of(self, code: walker.Code) -> Annotation:
+        if isinstance(code, Variable):
+            return code.type
+        return narrowing.class_of(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
+
+    def losses(
+        self, code: walker.Code, wanted: Type, seen: set[tuple[int, str]], kept: tuple[type, ...] = ()
+    ) -> Iterator[str]:
+        """`wanted` is the declared type. A scalar other than `Any` loses nothing."""
+        key, item = _parts(wanted := without_none(wanted))
+        for each in self._origins(code, wanted, seen) if wanted == "any" or not isinstance(wanted, str) else ():
+            if class_of(self._type_of(each)) not in kept:
+                yield from _losses_of_type(self._type_of(each), wanted)
+            parts: list[tuple[walker.Code, Type]] = []
+            match ir.built(each), wanted:
+                case _, "any" if isinstance(each, ir.Constant):
+                    yield from losses_in(each.value, Any)
+                case _, ArrayOf("list", "any") | DictOf("any" | "str", "any") if isinstance(each, ir.Constant):
+                    yield from losses_in(each.value, list if key == UNKNOWN else dict)
+                case tree.DictDisplay() | tree.Comprehension("dict") as display, _:
+                    for pair in (x for x in walker.children(display) if isinstance(x, tree.Pair)):
+                        yield from _lost_key(self._type_of(pair.key), key)
+                        parts.append((pair.value, item))
+                case tree.Display(elements), _:
+                    parts = [(element, item) for element in elements]
+                case tree.BuiltInCall("dict", _, keywords), _:
+                    parts = [(element, item) for element in keywords.values()]
+                case tree.Comprehension(_, element), _:
+                    parts = [(element, item)]
+                case _, RecordRef(id) if wanted == RecordRef(id):  # It has no type arguments and no subclasses.
+                    given, fields = _fields_set_by(each), self.types.classes[id].fields
+                    parts = [(given[field.python_name], field.type) for field in fields if field.python_name in given]
+                case _:
+                    pass
+            for part, declared in parts:
+                yield from self.losses(part, declared, seen)
+
+    def readable_sources(self, code: walker.Code, seen: set[tuple[int, str]]) -> Iterator[str]:
+        """Describes where the value has entered the run without a mask, and how to add one."""
+        for each in () if self._to.masking.is_masked(code) else self._origins(code, None, seen):
+            match each:
+                case Variable() if each in self._inputs:
+                    yield f"the input {each.name!r}. Mask that parameter or its field"
+                case str() if each:
+                    yield "the compiled code. Read a secret in a @task"
+                case ir.Output():
+                    yield "the step or the event that it comes from. Mask that task's result or that event's type"
+                case tree.Attribute(owner) | tree.Item(owner):
+                    yield from self.readable_sources(owner, seen)
+                case _:
+                    pass
+
+    def exposed_fields(self, code: walker.Code, annotation: Annotation, seen: set[tuple[int, str]]) -> Iterator[str]:
+        """A child workflow trusts the unmasked fields of a record that has masked ones."""
+        if is_masked_whole(annotation) or not is_record(kind := class_of(annotation)):
+            return
+        fields = record_of(kind).fields
+        for each in self._origins(code, kind, seen):
+            given = dict.fromkeys(fields, each.given) if isinstance(each, ir.Output) else _fields_set_by(each)
+            if isinstance(each, Variable):
+                given = self._assigned_fields[each]
+            for name in given.keys() & fields.keys():
+                if schema.is_masked(fields[name].type):
+                    yield from self.exposed_fields(given[name], fields[name].type, seen)
+                elif self._to.masking.is_masked(given[name]):
+                    yield f"{kind.__name__}.{name}"
+
+
+def _fields_set_by(code: walker.Code) -> Mapping[str, Expression]:
+    match ir.built(code):
+        case (
+            tree.New(_, fields)
+            | tree.Restore(_, fields)
+            | tree.Validate(_, fields)
+            | tree.MethodCall(_, "_replace", _, fields)
+        ):
+            return dict(fields)
+        case tree.BuiltInCall("dataclasses.replace" | "attrs.evolve" | "msgspec.structs.replace", _, fields):
+            return dict(fields)
+        case tree.MethodCall(
+            _, "model_copy", _, {"update": tree.DictDisplay(pairs) | ir.Constant(tree.DictDisplay(pairs))}
+        ):
+            return {each.key: each.value for each in pairs if isinstance(each.key, str)}
+        case _:
+            return {}
+
+
+def _parts(type: Type) -> tuple[Type, Type]:
+    """The declared types of a collection's keys and items."""
+    match type:
+        case "any":
+            return "any", "any"
+        case DictOf(key, item):
+            return key, item
+        case ArrayOf(_, item):
+            return UNKNOWN, item
+        case _:
+            return UNKNOWN, UNKNOWN
+
+
+def _lost_key(annotation: Annotation, wanted: Type) -> Iterator[str]:
+    if wanted == "any" and (kind := class_of(annotation)) not in (None, str):
+        yield lost_class(kind, is_key=True)
+
+
+def _losses_of_type(annotation: Annotation, wanted: Type) -> Iterator[str]:
+    kind, (key, item) = class_of(annotation), _parts(wanted := without_none(wanted))
+    if kind is None or kind in JSON_SCALARS or item == UNKNOWN:
+        return
+    if issubclass(kind, Mapping):
+        yield from _lost_key(element_of(annotation), key)
+        yield from _losses_of_type(item_of(annotation, None), item)
+    elif wanted == "any" and kind is not list:
+        yield lost_class(kind)
+    else:
+        yield from _losses_of_type(element_of(annotation), item)

@@ -1,0 +1,1 @@
+"""Checks of the variables and objects that concurrent branches and handlers share."""

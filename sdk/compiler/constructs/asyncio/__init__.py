@@ -1,0 +1,1 @@
+"""asyncio's coroutines, tasks and semaphores, which are built from Konik's steps."""

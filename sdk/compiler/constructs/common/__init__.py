@@ -1,0 +1,1 @@
+"""Names, arguments and helper functions, which all other constructs use."""

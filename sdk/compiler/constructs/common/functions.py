@@ -1,0 +1,264 @@
+"""Helper functions. A step-free one becomes a function of the module. One with steps is inlined at each call."""
+
+import ast
+import inspect
+import sys
+import sysconfig
+from collections.abc import Mapping
+from dataclasses import dataclass
+from types import FunctionType
+from typing import Any
+
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
+from konik.sdk.compiler.constructs.common.names import declare, nested_hints
+from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
+from konik.sdk.compiler.translation.envelopes import mismatch
+from konik.sdk.compiler.translation.masking import is_masked_whole
+from konik.sdk.compiler.translation.module import unique
+from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
+from konik.sdk.compiler.translation.translator import Activation, Context, NeedsInlining, Translator, expression
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, hints_of, is_logger
+from konik.sdk.errors import WorkflowError
+from konik.sdk.source_files import Definition
+
+
+@dataclass(frozen=True, eq=False)
+class _Identity:
+    """Makes any object part of a dict key."""
+
+    value: object
+
+    def __hash__(self) -> int:
+        return id(self.value)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _Identity) and other.value is self.value
+
+
+def is_users(function: FunctionType, to: Translator) -> bool:
+    """Whether the function is the user's own code, and not that of Python or of a library."""
+    package = str(function.__module__).partition(".")[0]
+    # The workflow's own package may be installed among the libraries too.
+    if package == str(to.context.scope.source.function.__module__).partition(".")[0]:
+        return True
+    libraries = (sysconfig.get_path("purelib"), sysconfig.get_path("platlib"))
+    return package not in (*sys.stdlib_module_names, "konik") and not function.__code__.co_filename.startswith(
+        libraries
+    )
+
+
+def new_scope(
+    source: Source, syntax: Definition, parent: Scope | None, thread: ir.Thread | None, prefix: str = ""
+) -> Scope:
+    bindings = bindings_of(body_of(syntax))
+    bindings.update(parameters_of(syntax))
+    return Scope(source, bindings, parent, thread, prefix)
+
+
+def source_at(function: FunctionType, node: ast.AST, to: Translator) -> Source:
+    """The source of a function that is called at `node`."""
+    try:
+        source = source_of(function)
+    except WorkflowError as error:
+        raise to.refuse(node, str(error)) from None
+    _refuse_recursion(source.tree, node, to)
+    to.definitions.sources.append(source)
+    return source
+
+
+def _refuse_recursion(syntax: Definition, node: ast.AST, to: Translator) -> None:
+    if any(each.tree is syntax for each in to.context.calls):
+        name = getattr(syntax, "name", "the lambda")
+        raise to.refuse(node, f"{name} calls itself, and recursion is not supported. Write a loop, or make it a @task")
+
+
+def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
+    source, hints = source_at(function, node, to), hints_of(function)
+    bound = bind(signature_of(function), arguments, node, to)
+    for name, operand in bound.items():
+        if hints.get(name) not in (Any, object) and (problem := mismatch(type_of(operand), hints.get(name))):
+            raise to.refuse(node, f"{name!r} of {function.__name__} {problem}")
+    static = {
+        name: each for name, each in bound.items() if isinstance(each, Known) and not to.module.is_data(each.value)
+    }
+    # A closure reads the workflow's variables, which a function of the module cannot see.
+    has_closure = any(isinstance(each.value, Closure) for each in static.values())
+    # Only an inlined function knows which of its parameters stand for refused code.
+    has_unknown = any(isinstance(each, Computed) and to.omissions.is_unknown(each.code) for each in bound.values())
+    has_logger = any(is_logger(type_of(each)) for each in bound.values())
+    id = None if has_closure or has_logger or (has_unknown and to.context.thread) else function_id(source, static, to)
+    if id is None:
+        return _inline(source, source.tree, None, bound, hints, node, to)
+    codes = {name: to.code(each, node) for name, each in bound.items() if name not in static}
+    for name in sorted(to.module.mutated[id]):
+        to.mutate(codes[name], codes, node)
+    if to.omissions.is_unknown(to.module.functions[id].body):
+        to.omissions.unknown.add(result := to.local())
+        return Computed(result)
+    return Computed(tree.FunctionCall(id, [], codes), hints.get("return"))
+
+
+def function_id(source: Source, static: Mapping[str, Known], to: Translator) -> str | None:
+    """Adds a step-free function to the module, specialised for its compile-time arguments. None if it has steps."""
+    key = (source.function, *((name, _Identity(each.value)) for name, each in static.items()))
+    if key not in to.module.function_ids:
+        try:
+            to.module.function_ids[key] = _add_function(source, static, to)
+        except NeedsInlining:
+            to.module.function_ids[key] = None
+    return to.module.function_ids[key]
+
+
+def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -> str:
+    scope, hints = new_scope(source, source.tree, None, None), hints_of(source.function)
+    scope.names.update(static)
+    parameters = {name: scope.variable(name) for name in parameters_of(source.tree) if name not in static}
+    for name, variable in parameters.items():
+        variable.type = hints.get(name)
+        variable.assigned_types.append(variable.type)
+    body: ir.Block = []
+    outer, accesses = to.context, len(to.accesses)
+    to.context = Context(scope, None, body, (*outer.calls, Activation(source.tree)))
+    try:
+        to.statements(body_of(source.tree))
+    finally:
+        to.context = outer
+    id = unique(source.function.__qualname__.rpartition("<locals>.")[2], to.module.functions)
+    to.module.functions[id] = tree.FunctionDefinition(list(parameters), body)
+    if is_masked_whole(hints.get("return")):
+        to.masking.declared.add(to.masking.result_of(id))
+        to.masking.names[to.masking.result_of(id)] = f"{source.function.__name__}()"
+    mutated = {each.variable for each in to.accesses[accesses:] if each.is_mutation}
+    to.module.mutated[id] = {name for name, variable in parameters.items() if variable in mutated}
+    return id
+
+
+def _inline(
+    source: Source,
+    syntax: Definition,
+    parent: Scope | None,
+    bound: Mapping[str, Operand],
+    hints: Mapping[str, Annotation],
+    node: ast.AST,
+    to: Translator,
+) -> Operand:
+    thread, inlined = to.require_thread(), ir.Inlined()
+    result, function = to.temporary(hints.get("return")), getattr(syntax, "name", "")
+    if is_masked_whole(result.type):
+        to.masking.declared.add(result)
+        to.masking.names[result] = f"{function}()"
+    scope = new_scope(source, syntax, parent, thread, prefix=f"{result.name}.")
+    activation = Activation(syntax, inlined, result, site=(node, to.context.scope.source))
+    for name, operand in bound.items():
+        if isinstance(operand, Known) and _stays_known(operand, name, scope, syntax, to):
+            scope.names[name] = operand
+            continue
+        variable = scope.variable(name)
+        variable.type = type_of(operand)
+        variable.assigned_types.append(variable.type)
+        if name in hints and not is_logger(variable.type):
+            declare(variable, hints[name], to, function)
+        to.assign(variable, to.code(operand, node))
+    if others := [scope.prefix + name for name in scope.bindings if name not in bound]:
+        to.emit(tree.Forget(others))  # an earlier call may have left values in them
+        thread.forgotten.update(others)
+    calls = (*to.context.calls, activation)
+    changes = {"can_return": True, "in_loop": False, "item": None, "is_conditional": False, "awaited": None}
+    with to.within(scope=scope, block=inlined.body, calls=calls, **changes):
+        to.statements(body_of(syntax))
+        to.assign(result, None)
+    to.emit(inlined)
+    to.announce()
+    return Computed(result, result.type)
+
+
+def _stays_known(argument: Known, name: str, scope: Scope, syntax: Definition, to: Translator) -> bool:
+    """A constant argument needs no variable unless the function can assign to its parameter."""
+    is_shared = any(isinstance(each, ast.Nonlocal) and name in each.names for each in ast.walk(syntax))
+    # The parameter itself is one binding. A mutable constant needs a variable, so that all its uses see one object.
+    is_constant = scope.bindings[name] == 1 and not is_shared and isinstance(argument.value, IMMUTABLE)
+    return is_constant or not to.module.is_data(argument.value)
+
+
+def call_closure(closure: Closure, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
+    """A call of a function or lambda that is defined inside the workflow. It shares its names, so it is inlined."""
+    _refuse_recursion(closure.tree, node, to)
+    bound = bind(_signature(closure, to), arguments, node, to)
+    with to.within(scope=closure.scope):
+        # Only masks count. The other types of a nested function are inferred from each call.
+        masks = {name: hint for name, hint in nested_hints(closure.tree, to).items() if is_masked_whole(hint)}
+    match body_of(closure.tree):
+        case [ast.Return(value=ast.expr() as value)]:
+            found = _inline_expression(closure, value, bound, masks, node, to)
+            if "return" in masks and isinstance(found, Computed):
+                to.masking.declared.add(result := to.local())
+                to.masking.names[result] = f"{getattr(closure.tree, 'name', '')}()"
+                return Computed(ir.last_of(to.let(result, found.code), result), found.type)
+            return found
+        case _:
+            return _inline(closure.scope.source, closure.tree, closure.scope, bound, masks, node, to)
+
+
+def _inline_expression(
+    closure: Closure,
+    value: ast.expr,
+    bound: Mapping[str, Operand],
+    masks: Mapping[str, Annotation],
+    node: ast.AST,
+    to: Translator,
+) -> Operand:
+    """A function that only returns an expression stays an expression, so it can be a sort key."""
+    scope = new_scope(closure.scope.source, closure.tree, closure.scope, None, prefix=f"%{next(to.numbers)}.")
+    assignments: list[Expression] = []
+    for name, operand in bound.items():
+        if isinstance(operand, Known) and _stays_known(operand, name, scope, closure.tree, to):
+            scope.names[name] = operand
+        else:
+            scope.variable(name).type = type_of(operand)
+            if name in masks:
+                declare(scope.variable(name), masks[name], to, getattr(closure.tree, "name", ""))
+            assignments.append(to.let(scope.variable(name), to.code(operand, node)))
+    calls = (*to.context.calls, Activation(closure.tree, site=(node, to.context.scope.source)))
+    is_raced = node in to.context.raced and not isinstance(closure.tree, ast.AsyncFunctionDef)
+    with to.collecting(scope=scope, calls=calls, awaited=None, raced=_alternatives(value) if is_raced else ()) as steps:
+        found = expression(value, to)
+    if steps:
+        to.store_locals(scope)
+        to.emit(*(tree.Do(each) for each in assignments), *steps)
+    if steps or not assignments:
+        return found
+    return Computed(ir.last_of(*assignments, to.code(found, value)), type_of(found))
+
+
+def _alternatives(value: ast.expr) -> tuple[ast.expr, ...]:
+    return (*_alternatives(value.body), *_alternatives(value.orelse)) if isinstance(value, ast.IfExp) else (value,)
+
+
+def _signature(closure: Closure, to: Translator) -> inspect.Signature:
+    given, kinds = closure.tree.args, inspect.Parameter
+
+    def parameter(name: ast.arg, kind: Any, default: ast.expr | None = None) -> inspect.Parameter:
+        if default is None:
+            return inspect.Parameter(name.arg, kind)
+        with to.collecting(scope=closure.scope):
+            found = expression(default, to)
+            if not isinstance(found, Known):
+                raise to.refuse(
+                    default,
+                    "a default value of a nested function must be a constant. Remove the default, and pass the "
+                    "argument in each call",
+                )
+        return inspect.Parameter(name.arg, kind, default=found)
+
+    positional = [*given.posonlyargs, *given.args]
+    defaults = [*[None] * (len(positional) - len(given.defaults)), *given.defaults]
+    found = [
+        parameter(name, kinds.POSITIONAL_OR_KEYWORD, each) for name, each in zip(positional, defaults, strict=True)
+    ]
+    found += [parameter(given.vararg, kinds.VAR_POSITIONAL)] if given.vararg else []
+    keywords = zip(given.kwonlyargs, given.kw_defaults, strict=True)
+    found += [parameter(name, kinds.KEYWORD_ONLY, each) for name, each in keywords]
+    return inspect.Signature(found + ([parameter(given.kwarg, kinds.VAR_KEYWORD)] if given.kwarg else []))

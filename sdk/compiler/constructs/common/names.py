@@ -1,0 +1,290 @@
+"""Names, attributes and items: reading them, and assigning to them."""
+
+import ast
+import enum
+import inspect
+import types
+from contextlib import suppress
+from typing import Any, Final, get_args, get_origin, get_type_hints
+
+from konik.api.programs import tree
+from konik.api.programs.tree import Assignable, Expression
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.checks.class_options import metaclass_method
+from konik.sdk.compiler.constructs.common import tables
+from konik.sdk.compiler.ir import Variable
+from konik.sdk.compiler.source import parameters_of
+from konik.sdk.compiler.translation.masking import is_masked_whole
+from konik.sdk.compiler.translation.module import content_type
+from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, type_of
+from konik.sdk.compiler.translation.translator import IMPORT_IT, MODULE_STATE, MemberUse, Translator, expression
+from konik.sdk.compiler.translation.uses import Operation
+from konik.sdk.compiler.types import (
+    IMMUTABLE,
+    Annotation,
+    class_of,
+    common,
+    element_of,
+    hints_of,
+    is_exception_class,
+    item_of,
+    unwrapped,
+)
+from konik.sdk.errors import WorkflowSyntaxError
+from konik.sdk.language.forms import Answer
+from konik.sdk.language.primitives import Failure
+from konik.sdk.released_bytecode import names_in
+from konik.sdk.source_files import Definition
+from konik.sdk.values import schema
+from konik.sdk.values.records import is_record, library_of, record_of
+
+
+@expression.register
+def _(node: ast.Name, to: Translator) -> Operand:
+    scope = to.context.scope.owner_of(node.id)
+    if scope is None:
+        outside = to.context.scope.source.outside
+        if node.id not in outside:
+            raise to.refuse(node, f"name {node.id!r} is not defined. Define it, or import it")
+        return to.known(outside[node.id])
+    if node.id in scope.expired:
+        raise to.refuse(node, scope.expired[node.id])
+    found = scope.names.get(node.id)
+    if isinstance(found, Known):
+        return found
+    variable = scope.variable(node.id)
+    to.access(variable, node)
+    return Computed(variable, variable.type)
+
+
+@expression.register
+def _(node: ast.Attribute, to: Translator) -> Operand:
+    return attribute(expression(node.value, to), node.attr, node, to)
+
+
+def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Operand:
+    # The compiler would read such a property once, and every run would get that value.
+    if isinstance(owner, Known) and _varies(owner.value, name) and to.module.is_data(owner.value):
+        owner = Computed(to.code(owner, node), type_of(owner))
+    if isinstance(owner, Known):
+        with to.inspecting(node):
+            return to.known(getattr(owner.value, name))
+    tables.refuse_member(owner, name, node, to)
+    to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
+    code, annotation = tree.Attribute(owner.code, name), _attribute_type(class_of(owner.type), name)
+    if class_of(owner.type) is Answer and name == "value":
+        annotation = next(iter(get_args(unwrapped(owner.type))), None)
+    is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
+    # A field's own annotation then decides its mask, so one masked field does not mask the record's other fields.
+    if is_field and isinstance(owner.code, Variable | ir.Sensitivity) and not is_masked_whole(owner.type):
+        return Computed(ir.Sensitivity(code, schema.is_masked(annotation)), annotation)
+    return Computed(code, annotation)
+
+
+_CLOCKS = frozenset({"now", "utcnow", "today"})
+
+
+def _varies(owner: object, name: str) -> bool:
+    """Whether this is a property that reads a clock or a random number, so that a run must call it."""
+    member = inspect.getattr_static(type(owner), name, None)
+    if not isinstance(member, property) or not inspect.isfunction(member.fget) or not is_record(type(owner)):
+        return False
+    try:
+        first, second = getattr(owner, name), getattr(owner, name)
+        is_changing = isinstance(first, IMMUTABLE) and first != second
+    except Exception:  # Reading it once more reports that.
+        return False
+    return is_changing or not _CLOCKS.isdisjoint(names_in(member.fget.__code__))
+
+
+def _attribute_type(kind: type[object] | None, name: str) -> Annotation:
+    if kind is None:
+        return None
+    if issubclass(kind, Failure) and name == "content":
+        return content_type(kind)
+    if is_record(kind) and name in record_of(kind).fields:
+        return record_of(kind).fields[name].type
+    member = inspect.getattr_static(kind, name, None)
+    return hints_of(member.fget).get("return") if isinstance(member, property) else None
+
+
+def evaluate(annotation: ast.expr, to: Translator) -> Annotation:
+    """The type that an annotation names, also if parts of it are quoted. None for a plain `Final`."""
+    outside = dict(to.context.scope.source.outside)
+    holder = type("Holder", (), {"__annotations__": {"it": ast.unparse(annotation)}})
+    try:
+        found: Any = get_type_hints(holder, outside, outside, include_extras=True)["it"]
+    except Exception as error:  # An annotation can be any expression.
+        raise to.refuse(annotation, f"the annotation cannot be read: {error}. {IMPORT_IT}") from error
+    if found is Final:
+        return None
+    return get_args(found)[0] if get_origin(found) is Final else found
+
+
+def nested_hints(syntax: Definition, to: Translator) -> dict[str, Annotation]:
+    """Like `hints_of`, for a function that is defined in the current scope."""
+    written = {
+        each.arg: each.annotation for each in (*syntax.args.posonlyargs, *syntax.args.args, *syntax.args.kwonlyargs)
+    }
+    hints: dict[str, Annotation] = {}
+    for name, annotation in (written | {"return": getattr(syntax, "returns", None)}).items():
+        if annotation is not None:
+            with suppress(WorkflowSyntaxError):
+                hints[name] = evaluate(annotation, to)
+    return hints
+
+
+@expression.register
+def _(node: ast.Subscript, to: Translator) -> Operand:
+    owner, index = subscript(node, to)
+    if isinstance(owner, Known) and isinstance(index, Known):
+        with to.inspecting(node), suppress(LookupError, TypeError):  # The run raises these, if it gets here.
+            return to.known(owner.value[index.value])  # type: ignore[index]
+    if isinstance(owner, Known) and isinstance(owner.value, enum.EnumType):
+        refuse_metaclass(owner.value, "__getitem__", node, to)
+        return Computed(tree.Item(tree.ClassObject(to.class_id(owner.value, node)), to.code(index, node)), owner.value)
+    owner, is_slice = tables.as_value(owner, node, to), isinstance(node.slice, ast.Slice)
+    kind = type_of(owner) if is_slice else item_of(type_of(owner), index.value if isinstance(index, Known) else None)
+    container, key = to.code(owner, node.value), to.code(index, node.slice)
+    if not is_slice:
+        to.use(Operation.HASH, node, type_of(index), operands=[container, key])
+    return Computed(tree.Item(container, key), kind)
+
+
+def refuse_metaclass(kind: type, method: str, node: ast.AST, to: Translator) -> None:
+    if metaclass_method(kind, method) is not None:
+        message = f"{type(kind).__name__} has its own {method}, which a workflow cannot run. Move this into a @task"
+        raise to.refuse(node, message)
+
+
+def subscript(node: ast.Subscript, to: Translator) -> tuple[Operand, Operand]:
+    """The container and the index."""
+    if not isinstance(node.slice, ast.Slice):
+        owner, index = to.operands([node.value, node.slice])
+        return owner, index
+    bounds = (node.slice.lower, node.slice.upper, node.slice.step)
+    owner, *given = to.operands([node.value, *filter(None, bounds)])
+    return owner, Computed(tree.SliceIndex(*(to.code(given.pop(0) if each else NONE, node) for each in bounds)))
+
+
+# Targets
+
+
+def target(node: ast.expr, given: Expression, annotation: Annotation, to: Translator) -> Assignable:
+    """The target of an assignment that receives `given`, a value of the annotation's type."""
+    match node:
+        case ast.Name():
+            return to.bind(assigned(node.id, annotation, node, to), given, replaces=True)
+        case ast.Tuple(elts=parts) | ast.List(elts=parts):
+            hints = (item_of(annotation, index) for index in range(len(parts)))
+            return tree.Unpack([target(part, given, hint, to) for part, hint in zip(parts, hints, strict=True)])
+        case ast.Starred():
+            return tree.StarTarget(target(node.value, given, list, to))
+        case ast.Attribute():
+            return part_target(node, expression(node.value, to), None, given, to)
+        case ast.Subscript():
+            return part_target(node, *subscript(node, to), given, to)
+        case _:
+            raise AssertionError(f"{ast.dump(node)} is no target")
+
+
+def part_target(
+    node: ast.expr, owner: Operand, index: Operand | None, given: Expression, to: Translator
+) -> tree.Item | tree.Attribute | tree.OwnAttribute:
+    """An attribute or item as a target."""
+    if isinstance(owner, Known):
+        raise to.refuse(node, MODULE_STATE)
+    if index is not None:
+        key = to.code(index, node)
+        to.mutate(owner.code, [key, given], node)
+        if not isinstance(getattr(node, "slice", None), ast.Slice):
+            to.use(Operation.HASH, node, type_of(index))
+        return tree.Item(owner.code, key)
+    assert isinstance(node, ast.Attribute)
+    if _is_initialized(node, to):
+        to.mutate(owner.code, given, node)
+        return tree.OwnAttribute(owner.code, node.attr)
+    kind = class_of(owner.type)
+    if is_exception_class(kind):
+        raise to.refuse(node, "only __init__ can set an attribute of an exception. Raise a new one")
+    if is_record(kind) and not record_of(kind).is_changeable:
+        if not record_of(kind).is_frozen:
+            raise to.refuse(node, f"{kind.__name__} validates assignments, which a workflow cannot. Assign in a @task")
+        copier = "model_copy(update=…)" if library_of(kind) == "pydantic" else "dataclasses.replace()"
+        raise to.refuse(node, f"{kind.__name__} is frozen. Make a changed copy with {copier}")
+    if is_record(kind) and isinstance(inspect.getattr_static(kind, node.attr, None), property):
+        raise to.refuse(node, "property setters are not supported. Call a method, or assign to the field")
+    to.members.append(MemberUse(node.attr, owner.type, None, node, to.context.scope.source))
+    to.mutate(owner.code, given, node)
+    to.use(Operation.ASSIGNMENT, node, owner.type)
+    return tree.Attribute(owner.code, node.attr)
+
+
+def _is_initialized(node: ast.Attribute, to: Translator) -> bool:
+    """Whether the target is `self.name` in the `__init__` of an exception. Refuses a name with a special meaning."""
+    source, name = to.context.scope.source, node.attr
+    kind = to.module.initializers.get(source.function)
+    if kind is None or not isinstance(node.value, ast.Name) or node.value.id != parameters_of(source.tree)[0]:
+        return False
+    member = inspect.getattr_static(kind, name, None)
+    # A name in `__slots__` is a data descriptor too, but it stores its value like a plain attribute.
+    is_slot = isinstance(member, types.MemberDescriptorType) and member.__objclass__.__module__ != "builtins"
+    is_reported = issubclass(kind, Failure) and name in ("name", "message", "content")
+    if is_reported or name.startswith("__") or (inspect.isdatadescriptor(member) and not is_slot):
+        raise to.refuse(
+            node, f"{kind.__name__}.{name} is not a plain attribute, so a workflow cannot set it. Use another name"
+        )
+    return True
+
+
+def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -> Variable:
+    """The variable of a name that is being assigned."""
+    scope = to.context.scope.owner_of(name)
+    if scope is None:
+        raise to.refuse(node, MODULE_STATE)
+    # The compiler resolves such a name, so it could not tell which meaning the name has after this assignment.
+    if isinstance(scope.names.get(name), Known) and (to.context.is_conditional or scope is not to.context.scope):
+        raise to.refuse(node, one_meaning(name))
+    scope.expired.pop(name, None)
+    variable = scope.variable(name)
+    if tables.functions_of(annotation):  # A call needs all that were assigned, whatever the variable's annotation says.
+        variable.type = tables.joined(variable.type, annotation, to)
+        variable.assigned_types = [variable.type]
+    elif not variable.is_annotated:
+        variable.assigned_types.append(annotation)
+        variable.type = common(variable.assigned_types)
+    to.access(variable, node, is_change=True)
+    return variable
+
+
+def declare(variable: Variable, annotation: Annotation, to: Translator, function: str = "") -> None:
+    """`function` has the variable. By default it is the helper that is being translated, if any."""
+    variable.type, variable.is_annotated = annotation, True
+    if schema.is_masked(annotation):
+        to.masking.declared.add(variable)
+        if is_masked_whole(annotation) or not is_record(class_of(annotation)):
+            function = function or "".join(getattr(each.tree, "name", "") for each in to.context.calls[1:][-1:])
+            to.masking.names[variable] = f"{function}.{variable.name.rpartition('.')[2]}".lstrip(".")
+
+
+def one_meaning(name: str) -> str:
+    return (
+        f"{name!r} names a task, function or class, so it must not depend on the run. Instead of assigning it, make "
+        "the call in each branch of the `if`"
+    )
+
+
+def loop_target(node: ast.expr, iterable: Operand, code: Expression, to: Translator) -> Assignable:
+    """The target of a `for`."""
+    annotation = type_of(tables.as_value(iterable, node, to))
+    hint = iterable.value if isinstance(iterable, Known) and isinstance(iterable.value, enum.EnumType) else None
+    message = "the target of a loop cannot contain a step. Assign in the loop's body"
+    return to.pure(node, lambda: target(node, code, hint or element_of(annotation), to), message)
+
+
+def iterable_code(operand: Operand, node: ast.AST, to: Translator) -> Expression:
+    """Like `Translator.code`, where an enum class stands for its members, and a table of functions is a value."""
+    if isinstance(operand, Known) and isinstance(operand.value, enum.EnumType):
+        refuse_metaclass(operand.value, "__iter__", node, to)
+        return tree.ClassObject(to.class_id(operand.value, node))
+    return to.code(tables.as_value(operand, node, to), node)

@@ -1,0 +1,200 @@
+"""Tables of tasks and functions, such as `HANDLERS[kind](order)`.
+
+A table stays an object of the compiler until a run looks into it. It then becomes a plain collection in which each
+function is a name. A call of such a name compiles to one call for each function of the table, and runs one of them.
+"""
+
+import ast
+import inspect
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from types import MappingProxyType
+from typing import Any, ClassVar, cast
+
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.translation.module import unique
+from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.types import IMMUTABLE, Annotation, class_of, common, generic
+from konik.sdk.language.primitives import Callee
+from konik.sdk.language.tasks import Task
+
+READERS = frozenset({"get", "items", "keys", "values"})
+"""The methods of a table that a workflow can call."""
+
+_FUNCTIONS_MAX = 200
+_NAME_CHARACTERS_MAX = 45
+_COLLECTIONS = (dict, MappingProxyType, list, tuple)
+
+
+class Chosen:
+    """The type of a function that a run has taken from a table. Each table has a subclass."""
+
+    functions: ClassVar[dict[str, object]]
+
+
+class Callback(ast.Call):
+    """The call of a `key=` or of the function of `map`, which the compiler has written."""
+
+
+def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
+    """Returns a table as a value of the run, and any other operand as it is."""
+    table = operand.value if isinstance(operand, Known) else None
+    if type(table) not in _COLLECTIONS:
+        return operand
+    leaves = list(_leaves(table, ""))
+    functions = [(path, each) for path, each in leaves if _is_function(each)]
+    if not functions or not all(_is_function(each) or isinstance(each, IMMUTABLE) for _, each in leaves):
+        return operand
+    to.module.require_extension()
+    named = {_name(each, path, to): each for path, each in functions}
+    if len(named) > _FUNCTIONS_MAX:
+        raise to.refuse(
+            node,
+            f"a dict or list of functions can have {_FUNCTIONS_MAX} of them at most. Choose between more in a @task",
+        )
+    code, annotation = _built(table, _type_for(named, to), node, to)
+    return Computed(ir.Constant(code, table, False), annotation)
+
+
+def _type_for(functions: dict[str, object], to: Translator) -> type:
+    return to.module.tables.setdefault(frozenset(functions), type("function", (Chosen,), {"functions": functions}))
+
+
+def _is_function(value: object) -> bool:
+    return isinstance(value, Task | Callee | Closure) or inspect.isfunction(value) or _is_plain_built_in(value)
+
+
+def _is_plain_built_in(value: object) -> bool:
+    return inspect.isbuiltin(value) and inspect.ismodule(value.__self__)
+
+
+def _leaves(value: Any, path: str) -> Iterator[tuple[str, object]]:
+    if type(value) not in _COLLECTIONS:
+        yield path, value
+        return
+    entries: Any = enumerate(value) if type(value) in (list, tuple) else value.items()
+    for key, item in entries:
+        yield from _leaves(item, f"{path}[{key if isinstance(key, IMMUTABLE) else '…'!s}]")
+
+
+def _name(function: Any, path: str, to: Translator) -> str:
+    """A stored name must mean the same function after a migration, so it does not depend on a table's order."""
+    names = to.module.function_names
+    if id(function) not in names:
+        own = getattr(function.tree if isinstance(function, Closure) else function, "name", None)
+        name = own if isinstance(own, str) else getattr(function, "__name__", "<lambda>")
+        taken = {each for each, _ in names.values()}
+        name = (name + path if name in taken or name == "<lambda>" else name)[:_NAME_CHARACTERS_MAX]
+        names[id(function)] = unique(name, taken), function
+    return names[id(function)][0]
+
+
+def _built(value: Any, kind: type, node: ast.AST, to: Translator) -> tuple[Expression, Annotation]:
+    if _is_function(value):
+        return tree.TableEntry(_name(value, "", to)), kind
+    form = type(cast(object, value))
+    if form not in _COLLECTIONS:
+        return to.code(Known(value), node), form
+    items = [_built(each, kind, node, to) for each in (value if form in (list, tuple) else value.values())]
+    codes, types = [code for code, _ in items], [each for _, each in items]
+    if form is tuple and types:
+        return tree.TupleDisplay(codes), generic(tuple, *types)
+    if form in (list, tuple):
+        return ir.DISPLAYS[form.__name__](codes), generic(form, _common(types))
+    keys = [to.code(Known(each), node) for each in value]
+    return tree.DictDisplay(list(map(tree.Pair, keys, codes))), generic(dict, common(map(type, value)), _common(types))
+
+
+def _common(types: list[Annotation]) -> Annotation:
+    """An empty list says nothing about its items."""
+    return common([each for each in types if each not in (list, tuple, dict)] or types)
+
+
+def with_default(table: Operand, default: Operand, node: ast.AST, to: Translator) -> tuple[Operand, Operand]:
+    """Returns the operands of `table.get(key, default)`, whose result may be a function of either."""
+    if not isinstance(table, Known) or not isinstance(default, Known) or not _is_function(default.value):
+        return as_value(table, node, to), default
+    both = as_value(Known((table.value, default.value)), node, to)
+    if not isinstance(both, Computed):
+        return table, default
+    pair = ir.built(both.code)
+    assert isinstance(pair, tree.TupleDisplay)
+    (first, second), types = pair.items, both.type.__args__
+    return Computed(ir.Constant(ir.built(first), table.value, False), types[0]), Computed(second, types[1])
+
+
+def functions_of(annotation: Annotation) -> dict[str, object]:
+    """The functions that a value of this type can be, by name. Empty unless it is from a table."""
+    kind = class_of(annotation)
+    return kind.functions if kind is not None and issubclass(kind, Chosen) else {}
+
+
+def joined(one: Annotation, other: Annotation, to: Translator) -> Annotation:
+    """The type of a variable that holds a function of either type."""
+    return _type_for(functions_of(one) | functions_of(other), to)
+
+
+def refuse_member(owner: Operand, name: str, node: ast.AST, to: Translator) -> None:
+    if functions_of(type_of(owner)):
+        advice = (
+            "Run it at once, as in `await step.options(…)(order)`, or write .options(…) where the collection is defined"
+            if name == "options"
+            else "Use its key or index instead"
+        )
+        raise to.refuse(
+            node, f"a function from a dict or list can only be called, so a workflow cannot read its .{name}. {advice}"
+        )
+
+
+def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand], to: Translator) -> Operand:
+    """Translates the call once for each function that it can reach. Only one of them evaluates the arguments."""
+    if isinstance(node, Callback):
+        raise to.refuse(
+            node, "a function from a dict or list cannot be passed here. Write `lambda item: function(item)`"
+        )
+    functions = functions_of(chosen.type)
+    function, position = to.temporary(), to.temporary(int)
+    branches = [to.conditional(partial(call_one, each), node) for each in functions.values()]
+    before, arguments = to.conditional(partial(_arguments_alone, node, to), node)
+    is_missing, which = tree.Compare("is", function, None), tree.Which(function, list(functions))
+    hint = common(each.type for _, each in branches)
+    # Without steps the whole choice is one expression, so it needs no variables that are stored between steps.
+    if not before and not any(steps for steps, _ in branches):
+        for each in (function, position):
+            each.name, each.thread = to.local().name, None
+        prelude = to.let(function, chosen.code), tree.AndOp([is_missing, arguments.code]), to.let(position, which)
+        return Computed(ir.last_of(*prelude, _expression(position, [each.code for _, each in branches], 0)), hint)
+    result = to.temporary(hint)
+    to.assign(function, chosen.code)
+    to.emit(ir.If(is_missing, [*before, tree.Do(arguments.code)]))
+    to.assign(position, which)
+    blocks = [[*steps, tree.Assign(to.bind(result, each.code), each.code)] for steps, each in branches]
+    to.emit(*_statements(position, blocks, 0))
+    return Computed(result, hint)
+
+
+def _arguments_alone(node: ast.Call, to: Translator) -> Operand:
+    """Python evaluates the arguments before it finds that None is not callable."""
+    nodes = [each.value if isinstance(each, ast.Starred) else each for each in node.args]
+    nodes += [each.value for each in node.keywords]
+    with to.within(awaited=None):
+        found = to.operands([each for each in nodes if not isinstance(each, ast.GeneratorExp)])
+    return Computed(tree.TupleDisplay([each.code for each in found if isinstance(each, Computed)]))
+
+
+def _expression(position: Expression, codes: Sequence[Expression], start: int) -> Expression:
+    """A binary search, because a chain would exceed the nesting of a program."""
+    if (half := len(codes) // 2) == 0:
+        return codes[0]
+    lower, upper = _expression(position, codes[:half], start), _expression(position, codes[half:], start + half)
+    return tree.Choose(tree.Compare("<", position, start + half), lower, upper)
+
+
+def _statements(position: Expression, blocks: Sequence[ir.Block], start: int) -> ir.Block:
+    if (half := len(blocks) // 2) == 0:
+        return blocks[0]
+    lower, upper = _statements(position, blocks[:half], start), _statements(position, blocks[half:], start + half)
+    return [ir.If(tree.Compare("<", position, start + half), lower, upper)]

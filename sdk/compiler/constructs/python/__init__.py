@@ -1,0 +1,1 @@
+"""Python's statements and expressions. `calls` and `blocks` dispatch to the steps and to asyncio."""

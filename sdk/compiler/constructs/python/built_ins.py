@@ -1,0 +1,306 @@
+"""Calls that the evaluator runs itself: built-ins, pure parts of the standard library, and methods."""
+
+import ast
+import builtins
+import pkgutil
+import sys
+from collections import deque
+from collections.abc import Callable, Hashable
+from functools import cache
+from typing import Any
+from uuid import UUID
+
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import catalog, ir
+from konik.sdk.compiler.constructs.common import tables
+from konik.sdk.compiler.constructs.common.arguments import keywords_of
+from konik.sdk.compiler.constructs.common.names import iterable_code
+from konik.sdk.compiler.constructs.python import comprehensions
+from konik.sdk.compiler.constructs.python.operators import unpacking
+from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
+from konik.sdk.compiler.source import bindings_of
+from konik.sdk.compiler.translation import zones
+from konik.sdk.compiler.translation.module import own_members
+from konik.sdk.compiler.translation.operands import NONE, Computed, Operand, Scope, is_none, maker_of, type_of
+from konik.sdk.compiler.translation.translator import MemberUse, Translator, expression
+from konik.sdk.compiler.translation.uses import Operation
+from konik.sdk.compiler.types import Annotation, class_of, element_of, generic, item_of
+from konik.sdk.errors import WorkflowError
+from konik.sdk.resources import time_zones
+
+_CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
+_STAYS_LAZY = frozenset({"enumerate", "filter", "iter", "map", "zip"})
+_STOPS_AT: dict[str, Callable[[Expression], Expression] | None] = {
+    "any": lambda item: item,
+    "all": lambda item: tree.UnaryOp("not", item),
+    "next": None,
+}
+_RESULTS: dict[str, Annotation] = {
+    **dict.fromkeys(("len", "ord", "math.ceil", "math.floor", "random.randint", "random.randrange"), int),
+    **dict.fromkeys(("format", "repr", "chr", "json.dumps", "konik.run_id"), str),
+    **dict.fromkeys(("any", "all", "calendar.isleap"), bool),
+    "calendar.monthrange": tuple[int, int],
+    **dict.fromkeys(("math.sqrt", "math.fsum", "random.random", "random.uniform"), float),
+}
+_TEXT_METHODS = frozenset({"format", "isoformat", "join", "lower", "strftime", "strip", "title", "upper", "zfill"})
+
+
+@cache
+def _names(modules: frozenset[str]) -> dict[Any, str]:
+    is_built_in = {name: hasattr(builtins, name.partition(".")[0]) for name in catalog.FUNCTIONS}
+    paths = {name: f"builtins.{name}" if is_built_in[name] else name for name in catalog.FUNCTIONS}
+    return {pkgutil.resolve_name(path): name for name, path in paths.items() if path.partition(".")[0] in modules}
+
+
+def name_of(function: object) -> str | None:
+    """The evaluator's name for a function. Libraries that the program has not imported are not looked at."""
+    modules = {"builtins", *(name.partition(".")[0] for name in catalog.FUNCTIONS)} - {"konik"}
+    return _names(frozenset(modules & sys.modules.keys())).get(function) if isinstance(function, Hashable) else None
+
+
+def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> Operand:
+    if name in catalog.EXTENSIONS:
+        to.module.require_extension()
+    keywords, allowed = keywords_of(node, to), catalog.FUNCTIONS[name]
+    for keyword in keywords.keys() - allowed if allowed is not None else ():
+        raise to.refuse(node, f"a workflow does not support `{keyword}=` of {name}(). Move this into a @task")
+    if name == "datetime.datetime.now" and not (node.args or keywords):
+        raise to.refuse(node, "datetime.now() depends on the machine's time zone. Write datetime.now(UTC)")
+    _, operands, positional, named = _arguments(name, node, [], to)
+    if name == "random.shuffle" and positional:
+        to.mutate(positional[0], None, node)
+    if name == zones.FUNCTION and operands and isinstance(key := [*positional, *named.values()][0], str):
+        _require_zone(key, node, to)
+    _use_function(name, operands, positional, named, node, to)
+    is_plain = name in _CONVERSIONS and not named and not any(isinstance(each, ast.Starred) for each in node.args)
+    make = maker_of(operands, lambda given: function(*given)) if is_plain else None
+    return Computed(tree.BuiltInCall(name, positional, named), _result_type(name, function, operands), make)
+
+
+def _require_zone(key: str, node: ast.Call, to: Translator) -> None:
+    try:
+        official = time_zones.official_name(key)
+    except WorkflowError as error:
+        raise to.refuse(node, str(error)) from None
+    if official != key:
+        raise to.refuse(node, f"there is no time zone {key!r}; did you mean {official!r}?")
+
+
+def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
+    accesses = len(to.accesses)
+    with to.collecting() as steps:
+        (receiver,), operands, positional, named = _arguments(name, node, [owner], to)
+    if steps:
+        # Python looks the method up before it evaluates the arguments. A saved receiver is the first statement.
+        is_saved = isinstance(owner, Computed) and receiver is not owner.code
+        steps.insert(int(is_saved), tree.Do(tree.RequireMethod(receiver, name)))
+        to.emit(*steps)
+    if name == "astimezone" and not (positional or named):
+        raise to.refuse(node, "astimezone() depends on the machine's time zone. Write astimezone(UTC)")
+    to.members.append(MemberUse(name, type_of(owner), tuple(named), node, to.context.scope.source))
+    _use_method(name, Computed(receiver, type_of(owner)), operands, positional, named, node, to)
+    # A user's class may have a method such as `rotate`, which need not change its object as a deque's does.
+    is_users = name in DEQUE_MUTATORS and class_of(type_of(owner)) is not deque and _has_method(name, to)
+    if name in MUTATORS and not is_users:
+        is_read = any(each.variable is ir.root_of(to.code(owner, node)) for each in to.accesses[accesses:])
+        to.mutate(receiver, [positional, named], node)
+        is_built_in = name in _TAKES_ITEMS and not _has_method(name, to)
+        # Python adds each item as the generator yields it. A later item, or the code after an exception, can see that.
+        if steps and is_built_in and [*map(type, node.args)] == [ast.GeneratorExp] and not named:
+            if (is_read or _may_catch(to)) and comprehensions.feed(steps, positional[0], receiver, name):
+                return NONE
+    elif is_users or name not in catalog.METHODS:  # a method of the user's may keep its arguments
+        to.masking.on_mutation(receiver, [positional, named])
+    return Computed(tree.MethodCall(receiver, name, positional, named), _method_type(type_of(owner), name))
+
+
+def _has_method(name: str, to: Translator) -> bool:
+    return any(hasattr(kind, name) for kind in to.module.class_ids)
+
+
+_TAKES_ITEMS = frozenset({"extend", "extendleft", "update", "subtract", "difference_update"})
+"""These change their object after each item of a generator."""
+
+
+def _may_catch(to: Translator) -> bool:
+    """Whether code can run after an exception, and see what a method had done until then."""
+    nodes = (node for each in to.context.calls for node in ast.walk(each.tree))
+    has_undo = any(thread.undo_stack for thread in to.threads)
+    return (
+        has_undo or bool(to.interrupts) or any(isinstance(node, ast.Try | ast.With | ast.AsyncWith) for node in nodes)
+    )
+
+
+_APPLIES = {
+    **dict.fromkeys(("str", "repr", "ascii", "format"), Operation.TEXT),
+    **dict.fromkeys(("dataclasses.replace", "attrs.evolve", "msgspec.structs.replace"), Operation.REPLACEMENT),
+    "copy.copy": Operation.COPY,
+    "copy.deepcopy": Operation.DEEP_COPY,
+}
+"""The operation that a function applies to its first argument."""
+
+_HASHES_ITEMS = frozenset({"set", "frozenset", "collections.Counter", "dict.fromkeys"})
+_TAKES_KEY = frozenset({"get", "pop", "setdefault", "add", "discard", "remove", "index", "count"})
+_TAKES_KEYS = frozenset(
+    """
+    update subtract union intersection difference symmetric_difference issubset issuperset isdisjoint
+    intersection_update difference_update symmetric_difference_update
+    """.split()
+)
+
+
+def _use_function(
+    name: str,
+    operands: list[Operand],
+    positional: list[Expression],
+    named: dict[str, Expression],
+    node: ast.Call,
+    to: Translator,
+) -> None:
+    types = [
+        None if isinstance(at, ast.Starred) else type_of(each) for at, each in zip(node.args, operands, strict=False)
+    ]
+    if name in _APPLIES:
+        to.use(_APPLIES[name], node, *types[:1], keywords=list(named))
+    elif name in _HASHES_ITEMS or name == "dict":
+        items = [element_of(each) for each in types[:1]]
+        to.use(Operation.HASH, node, *(item_of(each, 0) if name == "dict" else each for each in items))
+    elif name in ("sorted", "min", "max"):
+        _use_order(types if len(positional) > 1 else list(map(element_of, types)), named, node, to)
+
+
+def _use_method(
+    name: str,
+    owner: Computed,
+    operands: list[Operand],
+    positional: list[Expression],
+    named: dict[str, Expression],
+    node: ast.Call,
+    to: Translator,
+) -> None:
+    types, kind = list(map(type_of, operands)), class_of(owner.type)
+    # Unless the owner is known to be of a built-in class, it may be an object of the user's.
+    if kind not in (str, list, dict, set) and any(name in dict(own_members(each)) for each in to.module.class_ids):
+        types = [None] * len(types)  # It may be the user's method of that name, which records its own uses.
+    if name == "format":
+        to.use(Operation.TEXT, node, *types)
+    elif name == "sort":
+        _use_order([element_of(owner.type)], named, node, to)
+    elif name in _TAKES_KEY and positional:
+        # `remove` searches a list by equality, but looks up the item of a set by its hash.
+        is_searched = name in ("index", "count") or name == "remove" and kind is not set
+        to.use(
+            Operation.EQUALITY if is_searched else Operation.HASH, node, types[0], operands=[owner.code, positional[0]]
+        )
+    elif name in _TAKES_KEYS:
+        items = [element_of(each) for each in types[: len(positional)]]
+        # `update` of a dict takes pairs and hashes only their keys.
+        may_be_pairs = name == "update" and kind is not set
+        to.use(Operation.HASH, node, *(item_of(each, 0) if may_be_pairs else each for each in items))
+    elif name.startswith("model_dump"):
+        is_json = name == "model_dump_json" or named.get("mode", "python") != "python"
+        to.use(Operation.JSON_DUMP if is_json else Operation.DUMP, node, owner.type)
+    # A computed `deep=` may be true in a run, so only a missing one or a literal False is a shallow copy.
+    elif name == "model_copy" and named.get("deep", False) is not False:
+        to.use(Operation.DEEP_COPY, node, owner.type)
+
+
+def _use_order(items: list[Annotation], named: dict[str, Expression], node: ast.Call, to: Translator) -> None:
+    to.use(Operation.ORDER, node, *(items if named.get("key") is None else [None]))
+
+
+def _arguments(
+    name: str, node: ast.Call, before: list[Operand], to: Translator
+) -> tuple[list[Expression], list[Operand], list[Expression], dict[str, Expression]]:
+    """The code of the operands `before`, the arguments, and the code of the positional ones and of the keywords."""
+    keywords = keywords_of(node, to)
+    nodes = [each.value if isinstance(each, ast.Starred) else each for each in node.args]
+    arities = {keywords["key"]: 1} if "key" in keywords and name in ("sorted", "sort", "min", "max") else {}
+    arities |= {keywords["default"]: 1} if "default" in keywords and name == "json.dumps" else {}
+    if nodes and name in ("map", "filter", "collections.defaultdict"):
+        arities[nodes[0]] = len(nodes) - 1 if name == "map" else int(name == "filter")
+
+    def translate(argument: ast.expr) -> Operand:
+        if argument in arities:
+            return _callback(argument, arities[argument], to)
+        if not isinstance(argument, ast.GeneratorExp) or name in _STAYS_LAZY:
+            return tables.as_value(comprehensions.expression_or_generator(argument, to), argument, to)
+        if name in _STOPS_AT:
+            return comprehensions.searched(argument, _STOPS_AT[name], to)
+        return comprehensions.exhausted(argument, to)
+
+    stars = [list if isinstance(each, ast.Starred) else None for each in (*before, *node.args)]
+    if nodes and isinstance(nodes[0], ast.GeneratorExp) and not any(stars) and len(nodes) + len(keywords) > 1:
+        found = comprehensions.before_arguments([*nodes, *keywords.values()], translate, before, to)
+    else:
+        found = to.operands([*nodes, *keywords.values()], translate, before, unpacking(stars))
+    at = [*[node] * len(before), *nodes, *keywords.values()]
+    codes = [iterable_code(each, place, to) for each, place in zip(found, at, strict=True)]
+    given = codes[len(before) :]
+    positional = [
+        tree.Star(code) if isinstance(each, ast.Starred) else code for each, code in zip(node.args, given, strict=False)
+    ]
+    return codes[: len(before)], found[len(before) :], positional, dict(zip(keywords, given[len(nodes) :], strict=True))
+
+
+def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:
+    """Any callable as a lambda: `key=len` becomes `key=lambda x: len(x)`."""
+    if isinstance(function, ast.Constant | ast.Name) and is_none(found := expression(function, to)):
+        return found
+    names = [f"%{index}" for index in range(arity)]
+    stores, loads = (
+        [ast.copy_location(ast.Name(each, kind), function) for each in names] for kind in (ast.Store(), ast.Load())
+    )
+    outer = to.context.scope
+    scope = Scope(outer.source, bindings_of(stores), outer, prefix=f"%{next(to.numbers)}.")
+    called = ast.copy_location(tables.Callback(function, list(loads), []), function)
+    message = (
+        "a function that calls a task, waits or has several statements cannot be passed here. Write a comprehension"
+    )
+    with to.within(scope=scope):
+        body = to.pure(function, lambda: to.value(called), message)
+    match body:
+        case tree.MethodCall(receiver) if isinstance(function, ast.Attribute) and to.has_effects(Computed(receiver)):
+            raise to.refuse(
+                function,
+                "a run would evaluate this expression again for each item. Assign the object to a variable first, "
+                "and pass that variable's method",
+            )
+        case _:
+            pass
+    return Computed(tree.LambdaExpression([scope.variable(each).name for each in names], body))
+
+
+def _result_type(name: str, function: Any, arguments: list[Operand]) -> Annotation:
+    first = type_of(arguments[0]) if arguments else None
+    if name in ("list", "sorted", "set", "reversed"):
+        return generic(set if name == "set" else list, element_of(first))
+    if name == "collections.deque":
+        return generic(deque, element_of(first))
+    if name in ("enumerate", "zip"):
+        elements = (
+            [int, element_of(first)] if name == "enumerate" else [element_of(type_of(each)) for each in arguments]
+        )
+        return generic(list, generic(tuple, *(each or object for each in elements)))
+    if name in ("sum", "min", "max", "random.choice"):
+        return element_of(first) or (first if name in ("min", "max") else None)
+    # `round(x)` returns an int, but `round(x, digits)` keeps the type of `x`.
+    if name in ("abs", "copy.copy", "copy.deepcopy", "dataclasses.replace") or name == "round" and len(arguments) == 2:
+        return first
+    owner = getattr(function, "__self__", function)
+    # `type`, `map` and `zip` are classes too, but their names say nothing useful about their results.
+    is_constructor = isinstance(owner, type) and name not in _STAYS_LAZY and name != "type"
+    return owner if is_constructor else UUID if name == "uuid.uuid4" else _RESULTS.get(name)
+
+
+def _method_type(owner: Annotation, name: str) -> Annotation:
+    if class_of(owner) is dict and name in ("items", "keys", "values", "get", "pop", "setdefault"):
+        key, value = element_of(owner), item_of(owner, None)
+        views = {"items": generic(tuple, key, value), "keys": key, "values": value}
+        return generic(list, views[name]) if name in views else value
+    if class_of(owner) is deque and name in ("pop", "popleft"):
+        return element_of(owner)
+    if name in ("copy", "model_copy", "_replace", "replace", "quantize"):
+        return owner
+    return str if name in _TEXT_METHODS else list[str] if name == "split" else None

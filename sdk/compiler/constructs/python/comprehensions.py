@@ -1,0 +1,212 @@
+"""Comprehensions and generator expressions. One that contains a step becomes a loop."""
+
+import ast
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from konik.api.programs import tree
+from konik.api.programs.tree import Assignable, Expression
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.common.names import iterable_code, loop_target
+from konik.sdk.compiler.constructs.steps import concurrency
+from konik.sdk.compiler.ir import Block
+from konik.sdk.compiler.source import bindings_of
+from konik.sdk.compiler.translation.operands import Computed, Known, Operand, Scope, type_of
+from konik.sdk.compiler.translation.translator import Translator, expression
+from konik.sdk.compiler.translation.uses import Operation
+from konik.sdk.compiler.types import generic
+
+Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
+_CLASSES: dict[type, Any] = {ast.ListComp: list, ast.SetComp: set, ast.DictComp: dict, ast.GeneratorExp: list}
+
+
+@dataclass
+class _Clause:
+    """One `for` of a comprehension. Its iterable and each of its conditions come with their steps."""
+
+    steps: Block
+    iterable: Expression
+    target: Assignable
+    conditions: list[tuple[Block, Expression]]
+
+
+@dataclass
+class _Parts:
+    scope: Scope
+    clauses: list[_Clause]
+    steps: Block
+    element: list[Expression]
+    """The key and the value for a dict, otherwise one expression."""
+    type: Any
+
+    @property
+    def has_steps(self) -> bool:
+        conditions = (steps for clause in self.clauses for steps, _ in clause.conditions)
+        return any((self.steps, *(clause.steps for clause in self.clauses), *conditions))
+
+    def as_expression(self, kind: str) -> Computed:
+        clauses = [
+            tree.ForClause(each.target, each.iterable, [code for _, code in each.conditions]) for each in self.clauses
+        ]
+        element = tree.Pair(*self.element) if kind == "dict" else self.element[0]
+        return Computed(tree.Comprehension(kind, element, clauses), self.type)
+
+    def as_loop(self, body: Block, to: Translator) -> Block:
+        """Loops that run `body` for each element."""
+        to.store_locals(self.scope)
+        block = [*self.steps, *body]
+        for clause in reversed(self.clauses):
+            for steps, condition in reversed(clause.conditions):
+                block = [*steps, ir.If(condition, block)]
+            block = [*clause.steps, ir.For(clause.target, clause.iterable, to.temporary(), block)]
+        return block
+
+
+def _translate(node: Comprehension, to: Translator) -> _Parts:
+    outer = to.context.scope
+    first = expression_or_generator(node.generators[0].iter, to)  # Python evaluates it in the enclosing scope
+    bindings = bindings_of(each.target for each in node.generators)
+    scope = Scope(outer.source, bindings, outer, prefix=f"%{next(to.numbers)}.")
+    clauses: list[_Clause] = []
+    with to.within(scope=scope, is_conditional=True):
+        for index, each in enumerate(node.generators):
+            if each.is_async:
+                raise to.refuse(node, "`async for` is not supported. Return a list from a @task, and use `for`")
+            with to.collecting() as steps:
+                iterable = expression_or_generator(each.iter, to) if index else first
+            code = iterable_code(iterable, each.iter, to)
+            clauses.append(_Clause(steps, code, loop_target(each.target, iterable, code, to), []))
+            for condition in each.ifs:
+                with to.collecting() as steps:
+                    clauses[-1].conditions.append((steps, to.value(condition)))
+        with to.collecting() as steps:
+            element = to.operands([node.key, node.value] if isinstance(node, ast.DictComp) else [node.elt])
+    codes = [to.code(each, node) for each in element]
+    if isinstance(node, ast.SetComp | ast.DictComp):
+        to.use(Operation.HASH, node, type_of(element[0]))
+    parts = _Parts(scope, clauses, steps, codes, generic(_CLASSES[type(node)], *map(type_of, element)))
+    for each, clause in zip(node.generators, clauses, strict=True):
+        if parts.has_steps and ir.is_lazy(clause.iterable):
+            raise to.refuse(each.iter, NOT_RESUMABLE)
+    return parts
+
+
+NOT_RESUMABLE = (
+    "a loop that calls tasks or waits cannot iterate over a generator, map() or filter(). Write a list "
+    "comprehension here"
+)
+
+
+@expression.register
+def _(node: ast.ListComp | ast.SetComp | ast.DictComp, to: Translator) -> Operand:
+    return _collect(node, _CLASSES[type(node)].__name__, to)
+
+
+def expression_or_generator(node: ast.expr, to: Translator) -> Operand:
+    """An expression at a place that consumes it at once, where it may also be a generator expression."""
+    return _collect(node, "generator", to) if isinstance(node, ast.GeneratorExp) else expression(node, to)
+
+
+def _collect(node: Comprehension, kind: str, to: Translator, is_exhausted: bool = False) -> Operand:
+    if concurrency.is_parallel(node.generators[0].iter, to):
+        return concurrency.parallel_comprehension(node, kind, to)
+    parts = _translate(node, to)
+    if not parts.has_steps:
+        return parts.as_expression(kind)
+    if kind == "generator" and not is_exhausted:
+        raise to.refuse(
+            node, "a generator that calls tasks or waits is not supported here. Write a list comprehension, `[…]`"
+        )
+    result = to.temporary(parts.type)
+    to.assign(result, tree.DictDisplay([]) if kind == "dict" else ir.DISPLAYS.get(kind, tree.ListDisplay)([]))
+    to.masking.on_assignment(result, parts.element)
+    to.call_flows.on_mutation(result, parts.element, to.context.regions)
+    if kind == "dict":
+        key = to.temporary()
+        add: Block = [tree.Assign(key, parts.element[0]), tree.Assign(tree.Item(result, key), parts.element[1])]
+    else:
+        add = [tree.Do(ir.method(result, "add" if kind == "set" else "append", *parts.element))]
+    to.emit(*parts.as_loop(add, to))
+    return Computed(result, parts.type)
+
+
+def exhausted(node: ast.GeneratorExp, to: Translator) -> Operand:
+    """A generator for a function that takes all its items. With steps it is collected in a list first."""
+    return _collect(node, "generator", to, is_exhausted=True)
+
+
+def before_arguments(
+    nodes: list[ast.expr], translate: Callable[[ast.expr], Operand], before: list[Operand], to: Translator
+) -> list[Operand]:
+    """Translates arguments of which the first is a generator. Python runs it after it has evaluated the others."""
+    with to.collecting() as block:
+        found = to.operands(nodes[:1], translate, before)
+    # The generator's loop is the last statement, or for any(), all() and next() the first one of an inlined search.
+    loop = block[-1].body[0] if block and isinstance(block[-1], ir.Inlined) and block[-1].body else block and block[-1]
+    if (
+        not isinstance(loop, ir.For)
+        or not isinstance(generator := found[-1], Computed)
+        or not _is_collected(generator.code)
+    ):
+        to.emit(*block)
+        return to.operands(nodes[1:], translate, found)
+    with to.collecting() as steps:
+        others = to.operands(nodes[1:], translate)
+    to.emit(*block[:-1])
+    is_changed = to.may_mutate(block) and not all(map(_is_inert, others))
+    # Here the order can be observed. Python takes the generator's iterator, evaluates the others, and then runs the
+    # loop.
+    if steps or to.has_effects(*others) or is_changed or any(map(_may_raise, others)):
+        loop.iterable = to.code(to.save(Computed(ir.call("iter", loop.iterable))), nodes[0])
+        to.emit(*steps)
+        others = list(map(to.save, others))
+    to.emit(block[-1])
+    return [*found, *others]
+
+
+def _is_collected(code: Expression) -> bool:
+    """Whether this is the list that a generator's loop fills, and not a generator over the result of a step."""
+    return isinstance(code, ir.Variable) or (isinstance(code, tree.BuiltInCall) and code.name == "iter")
+
+
+def _is_inert(operand: Operand) -> bool:
+    return isinstance(operand, Known) or operand.make is not None or ir.is_lambda(operand.code)
+
+
+def _may_raise(operand: Operand) -> bool:
+    is_name = isinstance(operand, Computed) and isinstance(operand.code, ir.Variable | ir.Sensitivity)
+    return not is_name and not _is_inert(operand)
+
+
+def feed(block: Block, collected: Expression, receiver: Expression, method: str) -> bool:
+    """Makes the loop that collects a generator call the method with each item instead. False if it has no loop."""
+    for body in (inner for each in ir.statements_in(block) for inner in ir.blocks_of(each)):
+        match body:
+            case [*_, tree.Do(tree.MethodCall(target, "append", [item]))] if target is collected:
+                body[-1] = tree.Do(ir.method(receiver, method, tree.ListDisplay([item])))
+                return True
+            case _:
+                pass
+    return False
+
+
+def searched(node: ast.GeneratorExp, stops_at: Callable[[Expression], Expression] | None, to: Translator) -> Operand:
+    """A generator for any(), all() or next(), which stop early. With steps it gives a list of the deciding item."""
+    if concurrency.is_parallel(node.generators[0].iter, to):
+        found = concurrency.parallel_comprehension(node, "list", to)
+        return Computed(ir.call("iter", to.code(found, node)), type_of(found))
+    parts = _translate(node, to)
+    if not parts.has_steps:
+        return parts.as_expression("generator")
+    result, item, search = to.temporary(), to.temporary(), ir.Inlined()
+    to.assign(result, tree.ListDisplay([]))
+    with to.collecting() as body:
+        to.assign(item, parts.element[0])
+        with to.collecting() as stop:
+            to.assign(result, tree.ListDisplay([item]))
+            to.emit(ir.Return(search))
+        to.emit(*([ir.If(stops_at(item), stop)] if stops_at else stop))
+    search.body = parts.as_loop(body, to)
+    to.emit(search)
+    return Computed(ir.call("iter", result), parts.type)

@@ -1,0 +1,317 @@
+"""Calls of `logging`, structlog and loguru. Each writes a line to the run's history: the message, then its fields.
+
+The SDK imports neither library. It knows their loggers by the names of their classes.
+"""
+
+import ast
+import inspect
+import logging
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import PurePath
+from typing import Any, cast
+
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.common.arguments import arguments_of, saved
+from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
+from konik.sdk.compiler.constructs.python.operators import unpacking
+from konik.sdk.compiler.translation.envelopes import holds_envelope
+from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.translation.uses import Operation
+from konik.sdk.compiler.types import BoundLogger, class_of, is_logger
+
+
+@dataclass(eq=False)
+class StructlogLogger(BoundLogger):
+    """Formats its message with `%`."""
+
+
+@dataclass(eq=False)
+class LoguruLogger(BoundLogger):
+    """Formats its message with `str.format`."""
+
+
+_CLASSES: dict[tuple[str, str], type[BoundLogger]] = {
+    ("structlog", "BoundLoggerBase"): StructlogLogger,
+    ("structlog", "BoundLoggerLazyProxy"): StructlogLogger,
+    ("loguru", "Logger"): LoguruLogger,
+}
+_LEVELS = {
+    "debug": logging.DEBUG,
+    "info": logging.INFO,
+    "warning": logging.WARNING,
+    "warn": logging.WARNING,
+    "error": logging.ERROR,
+    "exception": logging.ERROR,
+    "critical": logging.CRITICAL,
+    "fatal": logging.CRITICAL,
+}
+_LIBRARY_LEVELS: dict[type[BoundLogger], dict[str, int]] = {
+    StructlogLogger: _LEVELS | {"msg": logging.INFO},
+    LoguruLogger: _LEVELS | {"trace": logging.DEBUG, "success": logging.INFO},
+}
+_FOR_STACKS = ("stack_info", "stacklevel", "depth")
+"""A run has no stack, and its history names the line of each call."""
+
+_Keywords = list[tuple[str | None, Operand]]
+"""The name of a `**` is None."""
+
+
+def _name_of(defined: object) -> tuple[str, str]:
+    return str(getattr(defined, "__module__", "")).partition(".")[0], getattr(defined, "__name__", "")
+
+
+def _arguments(node: ast.Call, to: Translator, *before: Operand) -> tuple[list[Operand], _Keywords]:
+    count = len(before) + len(node.args)
+    unpacked = [None] * count + [None if each.arg else dict for each in node.keywords]
+    nodes = [*node.args, *(each.value for each in node.keywords)]
+    found = to.operands(nodes, before=before, consume=unpacking(unpacked))
+    return found[:count], list(zip((each.arg for each in node.keywords), found[count:], strict=True))
+
+
+# logging
+
+
+def is_standard(called: Any) -> bool:
+    """Whether this is a function of `logging` that writes a line, or such a method of a logger."""
+    name = getattr(called, "__name__", "")
+    is_method = isinstance(getattr(called, "__self__", None), logging.Logger | logging.LoggerAdapter)
+    return (is_method or called is getattr(logging, name, None)) and name in (*_LEVELS, "log")
+
+
+def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
+    arguments = arguments_of(node, to)
+    has_fields = name == "exception" or not arguments.keywords.keys().isdisjoint({"extra", "exc_info"})
+    keeps_fields = has_fields and to.module.may_improve()
+    unused = [each for keyword, each in arguments.keywords.items() if keyword in _FOR_STACKS or not keeps_fields]
+    if to.has_effects(*unused) or any(map(_looks_up_or_computes, unused)):
+        arguments = saved(arguments, to)
+    keywords: _Keywords = []
+    for keyword, operand in arguments.keywords.items():
+        if keyword not in ("extra", "exc_info", *_FOR_STACKS):
+            raise to.refuse(node, f"logging takes no argument {keyword!r}. Write extra={{{keyword!r}: …}}")
+        if keyword == "extra" and isinstance(operand, Computed):
+            keywords.append((None, Computed(tree.OrOp([operand.code, tree.DictDisplay([])]), operand.type)))
+        elif keyword not in _FOR_STACKS and not is_none(operand):
+            keywords.append((None if keyword == "extra" else keyword, operand))
+    level = _level(name, _LEVELS, arguments.positional, node, to)
+    entries = _entries(_with_exception(name, keywords), node, to) if keeps_fields else []
+    _write(level, arguments.positional, entries, None, node, to)
+    return NONE
+
+
+def _looks_up_or_computes(operand: Operand) -> bool:
+    """Whether the operand has a subscript or an operator, which raise for ordinary data."""
+    nodes = walker.walk(operand.code) if isinstance(operand, Computed) else ()
+    return any(tag in ("item", "binary") for node in nodes for tag, _ in ir.released_tags(node))
+
+
+# structlog and loguru
+
+
+def library_of(owner: Operand) -> type[BoundLogger] | None:
+    """The class by which a run holds this logger. None for any other value."""
+    if isinstance(owner, Computed):
+        return class_of(owner.type) if is_logger(owner.type) else None
+    return next(filter(None, (_CLASSES.get(_name_of(each)) for each in type(owner.value).__mro__)), None)
+
+
+def is_get_logger(called: object) -> bool:
+    return inspect.isfunction(called) and _name_of(called) == ("structlog", "get_logger")
+
+
+def get_logger(node: ast.Call, to: Translator) -> Operand:
+    to.module.require_extension()
+    names, keywords = _arguments(node, to)
+    for each in names:
+        to.discard(each)
+    return _logger(StructlogLogger, _entries(keywords, node, to), node, to)
+
+
+def call_method(library: type[BoundLogger], logger: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
+    to.module.require_extension()
+    levels, spelled = _LIBRARY_LEVELS[library], ast.unparse(node.func)
+    is_async = library is StructlogLogger and name.startswith("a")
+    name = name[1:] if is_async else name
+    if name not in (*levels, "log", "bind", *(("new", "unbind") if library is StructlogLogger else ("opt",))):
+        raise to.refuse(node, f"{spelled}() {ONLY_LOG_CALLS}")
+    if is_async != (node is to.context.awaited):
+        advice = f"is async. Write `await {spelled}(…)`" if is_async else "is not async. Call it without `await`"
+        raise to.refuse(node, f"{spelled} {advice}")
+    (logger, *positional), keywords = _arguments(node, to, logger)
+    bound = _bound_fields(library, logger, node, to)
+    if name == "unbind":
+        return _without(bound, positional, node, to)
+    if name in ("bind", "new", "opt"):
+        if positional:
+            raise to.refuse(node, f"{spelled}() takes keywords. Write {spelled}(name=value)")
+        added = _entries(_options(keywords, node, to) if name == "opt" else keywords, node, to)
+        return _logger(library, added if name == "new" else bound + added, node, to)
+    level, braces = _level(name, levels, positional, node, to), None
+    if library is LoguruLogger:
+        braces = [each for each, _ in keywords if each and each != "exc_info"]
+    elif not positional:
+        positional = [operand for each, operand in keywords if each == "event"]
+        keywords = [each for each in keywords if each[0] != "event"]
+    _write(level, positional, bound + _entries(_with_exception(name, keywords), node, to), braces, node, to)
+    return NONE
+
+
+def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
+    """Makes a logger of the module a value of the run, so that its variable can be assigned in a branch."""
+    if isinstance(operand, Known) and to.module.is_extended and (library := library_of(operand)) is not None:
+        return _logger(library, _bound_fields(library, operand, node, to), node, to)
+    return operand
+
+
+def _logger(library: type[BoundLogger], entries: list[tree.Pair], node: ast.AST, to: Translator) -> Computed:
+    return Computed(tree.New(to.class_id(library, node), {"fields": tree.DictDisplay(entries)}), library)
+
+
+def _bound_fields(library: type[BoundLogger], logger: Operand, node: ast.AST, to: Translator) -> list[tree.Pair]:
+    if isinstance(logger, Computed):
+        return [_unpacked(tree.Attribute(logger.code, "fields"))]
+    own: Any = logger.value
+    # loguru has no public way to read what `bind` was given.
+    fields = sys.modules["structlog"].get_context(own) if library is StructlogLogger else own._options[-1]
+    return _entries([(None, Known(dict(fields)))], node, to)
+
+
+def _without(entries: list[tree.Pair], names: list[Operand], node: ast.Call, to: Translator) -> Computed:
+    fields = to.local()
+    removals = (ir.method(fields, "pop", to.code(each, node)) for each in names)
+    remaining = ir.last_of(to.let(fields, tree.DictDisplay(entries)), *removals, fields)
+    return _logger(StructlogLogger, [_unpacked(remaining)], node, to)
+
+
+def _options(keywords: _Keywords, node: ast.Call, to: Translator) -> _Keywords:
+    """The fields that loguru's `opt` adds."""
+    if any(name not in ("exception", *_FOR_STACKS) for name, _ in keywords):
+        raise to.refuse(node, "a workflow supports opt(exception=…) and opt(depth=…). Remove the other options")
+    return [("exc_info", operand) for name, operand in keywords if name == "exception"]
+
+
+# Fields
+
+
+def _with_exception(method: str, keywords: _Keywords) -> _Keywords:
+    is_implied = method == "exception" and all(name != "exc_info" for name, _ in keywords)
+    return [*keywords, ("exc_info", Known(True))] if is_implied else keywords
+
+
+def _entries(keywords: _Keywords, node: ast.AST, to: Translator) -> list[tree.Pair]:
+    """The fields, as the entries of a dict."""
+    entries: list[tree.Pair] = []
+    for name, operand in keywords:
+        if name == "exc_info":
+            entries += _exception(operand, node, to)
+        elif name is not None:
+            entries.append(tree.Pair(name, _field(operand, node, to)))
+        elif isinstance(operand, Known) and isinstance(operand.value, Mapping):
+            items = cast("Mapping[object, object]", operand.value).items()
+            entries += (tree.Pair(str(key), _field(to.known(value), node, to)) for key, value in items)
+        else:
+            entries.append(_unpacked(_field(operand, node, to)))
+    return entries
+
+
+def _unpacked(fields: Expression) -> tree.Pair:
+    return tree.Pair(tree.Star(fields), None)
+
+
+def _field(operand: Operand, node: ast.AST, to: Translator) -> Expression:
+    if isinstance(operand, Known) and isinstance(operand.value, PurePath):
+        return str(operand.value)
+    if isinstance(operand, Known) and not to.module.is_data(operand.value):
+        # The text of most other objects has an address, which would make each compilation a new version.
+        return f"<{type(operand.value).__name__}>"
+    if not holds_envelope(type_of(operand)):
+        to.use(Operation.TEXT, node, type_of(operand), is_logged=True)
+    return to.code(operand, node)
+
+
+def _exception(given: Operand, node: ast.AST, to: Translator) -> list[tree.Pair]:
+    """`exc_info` is an exception, or says whether to log that of the enclosing `except` clause."""
+    handled = [] if to.context.handled is None else [tree.Pair("exception", to.context.handled)]
+    if isinstance(given, Known):
+        return handled if to.is_true(given, node) else []
+    value = to.local()
+    is_exception = tree.IsInstance(to.let(value, given.code), ["exception:BaseException"])
+    otherwise = tree.Choose(value, tree.DictDisplay(handled), tree.DictDisplay([]))
+    return [_unpacked(tree.Choose(is_exception, tree.DictDisplay([tree.Pair("exception", value)]), otherwise))]
+
+
+# Lines
+
+
+def _level(method: str, levels: Mapping[str, int], positional: list[Operand], node: ast.Call, to: Translator) -> int:
+    """For `log`, it removes the level from the arguments."""
+    if method != "log":
+        return levels[method]
+    match positional.pop(0) if positional else None:
+        case Known(int(level)):
+            return level
+        case Known(str(name)) if name.lower() in levels:
+            return levels[name.lower()]
+        case _:
+            raise to.refuse(node, "the level must be a constant. Choose between the calls with `if`")
+
+
+def _write(
+    level: int,
+    positional: list[Operand],
+    entries: list[tree.Pair],
+    braces: list[str] | None,
+    node: ast.Call,
+    to: Translator,
+) -> None:
+    """`braces` has the fields that `str.format` gets, and is None for a message with `%`."""
+    if not positional:
+        raise to.refuse(node, f"a log call needs a message. Write {ast.unparse(node.func)}('…')")
+    to.use(Operation.TEXT, node, *map(type_of, positional), is_logged=True)
+    message, *values = (to.code(each, node) for each in positional)
+    if not values and not entries:
+        to.emit(tree.WriteLog(level, ir.call("str", message)))
+        return
+    parts = to.temporary()
+    to.assign(
+        parts, tree.TupleDisplay([ir.call("str", message), *values, *([tree.DictDisplay(entries)] if entries else [])])
+    )
+    template, fields = tree.Item(parts, 0), tree.Item(parts, -1)
+    rest: Expression = tree.Item(parts, tree.SliceIndex(1, -1 if entries else None, None))
+    texts: list[Expression] = [template]
+    if braces is not None and (values or braces):
+        named = {name: tree.Item(fields, name) for name in braces}
+        texts.insert(0, tree.MethodCall(template, "format", [tree.Star(rest)], named))
+    elif values:
+        if len(values) == 1:  # a single dict fills `%(name)s`
+            only = tree.Item(parts, 1)
+            rest = tree.Choose(tree.AndOp([tree.IsInstance(only, ["dict"]), only]), only, rest)
+        texts.insert(0, tree.BinaryOp("%", template, rest))
+    if entries:
+        listed = _listed(fields, to)
+        texts = [tree.BinaryOp("%", "%s%s", tree.TupleDisplay([each, listed])) for each in texts]
+    unformatted = ir.Handler(["Exception"], None, [tree.WriteLog(level, texts[-1])])
+    # As in `logging`, a message that does not fit its arguments does not fail the caller.
+    to.emit(ir.Try([tree.WriteLog(level, texts[0])], [unformatted]))
+
+
+_LISTER = "%log fields"
+
+
+def _listed(fields: Expression, to: Translator) -> Expression:
+    """The text ` name=value` for each field. A value that a run cannot print, such as a sealed one, shows as `…`."""
+    given, text, name = (ir.Variable(each, None) for each in ("fields", "text", "name"))
+
+    def add(value: str | tree.FormatField) -> tree.Assign:
+        return tree.Assign(text, tree.FString([tree.FormatField(text), " ", tree.FormatField(name), "=", value]))
+
+    unprintable = ir.Handler(["Exception", "Unsupported"], None, [add("…")])
+    attempt = ir.Try([add(tree.FormatField(tree.Item(given, name), "r"))], [unprintable])
+    body: ir.Block = [tree.Assign(text, ""), ir.For(name, given, to.local(), [attempt]), tree.Return(text)]
+    to.module.functions[_LISTER] = tree.FunctionDefinition(["fields"], body)
+    return tree.FunctionCall(_LISTER, [], {"fields": fields})

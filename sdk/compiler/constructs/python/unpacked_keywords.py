@@ -1,0 +1,96 @@
+"""Builds a record from a dict whose keys only the run knows: `Item(**row)`."""
+
+import ast
+import inspect
+from typing import Any
+
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.checks.class_options import config_of, differences
+from konik.sdk.compiler.constructs.common.arguments import Arguments
+from konik.sdk.compiler.constructs.python import records
+from konik.sdk.compiler.constructs.python.operators import unpacking
+from konik.sdk.compiler.constructs.python.options import default_of
+from konik.sdk.compiler.source import signature_of
+from konik.sdk.compiler.translation.module import own_members
+from konik.sdk.compiler.translation.operands import Computed, Operand
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.translation.uses import Operation
+from konik.sdk.values.records import library_of, record_of, validation_of
+
+_BY_NAME = 'Name each argument, as in `name=row["name"]`, or build it in a @task'
+
+
+def is_needed(node: ast.Call) -> bool:
+    """Whether the call has a `**` whose keys are not written out."""
+    return any(each.arg is None and not _has_written_keys(each.value) for each in node.keywords)
+
+
+def _has_written_keys(node: ast.expr) -> bool:
+    return isinstance(node, ast.Dict) and all(isinstance(x, ast.Constant) and type(x.value) is str for x in node.keys)
+
+
+def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
+    to.module.require_extension()
+    if validation_of(kind) is not None:
+        raise to.refuse(node, f"`**` is not supported for a pydantic dataclass such as {kind.__name__}. {_BY_NAME}")
+    records.check_envelopes(kind, {}, node, to)  # Any field may be left out.
+    kinds = [None] * len(node.args) + [None if each.arg else dict for each in node.keywords]
+    found = to.operands([*node.args, *(each.value for each in node.keywords)], consume=unpacking(kinds))
+    positional, entries = found[: len(node.args)], list[tree.Pair]()
+    for keyword, operand in zip(node.keywords, found[len(node.args) :], strict=True):
+        code = to.code(operand, keyword.value)
+        entries.append(tree.Pair(keyword.arg, code) if keyword.arg else tree.Pair(tree.Star(code), None))
+    if library_of(kind) != "pydantic":
+        return _record(kind, positional, entries, node, to)
+    if positional:
+        raise to.refuse(node, f"{kind.__name__} takes keyword arguments only. Write {kind.__name__}(field=…)")
+    return _model(kind, tree.Keywords(kind.__name__, entries, None), node, to)
+
+
+def _record(kind: type, positional: list[Operand], entries: list[tree.Pair], node: ast.Call, to: Translator) -> Operand:
+    """After the keys are checked, each other parameter is passed its item or its default."""
+    signature, fields = signature_of(kind), {each.argument: each for each in record_of(kind).fields.values()}
+    try:
+        filled = signature.bind_partial(*positional).arguments
+    except TypeError as error:
+        raise to.refuse(node, f"{kind.__name__}(): {error}") from None
+    others = [name for name in signature.parameters if name not in filled]
+    for name in (each for each in others if each not in fields):
+        raise to.refuse(node, f"the argument {name} of {kind.__name__} is not a field. Build it in a @task")
+    required = [name for name in others if signature.parameters[name].default is inspect.Parameter.empty]
+    checks = {"filled": list(filled), "required": required, "optional": [x for x in others if x not in required]}
+    saved, row = [to.local() for _ in positional], to.local()
+    first = [to.let(variable, to.code(each, node)) for variable, each in zip(saved, positional, strict=True)]
+    callee = f"{kind.__qualname__}.{'__new__' if tuple in kind.__mro__ else '__init__'}"
+    first.append(to.let(row, tree.Keywords(callee, entries, checks)))
+    keywords: dict[str, Operand] = {name: Computed(tree.Item(row, name)) for name in others}
+    for name in checks["optional"]:
+        default = default_of(kind, fields[name], node, to)
+        keywords[name] = Computed(tree.Choose(tree.Compare("in", name, row), tree.Item(row, name), default))
+    made = records.construct(kind, Arguments([*map(Computed, saved)], keywords), node, to)
+    return Computed(ir.last_of(*first, to.code(made, node)), kind)
+
+
+def _model(kind: Any, keywords: Expression, node: ast.Call, to: Translator) -> Operand:
+    record = record_of(kind)
+    causes = [each.cause for each in differences(kind) if Operation.CONSTRUCTION in each.operations]
+    causes += [record.validator] if record.validator else []
+    causes += sorted(dict(own_members(kind)).keys() & records.CUSTOM_CONSTRUCTION)
+    causes += ["a root"] if kind.__pydantic_root_model__ else []
+    causes += ["an AliasPath"] if any(_has_path(each.validation_alias) for each in kind.model_fields.values()) else []
+    for cause in causes:
+        raise to.refuse(node, f"a workflow cannot build a {kind.__name__}, which has {cause}. Build it in a @task")
+    to.use(Operation.CONSTRUCTION, node, kind)
+    id, fields = to.class_id(kind, node), dict[str, tree.ModelField]()
+    for field, described in zip(record.fields.values(), to.module.classes[id]["fields"], strict=True):
+        if (misfit := records.conversion_problem(Computed(None, dict), field)) is not None:
+            raise to.refuse(node, f"{misfit}. {_BY_NAME}")
+        default = {} if field.is_required else records.model_default(kind, field, described, node, to)
+        fields[field.name] = tree.ModelField(records.keywords_of(kind, field.name), list(default.values()))
+    return Computed(tree.NewModel(id, keywords, fields, config_of(kind).get("extra") or "ignore"), kind)
+
+
+def _has_path(alias: object) -> bool:
+    return any(len(getattr(each, "path", ())) > 1 for each in getattr(alias, "choices", [alias]))

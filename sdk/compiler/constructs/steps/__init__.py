@@ -1,0 +1,1 @@
+"""Konik's steps: tasks, waits, forms, branches, time limits and compensation."""

@@ -1,0 +1,72 @@
+"""`event.collect(…)`: a loop of waits on the event's queue.
+
+The engine recognises this shape (`statemachine/plan/batches.py`). If a failure cuts the batch short, it either ends the
+loop with a timeout, or returns the events to their queue.
+"""
+
+import ast
+import inspect
+from datetime import timedelta
+from typing import Any
+
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, saved
+from konik.sdk.compiler.constructs.steps import waits
+from konik.sdk.compiler.constructs.steps.deadlines import due
+from konik.sdk.compiler.ir import Variable
+from konik.sdk.compiler.translation.operands import Computed, Known, Operand, is_none
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.types import generic
+from konik.sdk.language.primitives import UP_TO_ERROR, Event, NotInTime
+
+
+def collect(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
+    to.require_thread()
+    given = bind(inspect.signature(event.collect), saved(arguments_of(node, to), to), node, to)
+    if event.queue is None:
+        raise to.refuse(node, f"collect() needs a queue. Declare it: Event({event.name!r}, …, queue=1000)")
+    if to.context.is_racing:
+        raise to.refuse(
+            node,
+            "first() would discard the events that collect() has taken if another option won. Pass timeout=, or use "
+            "`with timeout(…)` or @interrupt",
+        )
+    to.check_type(given["up_to"], int, node, "up_to")
+    if isinstance(size := given["up_to"], Known) and isinstance(size.value, int) and size.value < 1:
+        raise to.refuse(node, UP_TO_ERROR)
+    up_to, error = to.code(given["up_to"], node), tree.NewException(to.class_id(ValueError, node), [UP_TO_ERROR])
+    to.emit(ir.If(tree.Compare("<", up_to, 1), [tree.RaiseError(error)]))
+    key, batch = to.save(Computed(ir.call("str", to.code(given["key"], node)), str)), to.temporary()
+    to.assign(batch, tree.ListDisplay([to.code(waits.take_event(event, key, given["timeout"], node, to)[1], node)]))
+    end, until = to.temporary(), to.temporary()
+    to.assign(end, _due(given["within"], node, to))
+    # Without `quiet` and `within`, collect() takes only the events that are queued already. Only a run may know that
+    # both are None.
+    if not any(isinstance(given[each], Known) and not is_none(given[each]) for each in ("quiet", "within")):
+        is_poll = tree.AndOp([tree.Compare("is", end, None), tree.Compare("is", to.code(given["quiet"], node), None)])
+        to.emit(ir.If(is_poll, [tree.Assign(to.bind(end, now := due(Known(timedelta()), node, to)), now)]))
+    _shorten(end, to.context.deadline, to)
+    with to.collecting(is_conditional=True, deadline=None) as body:
+        to.assign(until, _due(given["quiet"], node, to))
+        _shorten(until, end, to)
+        with to.collecting() as attempt:
+            step, content = waits.take_event(event, key, Computed(until), node, to)
+            step.node.external_event.gives_way = True
+            to.masking.on_mutation(batch, code := to.code(content, node))
+            to.emit(tree.Do(ir.method(batch, "append", code)))
+        to.emit(ir.Try(attempt, [ir.Handler([to.exception_name(NotInTime, node)], None, [tree.Break()])]))
+    to.emit(ir.While(tree.Compare("<", ir.call("len", batch), up_to), body))
+    return Computed(batch, generic(list, event.content))
+
+
+def _due(time: Operand, node: ast.AST, to: Translator) -> Expression:
+    return None if is_none(time) else due(time, node, to)
+
+
+def _shorten(time: Variable, other: Variable | None, to: Translator) -> None:
+    """Sets `time` to the earlier of the two. Either may hold None."""
+    if other is not None:
+        is_later = tree.OrOp([tree.Compare("is", time, None), tree.AndOp([other, tree.Compare(">", time, other)])])
+        to.emit(ir.If(is_later, [tree.Assign(to.bind(time, other), other)]))

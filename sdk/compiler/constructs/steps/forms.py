@@ -1,0 +1,205 @@
+"""The step that asks a person, with its reminders, notification and escalations."""
+
+import ast
+import inspect
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, fields
+from datetime import timedelta
+from typing import Any, Final, TypeGuard, TypeVar, get_args
+
+from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
+from konik.api.pb.wf_spec_pb2 import Node, UserTaskNode
+from konik.api.programs import tree
+from konik.api.programs.tree import Expression
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, for_step
+from konik.sdk.compiler.constructs.steps import shown_values, tasks, waits
+from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.types import Annotation, class_of, generic, named, unwrapped
+from konik.sdk.errors import TaskSignatureError
+from konik.sdk.language import primitives
+from konik.sdk.language.forms import Answer, Assignment, Escalation, form_definition
+from konik.sdk.resources.machine_version import FORM_OPTIONS
+from konik.sdk.values import schema
+from konik.sdk.values.records import is_record
+
+T = TypeVar("T")
+
+_OPTIONS: Final = dict(
+    title="title", shown="show", initial="initial", excluded="exclude", distinct="distinct", escalations="escalate"
+)
+"""By their fields in the node."""
+
+_COLLECTIONS: Final = (list, tuple, set, frozenset, dict)
+
+
+@dataclass(frozen=True)
+class _Reminder:
+    delay_seconds: Expression
+    call: tasks.TaskCall
+
+
+@dataclass(frozen=True)
+class _Escalation:
+    delay_seconds: Expression
+    user: Operand
+    group: Operand
+
+
+def ask(node: ast.Call, to: Translator) -> Operand:
+    given = bind(inspect.signature(primitives.ask), for_step(arguments_of(node, to), to), node, to)
+    form: Any = given["form"].value if isinstance(given["form"], Known) else None
+    if not is_record(form):
+        raise to.refuse(node, "ask() takes the class of a form, such as a dataclass: ask(Approval, group='finance')")
+    if is_none(given["user"]) and is_none(given["group"]):
+        raise to.refuse(node, "ask() needs the user or the group that gets the form. Pass user=, group= or both")
+    to.check_round_trip(form, node)
+    try:
+        definition = form_definition(form)
+    except TaskSignatureError as error:
+        raise to.refuse(node, str(error)) from None
+    if to.definitions.forms.setdefault(definition.name, definition) != definition:
+        raise to.refuse(node, f"two forms are named {definition.name}. Rename one of the classes")
+    to.definitions.exchanged["form", definition.name] = form
+    asking = Node()
+    task = asking.user_task
+    task.user_task_def_name = definition.name
+    step = to.step(definition.name, asking, node)
+    strings = {"user": task.user_id, "group": task.user_group, "notes": task.notes}
+    for name, field in (strings | {"title": task.title, "distinct": task.distinct}).items():
+        _string(step, field, given[name], name, node, to)
+    _add_content(step, form, given, node, to)
+    _add_excluded(step, given["exclude"], node, to)
+    _add_reminders(step, given["reminders"], node, to)
+    _add_notification(step, given["notify"], node, to)
+    _add_escalations(step, given["escalate"], node, to)
+    waits.limit(step, given["deadline"], node, to)
+    return tasks.output(form, node, to)
+
+
+def answer(node: ast.Call, to: Translator) -> Operand:
+    value, answered = ask(node, to), to.local()
+    parts = {
+        "value": to.code(value, node),
+        "user": tree.Item(to.let(answered, ir.call("konik.answered")), 0),
+        "caller": tree.Item(answered, 1),
+        "time": tree.Item(answered, 2),
+    }
+    return Computed(tree.New(to.class_id(Answer, node), parts), generic(Answer, type_of(value)))
+
+
+def needs(task: UserTaskNode) -> dict[str, int]:
+    """Returns the node's part of `Compiled.needs`. An older cluster would drop these options, and with them a rule."""
+    used = [_OPTIONS[field.name] for field, _ in task.ListFields() if field.name in _OPTIONS]
+    used += ["notify" for each in task.actions if each.is_notification]
+    return {f"ask({name}=…)": FORM_OPTIONS for name in used}
+
+
+def _string(step: ir.Step, field: VariableAssignment, given: Operand, name: str, node: ast.AST, to: Translator) -> None:
+    if not is_none(given):
+        to.check_type(given, str, node, name)
+        to.argument(step, field, to.code(given, node), "str")
+
+
+def _add_content(step: ir.Step, form: type, given: Mapping[str, Operand], node: ast.AST, to: Translator) -> None:
+    def as_json(field: VariableAssignment, value: Operand, annotation: Annotation, unless_masked: str = "") -> None:
+        code, described = tree.TupleDisplay([to.code(value, node)]), ["tuple", to.describe(annotation, node)]
+        to.argument(step, field, code, described, unless_masked=unless_masked)
+
+    task = step.node.user_task
+    if not is_none(given["show"]):
+        shown = _shown_type(type_of(given["show"]))
+        refusal = "show= has masked data, and its type does not say where. Pass a record, or annotate the variable"
+        as_json(task.shown, given["show"], shown, "" if shown_values.is_declared(shown) else refusal)
+        task.hidden.extend(shown_values.masked_paths(shown))
+    if not is_none(given["initial"]):
+        to.check_type(given["initial"], form, node, "initial")
+        as_json(task.initial, given["initial"], form)
+
+
+def _shown_type(annotation: Annotation) -> Annotation:
+    """The type of nested collections is inferred from the first of them, and the others need not fit it."""
+    inner = get_args(unwrapped(annotation)) if class_of(annotation) in _COLLECTIONS else ()
+    is_nested = any(class_of(each) in _COLLECTIONS for each in inner)
+    return None if is_nested and not schema.is_masked(annotation) else annotation
+
+
+def _add_excluded(step: ir.Step, names: Operand, node: ast.AST, to: Translator) -> None:
+    if is_none(names) or class_of(type_of(names)) is str:
+        raise to.refuse(node, "exclude takes a list of names. Write exclude=[name]")
+    if names != Known(()):
+        to.argument(step, step.node.user_task.excluded, to.code(names, node), "any")
+
+
+def _add_reminders(step: ir.Step, given: Operand, node: ast.AST, to: Translator) -> None:
+    if (reminders := _listed(given, _Reminder)) is None:
+        raise to.refuse(node, "the reminders must be written out in the workflow: reminders=[reminder(…), …]")
+    for each in reminders:
+        action = step.node.user_task.actions.add(hook=UTActionTrigger.ON_ARRIVAL)
+        to.argument(step, action.delay_seconds, each.delay_seconds, "int")
+        tasks.fill(step, action.task.task, each.call, node, to)
+        step.node.action_defaults.append(each.call.defaults)
+
+
+def _add_notification(step: ir.Step, task: Operand, node: ast.AST, to: Translator) -> None:
+    """The engine replaces the blank argument. A deploy needs its type, to compare the call with the task."""
+    if is_none(task):
+        return
+    if not isinstance(task, Known) or not tasks.is_task(task.value):
+        raise to.refuse(node, "notify takes a @task with one parameter, an Assignment. Write notify=send_link")
+    blank = tree.New(to.class_id(Assignment, node), {each.name: "" for each in fields(Assignment)})
+    call = tasks.task_call(task.value, Arguments([Computed(blank, Assignment)], {}), node, to)
+    called = call.configured.task
+    if class_of(wanted := next(it.annotation for it in called.parameters if not it.is_context)) is not Assignment:
+        raise to.refuse(node, f"notify passes an Assignment, and {called.name} takes {named(wanted)}. Change its type")
+    if called.is_async:
+        raise to.refuse(node, f"{called.name} is async, and notify awaits nothing. Use a plain task")
+    action = step.node.user_task.actions.add(is_notification=True)
+    action.delay_seconds.literal_value.int = 0
+    tasks.fill(step, action.task.task, call, node, to)
+
+
+def _add_escalations(step: ir.Step, given: Operand, node: ast.AST, to: Translator) -> None:
+    escalations = _listed(given, _Escalation)
+    if (constants := _listed(given, Escalation)) is not None:
+        escalations = [_escalation(Known(it.after), Known(it.user), Known(it.group), node, to) for it in constants]
+    if escalations is None:
+        raise to.refuse(node, "the escalations must be written out: escalate=[reassign(…), …]")
+    for each in escalations:
+        added = step.node.user_task.escalations.add()
+        to.argument(step, added.delay_seconds, each.delay_seconds, "int")
+        _string(step, added.user_id, each.user, "user", node, to)
+        _string(step, added.user_group, each.group, "group", node, to)
+
+
+def _is_sequence(value: object) -> TypeGuard[Sequence[Any]]:
+    return isinstance(value, list | tuple)
+
+
+def _listed(given: Operand, kind: type[T]) -> list[T] | None:
+    listed = given.value if isinstance(given, Known) else None
+    return list(listed) if _is_sequence(listed) and all(isinstance(each, kind) for each in listed) else None
+
+
+def reminder(node: ast.Call, to: Translator) -> Operand:
+    arguments = tasks.task_arguments(node, to, is_lasting=True)
+    after, task = [*arguments.positional[:2], NONE, NONE][:2]
+    if not isinstance(task, Known) or not tasks.is_task(task.value):
+        raise to.refuse(node, "reminder() takes a timedelta, a task, and the task's arguments")
+    del arguments.positional[:2]
+    call = tasks.task_call(task.value, arguments, node, to)
+    if call.configured.task.is_async:
+        raise to.refuse(node, f"{call.configured.task.name} is async, and a reminder awaits nothing. Use a plain task")
+    return Known(_Reminder(tasks.whole_seconds(to.code(after, node)), call))
+
+
+def reassign(node: ast.Call, to: Translator) -> Operand:
+    given = bind(inspect.signature(primitives.reassign), for_step(arguments_of(node, to), to, True), node, to)
+    return Known(_escalation(given["after"], given["user"], given["group"], node, to))
+
+
+def _escalation(after: Operand, user: Operand, group: Operand, node: ast.AST, to: Translator) -> _Escalation:
+    if class_of(type_of(after)) not in (None, timedelta) or (is_none(user) and is_none(group)):
+        raise to.refuse(node, "reassign() takes a timedelta, and user=, group= or both")
+    return _Escalation(tasks.whole_seconds(to.code(after, node)), user, group)

@@ -1,0 +1,191 @@
+"""Steps that wait for time, events and conditions, and the step that publishes an event."""
+
+import ast
+import asyncio
+import inspect
+import math
+from collections.abc import Callable
+from datetime import timedelta
+from types import NoneType
+from typing import Any, cast
+
+from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
+from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
+from konik.api.pb.values_pb2 import ReturnType
+from konik.api.pb.wf_spec_pb2 import Node, SleepNode, WaitForConditionNode
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_syntax, for_step
+from konik.sdk.compiler.constructs.steps import tasks
+from konik.sdk.compiler.constructs.steps.deadlines import due
+from konik.sdk.compiler.translation.asyncio_objects import Future
+from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none
+from konik.sdk.compiler.translation.translator import Translator, expression
+from konik.sdk.compiler.types import Annotation
+from konik.sdk.errors import TaskSignatureError
+from konik.sdk.language import primitives
+from konik.sdk.language.primitives import Event, Request, WorkflowEvent
+from konik.sdk.values import schema
+from konik.sdk.values.codec.compiler import shape_of
+from konik.sdk.values.codec.shape import Dialect
+from konik.sdk.values.typedefs import type_definition
+
+_YIELD_S = 0.001
+"""`asyncio.sleep(0)` lets the other tasks run. A thread does not stop for no time, so it sleeps the least."""
+
+
+def _bound(function: Callable[..., Any], node: ast.Call, to: Translator) -> dict[str, Operand]:
+    return bind(inspect.signature(function), for_step(arguments_of(node, to), to), node, to)
+
+
+def limit(step: ir.Step, time: Operand, node: ast.AST, to: Translator) -> None:
+    if not is_none(time):
+        to.argument(step, step.node.timeout, due(time, node, to), "datetime", maskable=True)
+
+
+# Time
+
+
+def sleep(node: ast.Call, to: Translator) -> Operand:
+    _sleep(bind(inspect.signature(primitives.sleep), arguments_of(node, to), node, to)["until"], node, to)
+    return NONE
+
+
+def asyncio_sleep(node: ast.Call, to: Translator) -> Operand:
+    given = _bound(asyncio.sleep, node, to)
+    result = to.save(given["result"])
+    # Giving the other branches a turn can be observed only in a branch, and only if branches share objects.
+    is_branch = to.require_thread().parent is not None or Future in to.module.class_ids
+    is_yield = given["delay"] == Known(0) and to.has_shared_objects and is_branch
+    _sleep(Known(_YIELD_S) if is_yield else given["delay"], node, to).is_asyncio_sleep = True
+    return result
+
+
+def _sleep(time: Operand, node: ast.AST, to: Translator) -> ir.Step:
+    duration = time.value if isinstance(time, Known) else None
+    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    # A node's literal holds whole seconds. Any other duration becomes a timestamp.
+    if isinstance(seconds, int | float) and seconds >= 0 and float(seconds).is_integer():
+        step = to.step("sleep", Node(sleep=SleepNode()), node)
+        step.node.sleep.raw_seconds.literal_value.int = int(seconds)
+        return step
+    end = to.save(Computed(due(time, node, to)))  # the engine reads it again while the thread sleeps
+    step = to.step("sleep", Node(sleep=SleepNode()), node)
+    to.argument(step, step.node.sleep.timestamp, to.code(end, node), "datetime")
+    return step
+
+
+def wait_until(node: ast.Call, to: Translator) -> Operand:
+    given = bind_syntax(inspect.signature(primitives.wait_until), node, to)
+    time = to.save(expression(given["timeout"], to)) if "timeout" in given else NONE
+    if isinstance(given["condition"], ast.Compare | ast.BoolOp | ast.UnaryOp):
+        raise to.refuse(given["condition"], "wait_until() takes a function. Write `lambda:` before the condition")
+    called = ast.copy_location(ast.Call(given["condition"], [], []), given["condition"])
+    message = "the cluster evaluates this condition repeatedly, so it must be one expression without steps"
+    accesses = len(to.accesses)
+    condition = to.pure(called, lambda: to.value(called), f"{message}. To poll, write a loop with sleep()")
+    # A variable without a thread is a local of the condition, so no other code sees it change.
+    if any(each.is_change and each.variable.thread for each in to.accesses[accesses:]):
+        raise to.refuse(
+            called,
+            "the cluster evaluates this condition repeatedly, so it must not change anything. "
+            "Make the change after the wait",
+        )
+    step = to.step("wait-until", Node(wait_for_condition=WaitForConditionNode()), node)
+    to.argument(step, step.node.wait_for_condition.condition, ir.call("bool", condition), "bool", maskable=True)
+    limit(step, time, node, to)
+    warn_if_used(node, _CATCH_TIMEOUT, to)
+    return NONE
+
+
+_CATCH_TIMEOUT = "To notice a timeout, catch TimeoutError"
+
+
+def warn_if_used(node: ast.Call, advice: str, to: Translator) -> None:
+    """For a wait that has no result. Its None would pass for a wait in vain."""
+    if node in to.context.scope.source.tested_or_assigned:
+        to.warn(node, f"this {ast.unparse(node.func)}() always returns None. {advice}")
+
+
+# Events
+
+
+def _content_type(content: Annotation, node: ast.AST, to: Translator) -> ReturnType:
+    if content is NoneType:
+        return ReturnType()
+    to.check_round_trip(content, node)
+    to.definitions.annotations.append(content)
+    try:
+        return ReturnType(return_type=type_definition(content))
+    except TaskSignatureError as error:
+        raise to.refuse(node, str(error)) from None
+
+
+def define(event: Event[Any], node: ast.AST, to: Translator) -> None:
+    """Adds the event to the workflow's definitions."""
+    config = CorrelatedEventConfig(delete_after_first_correlation=True, queue_limit=event.queue)
+    definition = PutExternalEventDefRequest(name=event.name, content_type=_content_type(event.content, node, to))
+    definition.hides_content = definition.content_type.return_type.masked
+    if event.expires is not None:  # One setting is for events with a key, and the other for those sent to a run.
+        config.ttl_seconds = definition.retention_policy.seconds_after_put = math.ceil(event.expires.total_seconds())
+    definition.correlated_event_config.CopyFrom(config)
+    if to.definitions.events.get(event.name, definition).correlated_event_config != config:
+        raise to.refuse(
+            node, f"two events are named {event.name}, and their queue= or expires= differ. Declare the event once"
+        )
+    to.definitions.events[event.name] = definition
+    to.definitions.declarations.add(_declaration(event))
+    to.definitions.exchanged["event", event.name] = event.content
+    if (reply := getattr(event, "reply", None)) is not None:
+        to.definitions.exchanged["reply", event.name] = reply
+
+
+def _declaration(event: Event[Any]) -> str:
+    parts = [repr(event.name), shape_of(event.content, Dialect.VARIABLE).name]
+    if event.queue is not None:
+        parts.append(f"queue={event.queue}")
+    if event.expires is not None:
+        parts.append(f"expires={event.expires!r}")
+    if not event.before_run:
+        parts.append("before_run=False")
+    return f"Event({', '.join(parts)})"
+
+
+def wait_for_event(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
+    given = _bound(event.wait, node, to)
+    if event.content is NoneType:
+        warn_if_used(node, _CATCH_TIMEOUT, to)
+    return take_event(event, given["key"], given["timeout"], node, to)[1]
+
+
+def take_event(
+    event: Event[Any], key: Operand, timeout: Operand, node: ast.AST, to: Translator
+) -> tuple[ir.Step, Operand]:
+    """Emits the wait, and returns it with the event's content."""
+    if isinstance(cast(object, event), Request):
+        raise to.refuse(node, f"{event.name} is a Request, which a handler answers. Write @interrupt for it")
+    if any(each.external_event_def_id.name == event.name for each in to.interrupts):
+        raise to.refuse(
+            node, f"{event.name} already interrupts this workflow. Wait for another event, or use wait_until()"
+        )
+    define(event, node, to)
+    waiting = Node()
+    waiting.external_event.external_event_def_id.name = event.name
+    waiting.external_event.drops_earlier = not event.before_run
+    step = to.step(event.name, waiting, node)
+    to.argument(step, waiting.external_event.correlation_key, ir.call("str", to.code(key, node)), "str", maskable=True)
+    limit(step, timeout, node, to)
+    return step, tasks.output(event.content, node, to)
+
+
+def throw(event: WorkflowEvent[Any], node: ast.Call, to: Translator) -> Operand:
+    content = _bound(event.throw, node, to)["content"]
+    to.check_type(content, event.content, node, f"the content of {event.name}")
+    content_type = _content_type(event.content, node, to)
+    to.definitions.thrown[event.name] = PutWorkflowEventDefRequest(name=event.name, content_type=content_type)
+    to.definitions.exchanged["workflow event", event.name] = event.content
+    throwing = Node()
+    throwing.throw_event.event_def_id.name = event.name
+    step = to.step(f"throw-{event.name}", throwing, node)
+    code = ir.Sensitivity(to.code(content, node), schema.is_masked(event.content))
+    to.argument(step, throwing.throw_event.content, code, to.describe(event.content, node), maskable=code.is_masked)
+    return NONE

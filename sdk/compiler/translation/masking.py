@@ -1,0 +1,304 @@
+"""Finds the variables that can hold masked data.
+
+The analysis ignores the order of statements: a variable is masked for the whole run if any assignment or mutation can
+bring masked data into it. It follows data, not decisions: a branch on a masked value masks nothing.
+
+The constructs report the assignments and mutations that they translate. The other flows are read from the finished IR:
+through calls, callbacks and exceptions.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import NamedTuple, get_args
+
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression, Statement
+from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler.ir import Block, Output, Sensitivity, Thread, Variable, root_of
+from konik.sdk.compiler.translation.module import Module, content_type
+from konik.sdk.compiler.types import Annotation, class_of, is_immutable
+from konik.sdk.errors import TaskSignatureError
+from konik.sdk.language.primitives import Failure
+from konik.sdk.values import schema
+from konik.sdk.values.records import is_record
+from konik.sdk.values.typedefs import remarks
+
+_SECRET = Sensitivity(None, True)
+
+
+class _Flow(NamedTuple):
+    """The variable, or the object that it refers to, may keep something of the value."""
+
+    variable: Variable
+    value: walker.Code
+    is_deep: bool = False
+    """Whether a mutation may change an object inside the variable's object."""
+
+
+@dataclass
+class Masking:
+    declared: set[Variable] = field(default_factory=set)
+    """Variables whose annotation is masked, or has a masked field."""
+    names: dict[Variable, str] = field(default_factory=dict)
+    """The declared variables whose mask is not a record field's, each with its name in a migration's report."""
+    arguments: list[tuple[str, Expression]] = field(default_factory=list)
+    """What the masked parameters of tasks and child workflows are given, each with its parameter's description."""
+    _assignments: list[_Flow] = field(default_factory=list)
+    _mutations: list[_Flow] = field(default_factory=list)
+    _derived: set[Variable] = field(default_factory=set)
+    _classes: set[str] = field(default_factory=set)
+    """The ids of the classes that have a masked field or masked content."""
+    _results: dict[str, Variable] = field(default_factory=dict)
+    _members: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
+    """The functions of the methods and properties with each name."""
+
+    def on_assignment(self, variable: Variable, value: walker.Code) -> None:
+        self._assignments.append(_Flow(variable, value))
+
+    def on_mutation(self, receiver: Expression, value: walker.Code) -> None:
+        """The object of `receiver` may keep something of `value`."""
+        root, is_deep = root_of(receiver), not isinstance(receiver, Variable)
+        self._mutations += [_Flow(each, value, is_deep) for each in ([root] if root else _mutable_in(receiver))]
+
+    def on_argument(self, parameter: str, annotation: Annotation, value: Expression) -> None:
+        if is_masked_whole(annotation):
+            self.arguments.append((parameter, value))
+
+    def values_of(self, variable: Variable) -> list[walker.Code]:
+        """The expressions that are assigned to the variable, or stored in its object."""
+        return [each.value for each in chain(self._assignments, self._mutations) if each.variable is variable]
+
+    def result_of(self, function: str) -> Variable:
+        """A stand-in for the masked data that a function of the module makes without being given any."""
+        return self._results.setdefault(function, Variable(function, None, str))  # Immutable, so it has no aliases.
+
+    def solve(self, threads: Sequence[Thread], module: Module, fails_masked: Callable[[ir.Step], bool]) -> None:
+        """Propagates masks until nothing changes. Call it once, after the whole workflow is translated.
+
+        `fails_masked` says whether a step can fail with masked data although it was given none.
+        """
+        self._read_module(module)
+        blocks = [*(each.body for each in threads), *(each.body for each in module.functions.values())]
+        parts = walker.find(blocks, tree.Form)
+        self._add_callbacks(parts)
+        self._add_missing_keys(parts)
+        self._add_calls(parts, module)
+        caught = self._add_exceptions(blocks, threads, fails_masked)
+        size = -1
+        while size != (size := len(self._derived)):
+            self._derived.update(self._changed(each for each in self._mutations if self.is_masked(each.value)))
+            for variable, value, _ in self._assignments:
+                if variable not in self._derived and self.is_masked(value):
+                    self._derived.add(variable)
+        # A failure that is raised again keeps its own mask. Only a name for it can reveal its text.
+        self._derived -= caught
+
+    def is_masked(self, code: walker.Code) -> bool:
+        """Whether an expression or a step-free statement touches masked data."""
+        for each in walker.walk(code, descend=_is_unmarked):
+            match each:
+                case Variable():
+                    if each in self.declared or each in self._derived:
+                        return True
+                case ir.Constant() if each.may_change and ir.MODULE in self._derived:
+                    return True
+                case Sensitivity(is_masked=True):
+                    return True
+                case Sensitivity():  # An unmasked field is trusted only if its record has arrived as declared.
+                    owner = ir.owner_of(each)
+                    if owner in self._derived if isinstance(owner, Variable) else self._was_given_mask(owner):
+                        return True
+                    if isinstance(owner, ir.Constant) and ir.MODULE in self._derived and self.is_masked(owner):
+                        return True
+                case _ if self._was_given_mask(each) or self._makes_mask(each):
+                    return True
+                case _:
+                    pass
+        return False
+
+    def _was_given_mask(self, code: walker.Code) -> bool:
+        return isinstance(code, Output) and self.is_masked(code.given)
+
+    def _makes_mask(self, code: tree.Node) -> bool:
+        match code:
+            case tree.New(id) | tree.NewModel(id) | tree.Restore(id) | tree.Validate(id) | tree.NewException(id):
+                return id in self._classes
+            case _:
+                return any(self.is_masked(self.result_of(each)) for each in self.called(code))
+
+    def called(self, code: tree.Node) -> list[str]:
+        """The functions of the module that an expression itself may call."""
+        match code:
+            case tree.FunctionCall(id):
+                return [id]
+            case tree.MethodCall(_, name) | tree.Attribute(_, name):
+                return self._members.get(name, [])
+            case _:
+                return []
+
+    def changed_by(self, receiver: Expression) -> Iterable[Variable]:
+        """The variables through which a change of the object of `receiver` may be seen, or their origins."""
+        return self._changed(_Flow(each, None, receiver is not each) for each in _mutable_in(receiver))
+
+    def _changed(self, mutations: Iterable[_Flow]) -> dict[Variable, bool]:
+        """The variables whose objects these mutations may change, each with whether that reaches inner objects."""
+        changed, holders = dict[Variable, bool](), set[Variable]()
+
+        def mark(variables: Iterable[Variable], is_deep: bool) -> None:
+            for each in variables:
+                changed[each] = changed.get(each, False) or is_deep
+                holders.update([each] if is_deep else ())
+
+        for each in mutations:
+            mark([each.variable], each.is_deep)
+        size = 0
+        while size != (size := len(changed) + sum(changed.values()) + len(holders)):
+            for variable, value, _ in self._assignments:
+                if variable in changed:  # The object may be a part of what it was assigned from.
+                    mark(_mutable_in(value), True)
+            for variable, value, _ in chain(self._assignments, self._mutations) if holders else ():
+                if not is_immutable(variable.type) and not holders.isdisjoint(_mutable_in(value)):
+                    holders.add(variable)
+            for variable, value, _ in self._mutations:
+                if variable in holders:  # The changed inner object may be one that was stored here.
+                    mark(_mutable_in(value), True)
+        return changed
+
+    # Flows that are read from the IR
+
+    def _read_module(self, module: Module) -> None:
+        self._classes = {id for kind, id in module.class_ids.items() if holds_mask(kind)}
+        for id, function in module.functions.items():
+            self.on_assignment(self.result_of(id), list(_codes(function.body)))
+        for entry in module.classes.values():
+            for name, id in (entry.get("methods", {}) | entry.get("properties", {})).items():
+                self._members[name].append(id)
+
+    def _add_callbacks(self, parts: list[tree.Form]) -> None:
+        """The parameters of a `key=` or of the function of `map` receive parts of the other arguments."""
+        for arguments in filter(None, map(_arguments, parts)):
+            data = [each for each in arguments if not ir.is_lambda(each)]
+            for callback in (each for each in arguments if isinstance(each, tree.LambdaExpression)):
+                for variable in _named(callback.parameters, callback.body):
+                    self.on_assignment(variable, data)
+
+    def _add_missing_keys(self, parts: list[tree.Form]) -> None:
+        """Reading a missing key of a defaultdict stores that key."""
+        makes_one = any(isinstance(each, tree.BuiltInCall) and each.name == "collections.defaultdict" for each in parts)
+        for each in parts:
+            match each:
+                case tree.Item(owner, key) if (root := root_of(owner)) is not None:
+                    kind = class_of(root.type)
+                    # `root.type` says nothing about a container inside the variable, and a plain `dict` annotation fits
+                    # a defaultdict too.
+                    may_be_one = owner is not root or kind is None or issubclass(kind, dict)
+                    if kind is defaultdict or (makes_one and may_be_one):
+                        self.on_mutation(owner, key)
+                case _:
+                    pass
+
+    def _add_calls(self, parts: list[tree.Form], module: Module) -> None:
+        """A function that changes the object of a parameter may store any of its arguments there."""
+        pending: list[tuple[Variable, Expression, list[Expression]]] = []
+        for call in filter(None, map(_as_call, parts)):
+            for function in (module.functions[id] for id in self.called(call) if id in module.functions):
+                positional = [call.receiver, *call.arguments] if isinstance(call, tree.MethodCall) else call.arguments
+                given = dict(zip(function.parameters, positional, strict=False)) | dict(call.keywords)
+                for parameter in _named(given, function.body):
+                    pending.append((parameter, given[parameter.name], _arguments(call)))
+        found: set[tuple[int, bool]] = set()
+        size = -1
+        while pending and size != (size := len(found)):
+            changed = self._changed(self._mutations)
+            for index, (parameter, argument, arguments) in enumerate(pending):
+                if parameter in changed and (index, changed[parameter]) not in found:
+                    found.add((index, changed[parameter]))
+                    is_deep = changed[parameter] or not isinstance(argument, Variable)
+                    self._mutations += [_Flow(each, arguments, is_deep) for each in _mutable_in(argument)]
+
+    def _add_exceptions(
+        self, blocks: list[tree.Block], threads: Sequence[Thread], fails_masked: Callable[[ir.Step], bool]
+    ) -> set[Variable]:
+        """A caught exception may quote anything that its `try` has touched. Returns the variables that catch."""
+
+        def touched(block: Block) -> Iterator[walker.Code]:
+            yield from _codes(block)
+            for step in _steps(block):
+                for branch in effects.branches_of(step, threads):
+                    yield from touched(branch.body)
+                yield from [_SECRET] if fails_masked(step) else ()
+
+        found = set[Variable]()
+        for each in (each for each in ir.statements_in(blocks) if isinstance(each, ir.Try)):
+            if targets := [handler.target for handler in each.handlers if handler.target is not None]:
+                # The exception of an interrupt handler is raised at any step.
+                handlers = [thread.body for thread in threads if thread.is_handler and any(_steps(each.body))]
+                sources = [code for block in (each.body, *handlers) for code in touched(block)]
+                self._assignments += [_Flow(target, sources) for target in targets]
+                found.update(targets)
+        return found
+
+
+def is_masked_whole(annotation: Annotation) -> bool:
+    return remarks(annotation).masked or any(map(is_masked_whole, get_args(annotation)))
+
+
+def holds_mask(kind: type) -> bool:
+    """Whether the class is a record with a masked field, or a business error with masked content."""
+    try:
+        annotation = kind if is_record(kind) else None
+        if issubclass(kind, Failure):
+            annotation = content_type(kind)
+        return annotation is not None and schema.is_masked(annotation)
+    except (NameError, TaskSignatureError):  # No value of it can be sent.
+        return False
+
+
+def _steps(block: Block) -> Iterator[ir.Step]:
+    return (each for each in ir.statements_in(block) if isinstance(each, ir.Step))
+
+
+def _codes(block: tree.Block) -> Iterator[Expression | Statement]:
+    """The expressions and simple statements of a block, at any depth."""
+    for statement in ir.statements_in(block):
+        yield from ir.expressions_of(statement)
+        yield from statement.cause if isinstance(statement, tree.RaiseError) else ()
+
+
+def _arguments(code: tree.Node) -> list[Expression]:
+    """The receiver and the arguments of a call. Empty for another expression."""
+    match code:
+        case tree.BuiltInCall(_, positional, keywords) | tree.FunctionCall(_, positional, keywords):
+            return [*positional, *keywords.values()]
+        case tree.MethodCall(receiver, _, positional, keywords):
+            return [receiver, *positional, *keywords.values()]
+        case _:
+            return []
+
+
+def _as_call(code: tree.Node) -> tree.MethodCall | tree.FunctionCall | None:
+    """Reading an attribute may call a property."""
+    if isinstance(code, tree.Attribute):
+        return tree.MethodCall(code.owner, code.name)
+    return code if isinstance(code, tree.MethodCall | tree.FunctionCall) else None
+
+
+def _is_unmarked(node: tree.Node) -> bool:
+    return not isinstance(node, Sensitivity)
+
+
+def _variables_in(code: walker.Code) -> list[Variable]:
+    leaves = (each for each in walker.walk(code, descend=_is_unmarked) if isinstance(each, Variable | Sensitivity))
+    return [each for each in map(root_of, leaves) if each is not None]
+
+
+def _named(names: Iterable[str], code: walker.Code) -> set[Variable]:
+    return {each for each in _variables_in(code) if each.name in names}
+
+
+def _mutable_in(code: walker.Code) -> list[Variable]:
+    """`ir.MODULE` stands for all objects of the module that the run may change."""
+    is_shared = any(each.may_change for each in walker.find(code, ir.Constant))
+    return [each for each in _variables_in(code) if not is_immutable(each.type)] + [ir.MODULE] * is_shared

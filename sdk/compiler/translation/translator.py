@@ -1,0 +1,688 @@
+"""The state of one translation from Python's syntax tree to IR.
+
+The modules in `constructs` register what each class of syntax means with `statement` and `expression`. Syntax without
+a registration is refused.
+
+A step cannot be part of an expression. Translating `a() + b()` therefore emits both steps as statements, saves the
+first result in a temporary, and gives an expression over the results.
+"""
+
+import ast
+from collections import Counter
+from collections.abc import Callable, Generator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from functools import partial, singledispatch
+from itertools import count
+from typing import Any, NamedTuple
+
+from google.protobuf.internal.containers import RepeatedCompositeFieldContainer
+
+from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
+from konik.api.pb.expressions_pb2 import PermitRequest, VariableAssignment
+from konik.api.pb.limits_pb2 import PutLimitRequest
+from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
+from konik.api.pb.wf_spec_pb2 import InterruptDef, Node
+from konik.api.programs import tree, walker
+from konik.api.programs.tree import Expression, Statement
+from konik.sdk.compiler import catalog, effects, ir
+from konik.sdk.compiler.ir import Block, Thread, Variable
+from konik.sdk.compiler.source import Source, heading_of
+from konik.sdk.compiler.translation.call_flows import CallFlows, Region, Regions
+from konik.sdk.compiler.translation.envelopes import Envelopes, check_use, mismatch
+from konik.sdk.compiler.translation.masking import Masking
+from konik.sdk.compiler.translation.module import Module, NotData, has_private_class
+from konik.sdk.compiler.translation.omissions import Omissions
+from konik.sdk.compiler.translation.operands import Computed, Known, Operand, Scope, type_of
+from konik.sdk.compiler.translation.uses import Operation, Use
+from konik.sdk.compiler.types import Annotation, conflicts, is_immutable, named
+from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
+from konik.sdk.language.class_paths import class_path
+from konik.sdk.language.primitives import Callee
+from konik.sdk.language.tasks import Task
+from konik.sdk.source_files import Definition
+from konik.sdk.values import schema
+from konik.sdk.values.records import UnreadableAnnotation
+
+
+@dataclass
+class Definitions:
+    """Each kind is keyed by its name on the cluster, in the order of first use."""
+
+    tasks: dict[str, Task[Any]] = field(default_factory=dict)
+    events: dict[str, PutExternalEventDefRequest] = field(default_factory=dict)
+    thrown: dict[str, PutWorkflowEventDefRequest] = field(default_factory=dict)
+    declarations: set[str] = field(default_factory=set)
+    """Each external event as one line of Python."""
+    forms: dict[str, PutUserTaskDefRequest] = field(default_factory=dict)
+    limits: dict[str, PutLimitRequest] = field(default_factory=dict)
+    children: dict[str, Callee] = field(default_factory=dict)
+    annotations: list[Any] = field(default_factory=list)
+    """The annotations of inputs and event contents, which may need StructDefs."""
+    exchanged: dict[tuple[str, str], Any] = field(default_factory=dict)
+    """The annotations of events, replies and forms, as in `Compiled.exchanged`."""
+    sources: list[Source] = field(default_factory=list)
+    """The helper functions and methods that were compiled."""
+
+
+STEPS_MAX = 2_000
+"""The steps of one workflow. Each call of a helper function counts that function's steps again."""
+
+MODULE_STATE = "this changes a global object, and runs share no state. Copy it first, or change it in a @task"
+
+IMPORT_IT = "Import its names at the top of the module, and not under `if TYPE_CHECKING`"
+
+_WRAPPING_DEPTH = 8
+"""The levels that the graph adds around a statement of the user's."""
+
+
+class NeedsInlining(Exception):
+    """The helper function that is being translated has a step, so it cannot be a function of the module."""
+
+
+class Crash(Exception):
+    """An unexpected exception, which is its cause, has interrupted the translation of a statement.
+
+    It is no WorkflowError, because the translator treats that as a sign that programs cannot run a method.
+    """
+
+    def __init__(self, source: Source, node: ast.AST) -> None:
+        self.source, self.node = source, node
+
+
+@dataclass(eq=False)
+class OmittedStatement(ast.stmt):
+    """Stands for a statement that `Omissions` leaves out."""
+
+    original: ast.stmt
+
+
+@dataclass(eq=False)
+class OmittedExpression(ast.expr):
+    """Stands for an expression that `Omissions` leaves out."""
+
+    original: ast.expr
+
+
+@dataclass(frozen=True)
+class Activation:
+    """One call of a function, as far as `return` is concerned."""
+
+    tree: Definition
+    inlined: ir.Inlined | None = None
+    """None for a function of the module."""
+    result: Variable | None = None
+    returns: Annotation = None
+    site: tuple[ast.AST, Source] | None = None
+    """The call of an inlined function."""
+
+
+@dataclass(frozen=True)
+class Context:
+    """What surrounds the code that is being translated."""
+
+    scope: Scope
+    thread: Thread | None
+    """None inside a function of the module."""
+    block: Block
+    """Receives the statements that are emitted."""
+    calls: tuple[Activation, ...]
+    """The functions that are being translated, outermost first."""
+    place: ir.Place | None = None
+    can_return: bool = True
+    in_loop: bool = False
+    item: ir.Inlined | None = None
+    """The body of the enclosing parallel loop, which `continue` leaves."""
+    is_conditional: bool = False
+    regions: Regions = ()
+    handled: Variable | None = None
+    """The exception of the enclosing `except` clause."""
+    deadline: Variable | None = None
+    """The earliest deadline of the enclosing `timeout` blocks."""
+    blocks: tuple[tuple[ir.Permit, ...], ...] = ()
+    """The permits of the enclosing `with limit:` blocks of this thread, outermost first."""
+    outer_blocks: tuple[tuple[ir.Permit, ...], ...] = ()
+    """The permits of the blocks of the threads that wait for this one."""
+    is_racing: bool = False
+    """Whether it is inside an option of `first`."""
+    is_shielded: bool = False
+    cancellations: tuple[Variable, ...] = ()
+    """The exceptions of the enclosing `except` clauses that can catch a cancellation."""
+    awaited: ast.expr | None = None
+    raced: tuple[ast.expr, ...] = ()
+    """The calls whose results go straight to `first`, which awaits them if they are async."""
+    task_arguments: tuple[ast.expr, ...] = ()
+    """The arguments of the task call that is being translated."""
+
+
+class Access(NamedTuple):
+    """A read or a change of a variable, for the checks of concurrent code."""
+
+    variable: Variable
+    node: ast.AST
+    source: Source
+    is_change: bool
+    is_mutation: bool = False
+    is_augmented: bool = False
+    """Whether it is the target of an assignment such as `+=`."""
+    spans_step: bool = False
+    """Whether that assignment has a step between its read and its write."""
+
+
+class MemberUse(NamedTuple):
+    """An attribute or method of a value. It is resolved once all classes are known."""
+
+    name: str
+    owner: Annotation
+    keywords: tuple[str, ...] | None
+    """None unless it is called."""
+    node: ast.AST
+    source: Source
+
+
+class Restart(NamedTuple):
+    """One call of `restart`. It returns from `left`, which gets the workflow's body once that is translated."""
+
+    step: ir.Step
+    inputs: dict[str, Expression]
+    expressions: dict[str, Expression]
+    """The expressions that have computed the `inputs`."""
+    read: set[Variable]
+    """The variables that the arguments name."""
+    left: ir.Inlined
+    place: ir.Place | None
+    node: ast.AST
+    source: Source
+
+
+@dataclass
+class Translator:
+    workflow: Callable[..., Any]
+    context: Context
+    module: Module = field(default_factory=Module)
+    call_flows: CallFlows = field(default_factory=CallFlows)
+    masking: Masking = field(default_factory=Masking)
+    envelopes: Envelopes = field(default_factory=Envelopes)
+    omissions: Omissions = field(default_factory=Omissions)
+    definitions: Definitions = field(default_factory=Definitions)
+    threads: list[Thread] = field(default_factory=list)
+    interrupts: list[InterruptDef] = field(default_factory=list)
+    restarts: list[Restart] = field(default_factory=list)
+    accesses: list[Access] = field(default_factory=list)
+    members: list[MemberUse] = field(default_factory=list)
+    uses: list[Use] = field(default_factory=list)
+    arrivals: list[Annotation] = field(default_factory=list)
+    """The types of the inputs, and of the outputs of steps."""
+    unvalidated: list[type] = field(default_factory=list)
+    """The class of each argument that a worker validates."""
+    tested: dict[str, type] = field(default_factory=dict)
+    """The exception classes that the code tests for, by path."""
+    needs: set[str] = field(default_factory=set)
+    """The constructs that need language version 3."""
+    has_wide_child_ids: bool = False
+    """Whether the id of a child certainly has more than letters, digits and inner hyphens."""
+    has_shared_objects: bool = False
+    """Whether concurrent branches can change each other's objects. Such a workflow is translated again, knowing it."""
+    warnings: set[tuple[str, int, str]] = field(default_factory=set)
+    """Each with its file and line. A workflow is translated several times, so they are issued afterwards."""
+    types: dict[int, tuple[Expression, Annotation]] = field(default_factory=dict)
+    """Each expression with its type, by its `id`."""
+    steps: int = 0
+    numbers: "count[int]" = field(default_factory=lambda: count(1))
+
+    @contextmanager
+    def within(self, **changes: Any) -> Generator[None]:
+        if changes.get("is_conditional"):
+            changes["regions"] = (*self.context.regions, Region(is_loop=changes.get("in_loop", False)))
+        outer, self.context = self.context, replace(self.context, **changes)
+        try:
+            yield
+        finally:
+            self.context = outer
+
+    @contextmanager
+    def inspecting(self, node: ast.AST, advice: str = "") -> Generator[None]:
+        """Refuses the node if the block raises. An operation on an object of the user's may raise anything."""
+        try:
+            yield
+        except Exception as error:
+            raise self.refuse(node, f"{type(error).__name__}: {error}" + (advice and f". {advice}")) from error
+
+    def is_true(self, operand: Known, node: ast.AST) -> bool:
+        with self.inspecting(node):
+            return bool(operand.value)
+
+    def refuse(self, node: ast.AST, message: str) -> WorkflowSyntaxError:
+        """An error at the user's line, for the caller to raise."""
+        self.omissions.on_refusal(node, self.context.scope)
+        return self.context.scope.source.error(node, message)
+
+    def warn(self, node: ast.AST, message: str, source: Source | None = None) -> None:
+        """Reports code that is probably wrong, where a refusal would also hit correct programs."""
+        self.warnings.add(((source or self.context.scope.source).file, getattr(node, "lineno", 1), message))
+
+    def require_thread(self) -> Thread:
+        """The current thread. Steps need one, and a function of the module has none."""
+        if self.context.thread is None:
+            raise NeedsInlining
+        return self.context.thread
+
+    # Statements
+
+    def bodies(self) -> list[tree.Block]:
+        """The statements of each thread, and of each function of the module."""
+        return [*(each.body for each in self.threads), *(each.body for each in self.module.functions.values())]
+
+    def emit(self, *statements: Statement) -> None:
+        self.context.block.extend(statements)
+
+    @contextmanager
+    def collecting(self, **changes: Any) -> Generator[Block]:
+        """Collects what is emitted meanwhile in a block of its own."""
+        block: Block = []
+        with self.within(block=block, **changes):
+            yield block
+
+    def nested(self, body: Sequence[ast.stmt], **changes: Any) -> Block:
+        """Translates statements that a run may skip or repeat."""
+        with self.collecting(is_conditional=True, **changes) as block:
+            self.statements(body)
+        return block
+
+    def statements(self, body: Sequence[ast.stmt]) -> None:
+        thread = self.context.thread
+        for node in body:
+            slots, start = thread.slots if thread else 0, len(self.context.block)
+            try:
+                with self.within(place=ir.Place(self.context.scope.source.file, node.lineno, heading_of(node))):
+                    self.announce()
+                    is_omitted = self.omissions.has_statement(node, self.context.scope.source)
+                    translated = OmittedStatement(node) if is_omitted else node
+                    statement(translated, self)
+                    self.envelopes.on_statement(translated, self.context.scope)
+            except RecursionError:
+                raise self.refuse(node, _TOO_DEEP) from None
+            except UnreadableAnnotation as error:
+                message = f"an annotation of {error.kind.__name__} cannot be read: {error}. {IMPORT_IT}"
+                raise self.refuse(node, f"{message}, or use the class only in a @task") from None
+            except TaskSignatureError as error:
+                raise self.refuse(node, str(error)) from None
+            except (WorkflowError, NeedsInlining, Crash):
+                raise
+            except Exception as error:
+                raise Crash(self.context.scope.source, node) from error
+            self._check_depth(node, self.context.block[start:])
+            # The statements of an inlined function are part of the caller's statement, which may still take slots.
+            if thread is not None and len(self.context.calls) == 1:
+                thread.slots = slots
+
+    def announce(self) -> None:
+        """Names the current statement as the source of what is emitted next. Functions of the module have no places."""
+        if self.context.thread is not None and self.context.place is not None:
+            self.emit(self.context.place)
+
+    def _check_depth(self, node: ast.stmt, emitted: Block) -> None:
+        expressions = (each for emission in emitted for each in ir.expressions_of(emission))
+        if any(ir.depth_of(each) > catalog.DEPTH_MAX - _WRAPPING_DEPTH for each in expressions):
+            raise self.refuse(node, _TOO_DEEP)
+
+    # Expressions
+
+    def code(self, operand: Operand, node: ast.AST) -> Expression:
+        """The expression that gives the operand in a run."""
+        try:
+            code = operand.code if isinstance(operand, Computed) else self.module.constant(operand.value)
+        except NotData as error:
+            assert isinstance(operand, Known)
+            if has_private_class(operand.value) and isinstance(node, ast.Name | ast.Attribute):
+                advice = "Copy the values that you need into a constant of the module, or move this code into a @task"
+                raise self.refuse(node, f"a run cannot store {ast.unparse(node)}. {advice}") from None
+            message = f"a run cannot store {error}. Use it directly, choose between such objects with `if`, or move "
+            raise self.refuse(node, message + "this code into a @task") from None
+        self.types[id(code)] = code, type_of(operand)
+        return code
+
+    def known(self, value: object) -> Operand:
+        """The operand for an object that the compiler has read from the module."""
+        may_change = id(value) in self.module.changing
+        return Computed(self.module.constant(value), type(value)) if may_change else Known(value)
+
+    def use(
+        self,
+        operation: Operation,
+        node: ast.AST,
+        *types: Annotation,
+        operands: Sequence[Expression] = (),
+        keywords: Sequence[str] = (),
+        is_logged: bool = False,
+    ) -> None:
+        """Records an operation whose result depends on the classes of its values."""
+        source = self.context.scope.source
+        self.uses.append(Use(operation, types, node, source, tuple(operands), tuple(keywords), is_logged))
+        check_use(self.uses[-1])
+
+    def may_mutate(self, block: walker.Code) -> bool:
+        """Whether an object can change while these statements run. A handler or a branch can run at any step."""
+        has_others = bool(self.interrupts) or self.has_shared_objects
+        is_interrupted = has_others and walker.contains(block, ir.Step)
+        return is_interrupted or effects.may_mutate(block, self.module.functions)
+
+    def has_effects(self, *operands: Operand) -> bool:
+        """Whether it matters when, or how often, these operands are evaluated."""
+        codes = [each.code for each in operands if isinstance(each, Computed)]
+        return effects.has_effects(codes, self.module.functions)
+
+    def value(self, node: ast.expr) -> Expression:
+        return self.code(expression(node, self), node)
+
+    def constant_at(self, node: ast.expr) -> Known | None:
+        """The value of a literal or a constant's name. Other syntax is not translated, because that may emit steps."""
+        inner = node
+        while isinstance(inner, ast.Attribute | ast.UnaryOp):
+            inner = inner.value if isinstance(inner, ast.Attribute) else inner.operand
+        if isinstance(inner, ast.Name):
+            scope = self.context.scope.owner_of(inner.id)
+            if scope is not None and not isinstance(scope.names.get(inner.id), Known):
+                return None
+        found = expression(node, self) if isinstance(inner, ast.Constant | ast.Name) else None
+        return found if isinstance(found, Known) else None
+
+    def object_at(self, node: ast.expr) -> object:
+        """Returns the object that a constant's name stands for, or None."""
+        found = self.constant_at(node)
+        return None if found is None else found.value
+
+    def call(self, function: object, at: ast.AST, *arguments: Variable) -> Computed:
+        """Translates a call that the source does not spell out, such as that of a default factory."""
+        name = str(getattr(function, "__name__", "factory"))
+        names: dict[str, Variable | Known] = {name: Known(function)}
+        names |= {f"%{index}": each for index, each in enumerate(arguments)}
+        called, *given = (ast.copy_location(ast.Name(each, ast.Load()), at) for each in names)
+        node = ast.copy_location(ast.Call(called, list(given), []), at)
+        with self.collecting(scope=Scope(self.context.scope.source, Counter(list(names)), names=names)) as steps:
+            found = expression(node, self)
+        if steps:
+            raise self.refuse(at, f"the default factory {name} calls a task or waits. Pass a value for its field")
+        return Computed(self.code(found, at), type_of(found))
+
+    def discard(self, operand: Operand) -> None:
+        """Evaluates an expression for its effects. The unused output of a step is not even decoded."""
+        match operand:
+            case Known() | Computed(code=tree.StepOutput() | ir.Sensitivity(code=tree.StepOutput())):
+                pass
+            case Computed(code=Variable(name=name)) if name.startswith("%"):
+                pass
+            case Computed():
+                self.emit(tree.Do(operand.code))
+
+    def operands(
+        self,
+        nodes: Sequence[ast.expr],
+        translate: Callable[[ast.expr], Operand] | None = None,
+        before: Sequence[Operand] = (),
+        consume: Callable[[list[Operand], bool], list[Operand] | None] | None = None,
+    ) -> list[Operand]:
+        """Translates expressions in order, after those `before`. A value that precedes a step is saved before it.
+
+        Python unpacks or formats some operands before it evaluates the next. `consume` can replace those that precede
+        a step by the result. Its second argument says whether objects can change meanwhile.
+        """
+        found, saved, has_lazy = list(before), 0, False
+        for node in nodes:
+            steps_before = self.steps
+            with self.collecting() as steps:
+                operand = translate(node) if translate else expression(node, self)
+            if steps:
+                # An iterator that runs the workflow's code cannot be stored while the run waits at a step.
+                has_lazy = has_lazy or any(isinstance(x, Computed) and ir.is_lazy(x.code) for x in found[saved:])
+                if has_lazy and self.steps > steps_before:
+                    raise self.refuse(node, _LAZY_BEFORE_STEP)
+                meanwhile = [*(each.code for each in found[saved:] if isinstance(each, Computed)), *steps]
+                if consume is not None and (consumed := consume(found, self.may_mutate(meanwhile))) is not None:
+                    found, saved = consumed, 0
+                found[saved:], saved = map(self.save, found[saved:]), len(found)
+                self.emit(*steps)
+            found.append(operand)
+        return found
+
+    def conditional(self, translate: Callable[[], Operand], node: ast.AST) -> tuple[Block, Computed]:
+        """Translates an expression that a run may skip. Returns its steps and its value."""
+        with self.collecting(is_conditional=True) as steps:
+            found = translate()
+        return steps, Computed(self.code(found, node), type_of(found))
+
+    def pure(self, node: ast.AST, translate: Callable[[], walker.C], message: str) -> walker.C:
+        """The result of `translate`, where only an expression can stand. `message` refuses steps."""
+        with self.collecting(is_conditional=True) as steps:
+            code = translate()
+        if steps:
+            raise self.refuse(node, message)
+        return code
+
+    # Variables
+
+    def temporary(self, type: Annotation = None, is_lasting: bool = False) -> Variable:
+        """A hidden variable. Unless it is lasting, it is valid until the end of the current statement."""
+        thread = self.context.thread
+        if thread is None or is_lasting:
+            return Variable(f"%kept-{next(self.numbers)}", thread, type, is_lasting=True)
+        thread.slots += 1
+        return Variable(f"%{thread.name}-{thread.slots}" if thread.parent else f"%{thread.slots}", thread, type)
+
+    def local(self, type: Annotation = None) -> Variable:
+        """A hidden variable that is valid within one expression."""
+        return Variable(f"%local-{next(self.numbers)}", None, type)
+
+    def store_locals(self, scope: Scope) -> None:
+        """Turns the locals of an expression's scope into temporaries, because the expression has steps."""
+        for variable in scope.names.values():
+            if isinstance(variable, Variable):
+                variable.thread = self.context.thread
+
+    def save(self, operand: Operand, is_lasting: bool = False) -> Operand:
+        """Evaluates the operand now, and gives an operand that later code cannot change.
+
+        A lambda cannot be stored, and need not be: it reads its variables when it is called.
+        """
+        if isinstance(operand, Known) or ir.is_literal(operand.code) or ir.is_lambda(operand.code):
+            return operand
+        temporary = self.temporary(operand.type, is_lasting)
+        temporary.is_annotated = _has_certain_type(operand)
+        self.assign(temporary, operand.code)
+        return Computed(temporary, operand.type, is_unvalidated=operand.is_unvalidated)
+
+    def assign(self, variable: Variable, code: Expression) -> None:
+        self.emit(tree.Assign(self.bind(variable, code), code))
+
+    def let(self, variable: Variable, code: Expression) -> Expression:
+        """An assignment as an expression."""
+        return tree.Let(self.bind(variable, code), code)
+
+    def bind(self, variable: Variable, code: Expression, *, replaces: bool = False) -> Variable:
+        """Records that the variable receives the value of `code`, or a part of it.
+
+        `replaces` says that the following code cannot see the variable's earlier values.
+        """
+        if self.module.has_awaitables:
+            self.call_flows.on_assignment(variable, code, self.context.regions, replaces=replaces)
+        self.masking.on_assignment(variable, code)
+        self.omissions.on_store(variable, code)
+        variable.origin = ir.root_of(code) if not is_immutable(variable.type) else None
+        return variable
+
+    def access(self, variable: Variable, node: ast.AST, is_change: bool = False) -> None:
+        self.accesses.append(Access(variable, node, self.context.scope.source, is_change))
+
+    def mutate(self, receiver: Expression, given: walker.Code, node: ast.AST) -> None:
+        """Records that the object of `receiver` is changed in place, and may keep something of `given`."""
+        self.masking.on_mutation(receiver, given)
+        self.call_flows.on_mutation(receiver, given, self.context.regions)
+        self.omissions.on_store(ir.root_of(receiver), given)
+        variable, seen = ir.root_of(receiver), set[Variable]()
+        # An alias shares its object with the variable that it came from, so that one is changed too.
+        while variable is not None and variable not in seen and not is_immutable(variable.type):
+            if variable is ir.MODULE:
+                raise self.refuse(node, MODULE_STATE)
+            self.accesses.append(Access(variable, node, self.context.scope.source, True, True))
+            seen.add(variable)
+            variable = variable.origin
+
+    # Types
+
+    def describe(self, annotation: Annotation, node: ast.AST) -> Any:
+        try:
+            return self.module.describe(annotation)
+        except TaskSignatureError as error:
+            raise self.refuse(node, str(error)) from None
+
+    def check_round_trip(self, annotation: Annotation, node: ast.AST) -> None:
+        """Refuses a type whose values cannot enter or leave a run, and warns if they could change on the way."""
+        try:
+            if annotation is not None:
+                schema.require_sendable(annotation)
+                line = getattr(node, "lineno", 1)
+                schema.warn_of_problem(annotation, self.workflow.__name__, self.context.scope.source.file, line)
+        except TaskSignatureError as error:
+            raise self.refuse(node, str(error)) from None
+
+    def class_id(self, kind: type, node: ast.AST) -> str:
+        try:
+            return self.module.class_id(kind)
+        except TaskSignatureError as error:
+            raise self.refuse(node, str(error)) from None
+
+    def exception_name(self, kind: type[BaseException], node: ast.AST) -> str:
+        """The name by which `except` and `isinstance` test for a class."""
+        self.class_id(kind, node)
+        if self.tested.setdefault(path := class_path(kind), kind) is not kind:
+            raise self.refuse(node, f"two classes are called {path}, so a run cannot tell them apart. Rename one")
+        return self.module.exception_name(kind)
+
+    def check_type(self, operand: Operand, wanted: Annotation, node: ast.AST, subject: str) -> None:
+        """Refuses a value that cannot have the wanted type. An inferred type is left for the run to check."""
+        if (problem := mismatch(type_of(operand), wanted or Any)) is not None:
+            raise self.refuse(node, f"{subject} {problem}")
+        if _has_certain_type(operand) and conflicts(type_of(operand), wanted):
+            problem = f"must have the type {named(wanted)}, but this value has the type {named(type_of(operand))}"
+            raise self.refuse(node, f"{subject} {problem}. Convert the value, or correct the annotation")
+
+    # Steps
+
+    def step(self, label: str, node: Node, at: ast.AST) -> ir.Step:
+        """Emits a step. Its name is built as LittleHorse's SDKs build it: number, label, type of node."""
+        self.require_thread().has_steps = True
+        self.steps += 1
+        if self.steps > STEPS_MAX:
+            self.omissions.is_final = True
+            raise self.refuse(at, f"a workflow has {STEPS_MAX} steps at most. Use a loop or child workflows")
+        name = f"{self.steps}-{label}-{str(node.WhichOneof('node')).upper()}"
+        step = ir.Step(name, node, partial(self.context.scope.source.error, at))
+        node.shielded = self.context.is_shielded
+        if self.context.cancellations and not node.shielded:
+            step.shielded_if = ir.is_cancellation(*self.context.cancellations)
+        if self.context.deadline is not None:
+            self.argument(step, node.deadline, self.context.deadline, "datetime")
+        for block in self.context.blocks:
+            self.request_permits(step, node.blocks.add().permits, block)
+        self.emit(step)
+        return step
+
+    def request_permits(
+        self, step: ir.Step, requests: "RepeatedCompositeFieldContainer[PermitRequest]", permits: Sequence[ir.Permit]
+    ) -> None:
+        for permit in permits:
+            request = requests.add(limit=permit.limit)
+            for name, code in permit.options:
+                self.option(step, getattr(request, name), code, "str" if name in ("key", "share") else "int")
+
+    def option(self, step: ir.Step, field: VariableAssignment, code: Expression, type: str) -> None:
+        """Like `argument`, for a `str` or an `int`. A literal needs no program."""
+        if ir.is_literal(code) and code is not None:
+            setattr(field.literal_value, type, code)
+        else:
+            self.argument(step, field, code, type, maskable=True)
+
+    def argument(
+        self,
+        step: ir.Step,
+        field: VariableAssignment,
+        code: Expression,
+        type: Any,
+        maskable: bool = False,
+        unless_masked: str = "",
+    ) -> None:
+        """Fills a field of the step's node. The engine may evaluate `code` again, so it must change nothing.
+
+        `unless_masked` is the message that refuses masked data.
+        """
+        field.SetInParent()
+        refusal = step.refuse(unless_masked) if unless_masked else None
+        step.arguments.append(ir.Argument(field, code, type, maskable, refusal))
+
+
+def _has_certain_type(operand: Operand) -> bool:
+    if isinstance(operand, Known):
+        return True
+    match ir.built(operand.code):
+        case Variable(is_annotated=is_annotated):
+            return is_annotated
+        case ir.Sensitivity() | tree.StepOutput() | tree.FString() | tree.ListDisplay() | tree.DictDisplay():
+            return True
+        case code:
+            return isinstance(code, tree.New | tree.Restore | tree.Validate)
+
+
+_LAZY_BEFORE_STEP = (
+    "a generator, map() or filter() before this step cannot be kept while the step runs. Wrap it in list(), or assign "
+    "the step's result to a name first"
+)
+_TOO_DEEP = "this code is nested too deeply. Split it into several statements or helper functions"
+
+_UNSUPPORTED: dict[type[ast.AST], str] = {
+    ast.ClassDef: "a workflow cannot define a class. Define it at the top level of the module",
+    ast.Global: "runs share no global state. Keep the value in a database, and change it in a @task",
+    ast.AsyncFor: "`async for` is not supported. Return a list from a @task, and loop over it with `for`",
+    ast.TryStar: (
+        "`except*` is not supported. A parallel block raises its first failure, so use `except`. For a TaskGroup, "
+        "catch the exception inside its coroutine, or the whole group with `except Exception`"
+    ),
+    ast.Yield: "generators are not supported. Collect the items in a list and return it",
+    ast.YieldFrom: "generators are not supported. Collect the items in a list and return it",
+    ast.GeneratorExp: "a generator cannot be stored. Write a list comprehension, `[… for … in …]`",
+    ast.Starred: "`*` is not supported in this call. Pass the arguments one by one",
+}
+
+
+def _unsupported(node: ast.AST, to: Translator) -> WorkflowSyntaxError:
+    return to.refuse(
+        node, _UNSUPPORTED.get(type(node), "a workflow does not support this syntax. Move it into a @task")
+    )
+
+
+@singledispatch
+def statement(node: ast.stmt, to: Translator) -> None:
+    """Emits the IR of a statement."""
+    raise _unsupported(node, to)
+
+
+@singledispatch
+def _expression(node: ast.expr, to: Translator) -> Operand:
+    raise _unsupported(node, to)
+
+
+class _Expressions:
+    def __init__(self) -> None:
+        self.register = _expression.register
+
+    def __call__(self, node: ast.expr, to: Translator) -> Operand:
+        """Emits the steps of an expression, and gives its value. The value must be used before the next step."""
+        is_omitted = to.omissions and to.omissions.has_expression(node, to.context.scope)
+        translated = OmittedExpression(node) if is_omitted else node
+        found = _expression.dispatch(type(translated))(translated, to)
+        if isinstance(found, Computed) and to.omissions.is_unknown(found.code):
+            to.omissions.on_use(node, to.context.scope.source)
+        to.envelopes.on_expression(translated, found, to.context.scope)
+        return found
+
+
+expression = _Expressions()
