@@ -365,6 +365,9 @@ THREADS_SHOWN_MAX = 64
 REQUESTS_QUEUED_MAX = 1_000
 """Requests and interrupts that may wait for a handler in one WfRun before a further request is refused."""
 
+THREADS_WITHOUT_CURSOR_MAX = 8
+"""A WfRun that has started more threads stores a cursor that saves most reviews. See `stalls.py`."""
+
 THREADS_REVIEWED_MAX = 1_000
 """Threads that are read to find out whether a WfRun is stuck. A run in which more wait for conditions is not."""
 

@@ -435,6 +435,10 @@ IDEMPOTENCY_KEYS: Final = Change(6)
 """A client id can be the `Idempotency-Key` of an HTTP request."""
 RUN_ACTIONS: Final = Change(6)
 """Every run records its starter and the actions on it, and a bulk job its caller. See `runs/run_actions.py`."""
+ENDED_WATCHES: Final = Change(6)
+"""A thread stops watching the heap when its condition is true."""
+STALL_CURSORS: Final = Change(6)
+"""A run with many threads remembers one that is at work, and is not reviewed for a stall meanwhile."""
 
 
 class UnknownVersion(Exception):
