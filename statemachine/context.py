@@ -6,7 +6,8 @@ transaction succeeds. If it fails, none of its changes reach the state.
 
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
-from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar
+from dataclasses import dataclass
+from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar, final
 
 from google.protobuf.message import Message
 
@@ -73,16 +74,19 @@ class Sent(NamedTuple):
     request: Message
 
 
-class Written(NamedTuple):
-    """One write of an object, for the change feed. None stands for an absent object, or a status that is not known."""
+@final
+@dataclass(slots=True)
+class Written:
+    """One write of an object, for the change feed. None stands for an absent object, or a fact that is not known."""
 
     tenant: str
     table: Table[Any]
     key: bytes
     before: bytes | None
     after: bytes | None
-    status_before: Any
-    status_after: Any
+    status_before: Any = None
+    status_after: Any = None
+    workflow: str | None = None
 
 
 class _Slot:
@@ -111,7 +115,7 @@ class Plans:
         self._cached: dict[bytes, Any] = {}
         self.get = self._cached.get
         self.links: dict[Hashable, Any] = {}
-        """What the straight path has worked out from any number of definitions and task sets."""
+        """What the straight path and the feed have worked out from any number of definitions and task sets."""
         self.unfinished: dict[bytes, tuple[Any, Any]] = {}
         """What queries have computed for their next call, oldest first. Commands never read it."""
         self.computations: dict[bytes, Any] = {}
@@ -354,7 +358,7 @@ class Context(Reader):
         self._work_due = 0
         self._work_due_by_key: dict[bytes, int] = {}
         self._slots: dict[bytes, _Slot] = {}
-        self._changed: dict[bytes, _Slot] = {}
+        self._changed: dict[bytes, _Slot | Written] = {}
 
     @property
     def documents(self) -> Documents:
@@ -435,9 +439,24 @@ class Context(Reader):
         self._slots[key] = _Slot(table, stored, message, was)
 
     def store(self, table: Table[M], key: bytes, message: M, status: Any = None) -> None:
-        """Writes a small object at once. The caller updates its indexes and counts, and the change feed misses it."""
+        """Writes a small object at once. The caller updates its indexes and counts, and tells the change feed."""
         self.txn.put(key, raw := message.SerializeToString(deterministic=True))
         self._slots[key] = _Slot(table, raw, message, status)
+
+    def note_write(self, write: Written) -> None:
+        """Tells the change feed of a write that has bypassed `save`, in order with the saved objects."""
+        assert self.written is not None, "no tenant has a subscription"
+        if self._changed:
+            self._changed[b"\0" + write.key] = write  # A later `save` of the key must not replace it.
+        else:
+            self.written.append(write)
+
+    def take_back(self, key: bytes) -> bool:
+        """Undoes `create`, so that the caller can write the object itself. Returns False if a flush has written it."""
+        if self._slots[key].stored is not None:
+            return False
+        del self._slots[key], self._changed[key]
+        return True
 
     def reindex(self, key: bytes) -> None:
         """Declares that an indexed field other than the status has changed in the loaded object under `key`."""
@@ -493,7 +512,10 @@ class Context(Reader):
             self._work_due, self._work_due_by_key = 0, {}
         changed, self._changed = self._changed, {}
         for key, slot in changed.items():
-            self._write(key, slot)
+            if type(slot) is not Written:
+                self._write(key, slot)
+            elif self.written is not None:
+                self.written.append(slot)
 
     def commit(self) -> None:
         """Writes all changes to the state.
@@ -529,6 +551,8 @@ class Context(Reader):
         """Discards all that the first transaction of this context has done, with its fuel and work."""
         self.roll_back()
         self.txn.discard()
+        if self.written:
+            self.written.clear()
         self.counter, self._documents = counter, None
         self.fuel = self.work = self.sessions = self.step = self._steps = self._work_due = 0
         self._slots, self._changed, self._work_due_by_key = {}, {}, {}

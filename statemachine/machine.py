@@ -43,7 +43,7 @@ from konik.statemachine.splits import phases
 from konik.statemachine.splits.views import SplitViews
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import View
-from konik.statemachine.straight.path import StraightPath
+from konik.statemachine.straight.path import OnError, StraightPath
 from konik.statemachine.timing import batches, timers
 from konik.statemachine.topology import routing
 from konik.statemachine.values.work import WorkExceeded
@@ -77,6 +77,7 @@ class Machine:
         release: Release = THIS,
         *,
         straight: bool = True,
+        on_straight_error: OnError | None = None,
     ) -> None:
         """Raises UnknownVersion if the state needs a later release."""
         version.check(version.active(view), release.known, "the state")
@@ -94,7 +95,7 @@ class Machine:
 
         The reason says why the general path was taken. It is empty for the straight path.
         """
-        path = StraightPath(self._transactions, self.paths, is_on=straight)
+        path = StraightPath(self._transactions, self.paths, on_straight_error, is_on=straight)
         self._timers = DueTimers(self._transactions, self._deliveries, path.fire)
         self._calls = CallRunner(self._transactions, self._deliveries, path.run)
 

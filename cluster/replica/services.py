@@ -113,7 +113,9 @@ class Services:
         """Whether new calls are refused because the node is stopping. Calls in progress are answered."""
         self.on_forked: Callable[[Forked], None] = lambda forked: None
         """Called at the end of the entry in which this partition forks."""
-        self.machine = Machine(state, _log_internal_error, (StoreError,), release, straight=straight_path)
+        self.machine = Machine(
+            state, _log_internal_error, (StoreError,), release, straight=straight_path, on_straight_error=_log_fallback
+        )
         self.applier = Applier(
             self.machine,
             applied,
@@ -346,6 +348,10 @@ class Services:
 def _log_internal_error(index: int, failed: Command | None, error: Exception) -> None:
     method = "a timer" if failed is None else failed.method
     log.error("unexpected error inside a command", entry=index, method=method, exc_info=error)
+
+
+def _log_fallback(index: int, method: str, error: Exception) -> None:
+    log.warning("the straight path failed, and the general path ran", entry=index, method=method, exc_info=error)
 
 
 def _log_write_error(trouble: str | None) -> None:

@@ -8,7 +8,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, signatures
 from konik.statemachine.commands.tasks import reported_end_ms
-from konik.statemachine.context import Context
+from konik.statemachine.context import Context, Written
 from konik.statemachine.entry import Delivery, Process
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.runs.tasks import queue
@@ -16,6 +16,7 @@ from konik.statemachine.runs.tasks.revisions import Pair
 from konik.statemachine.runs.tasks.task_sets import POSITION
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp, timestamp
+from konik.statemachine.storage.tables import TASK_RUNS
 from konik.statemachine.straight import guards, routes
 from konik.statemachine.straight.guards import Declined
 from konik.statemachine.straight.routes import CallRoute
@@ -67,7 +68,7 @@ class FirstAttempt:
             writes[found[0]] = writes[keys.TICKET_PLACE + holder[1:]] = None
         else:
             task_run.is_fresh = True
-            writes[self.key] = task_run.SerializeToString(deterministic=True)
+            writes[self.key] = self._to_write()
             writes[self.prefix + keys.PART_QUEUED_TASK + self.guid] = queued = route.attempts[0] + place
             writes[queued] = offered.SerializeToString()
             writes[keys.INDEX + route.fresh_calls + self.suffix] = self.id
@@ -111,7 +112,7 @@ class FirstAttempt:
         holder = keys.of_process(keys.ASSIGNED, node, nonce) + queue.TICKET_ID.pack(stream, number)
         writes[holder] = offered
         writes[route.running + self.suffix] = self.id
-        writes[key] = task_run.SerializeToString(deterministic=True)
+        writes[key] = self._to_write()
         context.counted.append((route.subject, "taskattempt_scheduled_to_running", now_ms - self.created_ms))
         secret = signatures.secret(context.txn)
         classes = route.plan.programs.class_names if task_run.non_retryable or task_run.retry_on else None
@@ -143,7 +144,7 @@ class FirstAttempt:
             writes[route.supervised + worker + key], attempt.worker = None, b""
         if route.queue:
             call_lists.remove(context, self.prefix + keys.PART_LISTED_CALL + self.guid)
-        writes[key] = raw = task_run.SerializeToString(deterministic=True)
+        writes[key] = raw = self._to_write()
         if len(raw) > limits.OBJECT_BYTES_MAX // 2:  # Below that, the result also fits into a job's WfRun.
             raise Declined("large value")
         context.txn.write(writes)
@@ -152,6 +153,13 @@ class FirstAttempt:
             (route.subject, "taskrun_created_to_completed", context.now_ms - self.created_ms),
         )
         return output
+
+    def _to_write(self) -> bytes:
+        """Serialises the TaskRun, and tells the change feed."""
+        context, raw = self.context, self.task_run.SerializeToString(deterministic=True)
+        if context.written is not None:
+            context.note_write(Written(context.tenant, TASK_RUNS, self.key, None, raw, workflow=self.route.plan.name))
+        return raw
 
 
 def load(context: Context, id: TaskRunId) -> FirstAttempt:

@@ -23,6 +23,12 @@ from konik.statemachine.values.work import WorkExceeded
 
 T = TypeVar("T")
 
+OnError = Callable[[int, str, Exception], None]
+"""Gets an entry's index, a method or a kind of timer, and the unexpected exception after which the general path ran.
+
+A bug could affect every command, so it is called only once for each method and class of exception.
+"""
+
 _REFUSALS: Final = (*failures.NODE_ERRORS, InvalidValue, DecodeError)
 """The general path words these errors, and decides whom they fail."""
 
@@ -30,8 +36,11 @@ _REFUSALS: Final = (*failures.NODE_ERRORS, InvalidValue, DecodeError)
 class StraightPath:
     """Each method runs first in a transaction. If it declines, it leaves the context as it was."""
 
-    def __init__(self, transactions: Transactions, paths: Counter[tuple[str, str]], *, is_on: bool) -> None:
-        self._transactions, self._paths = transactions, paths
+    def __init__(
+        self, transactions: Transactions, paths: Counter[tuple[str, str]], on_error: OnError | None, *, is_on: bool
+    ) -> None:
+        self._transactions, self._paths, self._on_error = transactions, paths, on_error
+        self._reported: set[tuple[str, type[Exception]]] = set()
         self._is_on = is_on and transactions.release is THIS
 
     def run(
@@ -65,8 +74,6 @@ class StraightPath:
                 raise Declined("off")
             if not version.STRAIGHT_PATH.is_active(self._transactions.view):
                 raise Declined("upgrade")
-            if progress.writes is not None:
-                raise Declined("change feed")
             answer = act(progress, context, subject)
             context.flush()
         except Declined as declined:
@@ -77,8 +84,11 @@ class StraightPath:
             reason = "fuel"
         except self._transactions.fatal:
             raise
-        except Exception:  # If it is no bug of this path, the general one meets and reports it.
+        except Exception as error:  # If it is no bug of this path, the general one meets it too.
             reason = "error"
+            if self._on_error is not None and (name, type(error)) not in self._reported:
+                self._reported.add((name, type(error)))
+                self._on_error(progress.index, name, error)
         else:
             self._paths[name, ""] += 1
             return answer

@@ -8,7 +8,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, version
-from konik.statemachine.context import Context
+from konik.statemachine.context import Context, Written
 from konik.statemachine.engines.python.live.scheduling import backlog
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.indexing import indexes, samples
@@ -84,6 +84,9 @@ def end_job(call: FirstAttempt, wf_run: WfRun, output: VariableValue) -> None:
     for old, new in runs.moves:
         writes[old + suffix], writes[new + suffix] = None, entry
     context.txn.write(writes)
+    if context.written is not None:
+        name = call.route.plan.name
+        context.note_write(Written(context.tenant, WF_RUNS, key, None, writes[key], RUNNING, COMPLETED, name))
     context.counted.append((runs.subject, "running_to_completed", now_ms - started_ms))
     context.effects.append(KeyChanged(prefix))
 
@@ -95,8 +98,8 @@ def on_retention_expired(context: Context, timer: Timer) -> None:
         raise Declined("child workflow")
     name = id.id
     prefix = keys.wf_run_by_text(tenant, name)
-    key = prefix + keys.PART_WF_RUN
-    raw = txn.get(key)
+    key = run_key = prefix + keys.PART_WF_RUN
+    raw = run_raw = txn.get(key)
     if raw is None or not guards.COMPLETED_RUN.fits(raw):
         raise Declined("state of the run")
     wf_run, ended_ms = WfRun.FromString(raw), timer.subject_created_ms
@@ -140,3 +143,5 @@ def on_retention_expired(context: Context, timer: Timer) -> None:
         counts.add(context, runs.node_runs, -node_runs)
     if "_" in name[1:]:
         twins.on_deleted(context, name)
+    if context.written is not None:
+        context.note_write(Written(tenant, WF_RUNS, run_key, run_raw, None, workflow=plan.name))

@@ -11,9 +11,10 @@ from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR
 from konik.statemachine import version
 from konik.statemachine.commands import wf_runs
-from konik.statemachine.context import Context
+from konik.statemachine.context import Context, Written
 from konik.statemachine.engines.python.live.steps import standalone
 from konik.statemachine.indexing import index_entries, indexes
 from konik.statemachine.names import TASK_OPTIONS
@@ -135,7 +136,10 @@ class RunTemplate:
             if is_named:
                 wf_run.incarnation = ids.incarnation(context, None)
             wf_run.start_arrival = context.next_arrival()
-        context.store(WF_RUNS, prefix + keys.PART_WF_RUN, wf_run, RUNNING)
+        context.store(WF_RUNS, key := prefix + keys.PART_WF_RUN, wf_run, RUNNING)
+        if context.written is not None:
+            raw = context.txn.get(key)
+            context.note_write(Written(context.tenant, WF_RUNS, key, None, raw, None, RUNNING, plan.name))
         context.counted.append((runs.subject, "started", 0))
 
         writes = self._new_variables(context, prefix, name, values)
@@ -176,6 +180,10 @@ class RunTemplate:
             context.spend(work.PER_OBJECT + len(raw) // work.STORED_BYTES_PER_UNIT)
             if name in self.plan.indexed_variables:
                 index_entries.update(context, VARIABLES, None, variable)
+            if context.written is not None and self.plan.variables[name].access_level != PRIVATE_VAR:
+                context.note_write(
+                    Written(context.tenant, VARIABLES, prefix + part, None, raw, workflow=self.plan.name)
+                )
         return writes
 
     def _texts(self, values: Mapping[str, VariableValue]) -> list[tuple[str, str]]:

@@ -10,7 +10,7 @@ from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Workflow, task, workflow
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
-from konik.statemachine.names import TASK_OPTIONS
+from konik.statemachine.names import TASK_OPTIONS, TASK_PREFIX
 from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import routing, slots
@@ -88,9 +88,16 @@ def upgrade(site):
     site.call("konik.RaiseVersion", version=version.KNOWN)
 
 
-@at(UNSTARTED, of=JOB)
+@at(UNSTARTED, of=programs.PROGRAMS)
 def change_feed(site):
-    finish(site.cluster._client.subscribe("all"))
+    site.call("PutSubscription", name="all")
+
+
+@at(UNSTARTED)
+def filtered_feeds(site):
+    site.call("PutSubscription", name="some", workflows=["sequence", TASK_PREFIX + "echo"])
+    site.call("PutSubscription", name="ends", kinds=["CHANGE_WF_RUN"], statuses=["COMPLETED"])
+    site.poll()
 
 
 @at(UNSTARTED, of=["long-computation"])

@@ -48,11 +48,10 @@ def test_with_each_kind_of_worker(name, is_shared, is_waiting, general_contexts)
     assert not any(each.plans is site.engine.machine._transactions.plans for each in general_contexts)
 
 
-@pytest.mark.parametrize(
-    "case",
-    [case for case in CASES if case.program in BASIC and case.name in ("tenant", "principal", "tracing", "partitions")],
-    ids=str,
-)
+CLUSTERS = "tenant", "principal", "tracing", "partitions", "change_feed"
+
+
+@pytest.mark.parametrize("case", [case for case in CASES if case.program in BASIC and case.name in CLUSTERS], ids=str)
 def test_in_each_kind_of_cluster(case):
     assert_straight(case.play())
 
