@@ -436,7 +436,9 @@ IDEMPOTENCY_KEYS: Final = Change(6)
 RUN_ACTIONS: Final = Change(6)
 """Every run records its starter and the actions on it, and a bulk job its caller. See `runs/run_actions.py`."""
 ENDED_WATCHES: Final = Change(6)
-"""A thread stops watching the heap when its condition is true."""
+"""A thread stops watching the heap when it is woken, or when its condition is true."""
+GATED_GROUPS: Final = Change(6)
+"""If all threads of a gather begin with the same wait, only the first one waits, and the others start after it."""
 STALL_CURSORS: Final = Change(6)
 """A run with many threads remembers one that is at work, and is not reviewed for a stall meanwhile."""
 
