@@ -441,6 +441,8 @@ GATED_GROUPS: Final = Change(6)
 """If all threads of a gather begin with the same wait, only the first one waits, and the others start after it."""
 STALL_CURSORS: Final = Change(6)
 """A run with many threads remembers one that is at work, and is not reviewed for a stall meanwhile."""
+LOWER_FUEL: Final = Change(6)
+"""In this language version, searching a list, sorting, f-strings and the fields of records cost less fuel."""
 
 
 class UnknownVersion(Exception):
