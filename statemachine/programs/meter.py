@@ -12,6 +12,7 @@ from typing import Final
 from konik.statemachine import version
 from konik.statemachine.programs.errors import unsupported
 from konik.statemachine.programs.objects import HeapObject
+from konik.statemachine.programs.search_index import SearchIndex
 
 FUEL_MAX: Final = 1_000_000
 """The fuel of one session. One unit is about as much work as evaluating one expression node."""
@@ -63,6 +64,7 @@ class Meter:
         "has_packed_values",
         "has_tags",
         "language",
+        "search_indexes",
         "stack",
         "withheld",
         "_on_slice_end",
@@ -87,6 +89,7 @@ class Meter:
         """Whether a commit has to look for them."""
         self.has_tags = False
         """Whether the codec has to look for tags in a document. Neither a result nor its fuel depends on this."""
+        self.search_indexes: dict[HeapObject, SearchIndex] = {}
 
     @property
     def left(self) -> int:
@@ -157,6 +160,9 @@ class Meter:
         """Charges items that are added to a collection which already has `present` items."""
         check_size(added + present)
         self.spend(added * ITEM_COST)
+
+    def drop_index(self, changed: HeapObject) -> None:
+        self.search_indexes.pop(changed, None)
 
     def identity(self, value: HeapObject) -> int:
         """Returns a number that stays the object's own across steps. Only a session's meter has a heap to ask."""

@@ -147,13 +147,14 @@ class Runtime(Meter):
         """Stores the heap, and forgets everything that was loaded from it."""
         if self.heap is not None:
             self.heap.commit()
-        self.slots, self.visible_slots, self.heap = {}, {}, None
+        self.slots, self.visible_slots, self.search_indexes, self.heap = {}, {}, {}, None
         self.has_packed_values = False
 
     def close(self) -> None:
         """Breaks the reference cycles, which would keep the whole transaction in memory until a full collection."""
         if self.heap is not None:
             self.heap.close()
+        self.search_indexes = {}
         self.slots = self.visible_slots = self.heap = self.frame = self.host = None  # type: ignore[assignment]
 
     def identity(self, value: HeapObject) -> int:
@@ -295,6 +296,8 @@ class LambdaCode:
     frames: int
     source: str | None
     """The JSON of the body if it uses no names, so that a defaultdict can store it."""
+    key_refund: int = 0
+    """The fuel that each call pays in advance for storing its result."""
 
 
 class Lambda(HeapObject):
@@ -318,3 +321,9 @@ class Lambda(HeapObject):
         value = code.body(frame)
         frame.runtime.leave(code.frames)
         return value
+
+    def key_of(self, item: Value) -> Value:
+        """Calls the function for a key that is only compared, and therefore never stored."""
+        key = self(item)
+        self.frame.runtime.fuel += self.code.key_refund
+        return key

@@ -8,7 +8,9 @@ import json
 import re
 from abc import abstractmethod
 from collections.abc import Callable, Mapping
-from functools import cached_property, partial
+from datetime import date, datetime, time
+from decimal import Decimal
+from functools import cache, cached_property, partial
 from hashlib import blake2b
 from typing import Any, Final, Protocol
 
@@ -22,7 +24,7 @@ from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, RecordClass
-from konik.statemachine.programs.values.kinds import ALL_SET, Expired, List, Record, Sequence, Tuple
+from konik.statemachine.programs.values.kinds import ALL_SET, Expired, List, Record, Sequence, Tuple, Uuid
 from konik.statemachine.programs.values.mappings import Dict, key_token
 from konik.statemachine.programs.values.packed import Packable, Packed
 from konik.statemachine.programs.values.pages import PAGE_ITEMS, PagedList
@@ -40,7 +42,15 @@ _MARKED_PER_UNIT: Final = 2
 """The characters that one unit pays for when a text has unset fields, because each part is then visited."""
 _PART_COST: Final = 8
 _SCALAR_COST: Final = 20
-_PLAIN: Final = ("none", "bool", "str", "int", "float")
+_MEMBER_COST: Final = 4
+_PARSERS: Final[dict[str, tuple[Callable[[str], Value], int]]] = {
+    "date": (date.fromisoformat, 4),
+    "datetime": (datetime.fromisoformat, 10),
+    "decimal": (Decimal, 4),
+    "time": (time.fromisoformat, 10),
+    "uuid": (lambda text: Uuid(int(text.replace("-", ""), 16)), 10),
+}
+"""Each with its fuel. They check nothing, because the text has matched a pattern that every Python reads alike."""
 _ANY_LIST: Final = '["list","any"]'
 _ANY_DICT: Final = '["dict","any","any"]'
 _FINAL: Final = json_text.write({FINAL_KEY: True})
@@ -74,12 +84,12 @@ class PartForm:
 
 
 class _ScalarForm(PartForm):
-    def __init__(self, pattern: str, read: Callable[[Document], Value]) -> None:
+    def __init__(self, pattern: str, read: Callable[[Document], Value], cost: int = _SCALAR_COST) -> None:
         super().__init__(pattern)
-        self._read = read
+        self._read, self._cost = read, cost
 
     def value(self, document: Document, meter: Meter) -> Value:
-        meter.overdraw(_SCALAR_COST)
+        meter.fuel -= self._cost if version.LOWER_FUEL.is_in(meter.language) else _SCALAR_COST
         return self._read(document)
 
 
@@ -307,9 +317,12 @@ class ModuleForms:
             case "any":
                 return _AnyForm(partial(self._untyped, dialect))
             case str(name) if (pattern := patterns.scalar(name, dialect)) is not None:
-                return PartForm(pattern) if name in _PLAIN else _ScalarForm(pattern, self._reader(node, dialect))
+                return _ScalarForm(pattern, *_PARSERS[name]) if name in _PARSERS else PartForm(pattern)
             case ["enum" | "literal", *_] if dialect == INNER[dialect]:
-                return _ScalarForm(patterns.one_of(self._choices(node, dialect)), self._reader(node, dialect))
+                texts, read = self._choices(node, dialect), self._reader(node, dialect)
+                if all(text.startswith('"') for text in texts):
+                    return _ScalarForm(patterns.one_of(texts), cache(read), _MEMBER_COST)
+                return _ScalarForm(patterns.one_of(texts), read)
             case ["union", "none", inner] | ["union", inner, "none"]:
                 return _OptionalForm(self._form(inner, dialect, depth))
             case ["record", *_] if isinstance(of := self._codec.link(node), RecordType):

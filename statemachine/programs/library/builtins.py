@@ -186,7 +186,7 @@ def _extreme(runtime: Runtime, name: str, arguments: tuple[Value, ...], key: Lam
     best, best_key = default, ABSENT
     for item in items:
         runtime.spend(3)
-        item_key = item if key is None else key(item)
+        item_key = item if key is None else key.key_of(item)
         if best_key is ABSENT or ordered(runtime, "<" if name == "min" else ">", item_key, best_key):
             best, best_key = item, item_key
     if best is ABSENT:
@@ -207,7 +207,8 @@ def _max(runtime: Runtime, /, *arguments: Value, key: Lambda | None = None, defa
 @function("sorted")
 def sorted_list(runtime: Runtime, iterable: Value, /, *, key: Lambda | None = None, reverse: Value = False) -> List:
     items = items_of(runtime, iterable)
-    return List(runtime, sort(runtime, items, items if key is None else [key(item) for item in items], truth(reverse)))
+    keys = items if key is None else list(map(key.key_of, items))
+    return List(runtime, sort(runtime, items, keys, truth(reverse)))
 
 
 @function("konik.run_id")

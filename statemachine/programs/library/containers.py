@@ -9,7 +9,14 @@ from konik.statemachine.programs.library.tables import ABSENT, function, method
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations import containers as operations
 from konik.statemachine.programs.operations.arithmetic import binary
-from konik.statemachine.programs.operations.comparison import as_key, contains, is_subset, same_item
+from konik.statemachine.programs.operations.comparison import (
+    as_key,
+    contains,
+    find_indexed,
+    is_indexable,
+    is_subset,
+    same_item,
+)
 from konik.statemachine.programs.operations.containers import remove_at
 from konik.statemachine.programs.operations.sorting import sort
 from konik.statemachine.programs.operations.text import to_repr
@@ -94,7 +101,10 @@ def _index_in_range(runtime: Runtime, self: range, item: Value, /) -> int:
 
 @method("index", List, Tuple)
 def index_of(runtime: Runtime, self: Sequence, item: Value, start: int = 0, stop: int = 2**63, /) -> int:
-    found = _find(runtime, self, item, slice(start, stop))
+    if start == 0 and stop >= len(self) and is_indexable(runtime, self, item):
+        found = find_indexed(runtime, self, item)
+    else:
+        found = _find(runtime, self, item, slice(start, stop))
     if found is None and type(self) is Tuple:
         raise value_error("tuple.index(x): x not in tuple")
     if found is None:

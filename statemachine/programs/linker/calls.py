@@ -15,6 +15,7 @@ from konik.statemachine.programs.library.attributes import TYPES, TYPES_SINCE, f
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.expressions import link_items
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node
+from konik.statemachine.programs.meter import OBJECT_COST
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import find_member
 from konik.statemachine.programs.operations.text import to_repr
@@ -100,8 +101,17 @@ def _lambda(linking: Linking, parameter_nodes: Node, body: Node) -> Code:
     # A small lambda without parameters or names can be stored as text, as the factory of a defaultdict.
     source = json.dumps(body) if is_small and not parameters and linking.name_uses == name_uses else None
     linking.cost += len(source or "") // 4
-    code = LambdaCode(parameters, linked, 5 + len(parameters) + measure.cost, measure.frames, source)
+    refund = OBJECT_COST if _gives_new_tuple(body) and version.LOWER_FUEL.is_in(linking.definitions.language) else 0
+    code = LambdaCode(parameters, linked, 5 + len(parameters) + measure.cost, measure.frames, source, refund)
     return lambda frame: Lambda(code, frame)
+
+
+def _gives_new_tuple(node: Node) -> bool:
+    match node:
+        case ["item", ["tuple", *_, last], -1]:
+            return _gives_new_tuple(last)
+        case _:
+            return type(node) is list and node[0] == "tuple"
 
 
 def _unset_fields(linking: Linking, field_nodes: Node) -> tuple[Node, list[str]]:

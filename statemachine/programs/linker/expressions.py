@@ -19,7 +19,12 @@ from konik.statemachine.programs.objects import Reference, Value
 from konik.statemachine.programs.operations.arithmetic import OPERATORS, UNARY_OPERATORS, binary, unary
 from konik.statemachine.programs.operations.comparison import COMPARISONS, truth
 from konik.statemachine.programs.operations.containers import get_item
-from konik.statemachine.programs.operations.formatting import CONVERSIONS, format_value
+from konik.statemachine.programs.operations.formatting import (
+    CONVERSIONS,
+    SIMPLE_SPECIFICATION,
+    format_simply,
+    format_value,
+)
 from konik.statemachine.programs.runtime import Code, Frame
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.storage.packing import SHORT_MAX
@@ -246,9 +251,26 @@ def _item(linking: Linking, source: Node, index: Node) -> Code:
     return lambda frame: get_item(frame.runtime, container(frame), key(frame))
 
 
+@form("item", since=version.LOWER_FUEL)
+def _item_or_last(linking: Linking, source: Node, index: Node) -> Code:
+    """The compiler writes consecutive expressions as `(a, b)[-1]`, which needs no tuple."""
+    match source, index:
+        case ["tuple", *nodes], int(-1) if nodes and not any(map(starred, nodes)):
+            linking.descend()
+            items = link_items(linking, nodes)
+            linking.depth -= 1
+            return lambda frame: items(frame)[-1]
+        case _:
+            return _item(linking, source, index)
+
+
 @form("attribute")
 def _attribute(linking: Linking, source: Node, node: Node) -> Code:
     owner, name = linking.expression(source), expect_name(node, "an attribute")
+    # A field of a named record costs no more than the name. Other attributes pay the difference when they are read.
+    is_named = type(source) is list and source[0] in ("var", "local")
+    discount = 2 if is_named and version.LOWER_FUEL.is_in(linking.definitions.language) else 0
+    linking.cost -= discount
 
     def read(frame: Frame) -> Value:
         value = owner(frame)
@@ -258,6 +280,7 @@ def _attribute(linking: Linking, source: Node, node: Node) -> Code:
             if name in (fields := value.fields):
                 field = fields[name]
                 return field.load() if type(field) is Reference else field
+        frame.runtime.fuel -= discount
         return get_attribute(frame.runtime, value, name)
 
     return read
@@ -279,6 +302,12 @@ def _link_field(linking: Linking, node: Node) -> Code:
     if type(node) is not list or len(node) != 4 or node[0] != "field" or node[2] not in (None, *CONVERSIONS):
         raise InvalidProgram("a part of an f-string must be a string or a field")
     compute, convert = linking.expression(node[1]), CONVERSIONS.get(node[2])
+    if convert is None and version.LOWER_FUEL.is_in(linking.definitions.language):
+        match node[3]:
+            case None:
+                return _link_simple_field(linking, compute, "")
+            case str(constant) | ["fstring", str(constant)] if SIMPLE_SPECIFICATION.fullmatch(constant):
+                return _link_simple_field(linking, compute, constant)
     specification = linking.expression("" if node[3] is None else node[3])
     linking.cost += 3
 
@@ -287,6 +316,19 @@ def _link_field(linking: Linking, node: Node) -> Code:
         if type(text) is not str:
             raise mismatch(f"a format specification must be str, not {type_name(text)}", text)
         return format_value(frame.runtime, value if convert is None else convert(frame.runtime, value), text)
+
+    return field
+
+
+def _link_simple_field(linking: Linking, compute: Code, specification: str) -> Code:
+    linking.cost += 1
+
+    def field(frame: Frame) -> str:
+        runtime, value = frame.runtime, compute(frame)
+        if (text := format_simply(runtime, value, specification)) is not None:
+            return text
+        runtime.spend(3)
+        return format_value(runtime, value, specification)
 
     return field
 

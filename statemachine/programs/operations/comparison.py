@@ -1,7 +1,7 @@
 """Truth, equality, identity, order and membership."""
 
 import operator
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import NoneType
@@ -11,11 +11,13 @@ from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, type_error, unsupported, value_error
 from konik.statemachine.programs.meter import SCAN_PER_UNIT, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
+from konik.statemachine.programs.search_index import SearchIndex
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, UserClass
 from konik.statemachine.programs.values.decimals import in_context
 from konik.statemachine.programs.values.iteration import each, is_iterable, items_of, length
 from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
+    List,
     Record,
     Sequence,
     TableFunction,
@@ -35,6 +37,9 @@ NUMBERS: Final = frozenset((bool, int, float, Decimal))
 _SMALL: Final = frozenset((NoneType, bool, int, float, date, timedelta, timezone, Uuid, BuiltInClass))
 _HOST_TRUTH: Final = frozenset((NoneType, bool, int, float, str, bytes, range, Decimal, timedelta))
 _ORDERS: Final = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+
+_INDEXED_ITEMS_MIN: Final = 8
+_INDEXED_TEXT_MAX: Final = 256
 
 
 def truth(value: Value) -> bool:
@@ -262,6 +267,8 @@ def contains(meter: Meter, container: Value, item: Value) -> bool:
     meter.spend(4)
     if isinstance(container, HashTable):
         return container.has(meter, as_key(meter, container, item))
+    if is_indexable(meter, container, item):
+        return find_indexed(meter, container, item, item_cost=2) is not None
     if type(container) is DictView and container.part != "values":
         return _view_contains(meter, container, item)
     if type(container) is EnumMember and container.cls.flag:
@@ -282,6 +289,48 @@ def contains(meter: Meter, container: Value, item: Value) -> bool:
     if not is_iterable(meter, container):
         raise mismatch(f"argument of type '{type_name(container)}' is not iterable", container)
     return any(same_item(meter, candidate, item) for candidate in each(meter, container))
+
+
+def _token(value: Value) -> Hashable:
+    """Returns a value's key in a `SearchIndex`, or None. Numbers become strings, whose hashes nobody can predict."""
+    kind = type(value)
+    if kind is int or kind is Uuid:
+        return hex(value if kind is int else value.number)
+    return value if kind is date or (kind is str and len(value) <= _INDEXED_TEXT_MAX) else None
+
+
+def is_indexable(meter: Meter, container: Value, item: Value) -> bool:
+    if type(container) not in (List, Tuple) or not version.LOWER_FUEL.is_in(meter.language):
+        return False
+    return len(container.items) >= _INDEXED_ITEMS_MIN and _token(item) is not None
+
+
+def find_indexed(meter: Meter, sequence: Sequence, item: Value, item_cost: int = 0) -> int | None:
+    """Returns the first position of an item that `is_indexable`.
+
+    It indexes only the items that a plain search would compare, so it never loads more pages or costs more fuel.
+    """
+    items, kind = sequence.items, type(item)
+    index = meter.search_indexes.get(sequence)
+    if index is None or index.kind is not kind:
+        index = meter.search_indexes[sequence] = SearchIndex(kind)
+    elif index.size:
+        meter.spend(3 + item_cost)
+        if (found := index.positions.get(_token(item))) is not None:
+            return found
+    for position in range(index.size, len(items)):
+        candidate = items[position]
+        if position == index.size and type(candidate) is kind and (token := _token(candidate)) is not None:
+            meter.spend(3 + item_cost)
+            index.positions.setdefault(token, position)
+            index.size += 1
+            if candidate == item:
+                return position
+        else:
+            meter.spend(item_cost)
+            if same_item(meter, candidate, item):
+                return position
+    return None
 
 
 def find_member(meter: Meter, cls: EnumClass, value: Value) -> EnumMember | None:

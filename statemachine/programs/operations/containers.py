@@ -144,6 +144,7 @@ def set_item(runtime: Runtime, container: Value, key: Value, value: Value) -> No
     elif type(key) is slice:
         _set_slice(runtime, container, bounds(runtime, key), value)
     else:
+        runtime.drop_index(container)
         container.items[_position(runtime, container, key, "assignment index")] = value
 
 
@@ -181,6 +182,7 @@ def remove_at(meter: Meter, target: List, position: int) -> None:
     at_an_end = position in (0, len(target) - 1)
     items = target.items if at_an_end else target.edit(meter)
     meter.spend(4 + ((len(items) - position) // 256 if isinstance(items, list) else 0))
+    meter.drop_index(target)
     del items[position]
 
 

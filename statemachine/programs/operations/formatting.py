@@ -27,6 +27,9 @@ _SPECIFICATION: Final = re.compile(
 _SPECIFICATION_MAX: Final = 40
 _CODES: Final = {str: "s", int: "bcdoxXeEfFgG%", bool: "bcdoxXeEfFgG%", float: "eEfFgG%"}
 
+SIMPLE_SPECIFICATION: Final = re.compile(r"(?:[<>^]?\+?(?:[1-9][0-9]?)?|0[1-9]),?(?:\.[0-9])?[dfs%]?")
+"""Specifications that every supported Python reads alike, and that add few characters."""
+
 
 def format_value(runtime: Runtime, value: Value, specification: str) -> str:
     """Implements `format(value, specification)`."""
@@ -55,6 +58,27 @@ def format_value(runtime: Runtime, value: Value, specification: str) -> str:
         if codes is not None and code not in codes:
             raise value_error(f"Unknown format code '{code}' for object of type '{type_name(value)}'") from None
         raise _invalid(specification, value) from None
+
+
+def format_simply(runtime: Runtime, value: Value, specification: str) -> str | None:
+    """Formats a string or number by a SIMPLE_SPECIFICATION. Returns None for what it leaves to `format_value`.
+
+    The caller charges the text.
+    """
+    kind = type(value)
+    if not specification:
+        if kind is int:
+            runtime.spend(2)
+        return str(value) if kind is str or kind is int else None
+    is_number = kind is int or kind is float or (kind is Decimal and runtime.decimal_context is None)
+    if kind is not str and not is_number:
+        return None
+    try:
+        text = format(value, specification)
+    except (ValueError, OverflowError):
+        return None
+    runtime.spend(8 + (_magnitude(value) if is_number else 0))
+    return text
 
 
 def _magnitude(number: int | float | Decimal) -> int:

@@ -3,6 +3,7 @@
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import unsupported
 from konik.statemachine.programs.meter import SCAN_PER_UNIT, Meter
 from konik.statemachine.programs.objects import Value
@@ -16,9 +17,9 @@ def sort(meter: Meter, items: list[Value], keys: list[Value], reverse: bool) -> 
     if len(items) < 2:
         return items
     positions = list(range(len(items)))
-    host_keys = _host_keys(meter, keys)
-    if host_keys is not None:
-        positions.sort(key=host_keys.__getitem__, reverse=reverse)
+    if columns := _host_columns(meter, keys):
+        for column in reversed(columns):  # Each pass is stable, so the first column decides first.
+            positions.sort(key=column.__getitem__, reverse=reverse)
     elif reverse:
         positions = _merge_sort(meter, positions[::-1], keys)[::-1]
     else:
@@ -26,16 +27,16 @@ def sort(meter: Meter, items: list[Value], keys: list[Value], reverse: bool) -> 
     return [items[position] for position in positions]
 
 
-def _host_keys(meter: Meter, keys: list[Value]) -> list[Value] | None:
-    """Returns host values with the same total order and charges for sorting them, or None if there are none."""
+def _host_columns(meter: Meter, keys: list[Value]) -> list[list[Value]]:
+    """Splits the keys into columns that the host can sort, and charges for that. Returns none if it cannot."""
     meter.spend(len(keys))
     kinds = set(map(type, keys))
     if kinds == {Tuple}:
-        return _host_tuples(meter, keys)
+        return _tuple_columns(meter, keys)
     # Mixing floats with Decimals costs a conversion for each comparison, so that takes the metered path.
     if kinds <= {bool, int, float} or kinds <= {bool, int, Decimal}:
         if any(key != key for key in keys):
-            return None
+            return []
         comparing = len(keys) * (2 if Decimal in kinds else 1)
     elif kinds in ({str}, {bytes}):
         comparing = len(keys) + sum(map(len, keys)) // SCAN_PER_UNIT
@@ -43,20 +44,22 @@ def _host_keys(meter: Meter, keys: list[Value]) -> list[Value] | None:
     elif kinds in ({date}, {timedelta}) or (kinds == {datetime} and all(type(key.tzinfo) is timezone for key in keys)):
         comparing = len(keys) * 2
     else:
-        return None
+        return []
+    if kinds in ({Decimal}, {date}, {timedelta}) and version.LOWER_FUEL.is_in(meter.language):
+        comparing = len(keys)
     meter.spend(comparing * len(keys).bit_length())
-    return keys
+    return [keys]
 
 
-def _host_tuples(meter: Meter, keys: list[Tuple]) -> list[Value] | None:
+def _tuple_columns(meter: Meter, keys: list[Tuple]) -> list[list[Value]]:
     width = len(keys[0])
     if width == 0 or any(len(key) != width for key in keys):
-        return None
+        return []
     meter.spend(len(keys) * (width + 2))
     meter.enter()
-    columns = [_host_keys(meter, list(column)) for column in zip(*[key.all() for key in keys], strict=True)]
+    parts = [_host_columns(meter, list(part)) for part in zip(*[key.all() for key in keys], strict=True)]
     meter.leave()
-    return None if None in columns else list(zip(*columns, strict=True))
+    return [column for part in parts for column in part] if all(parts) else []
 
 
 def _merge_sort(meter: Meter, positions: list[int], keys: list[Value]) -> list[int]:

@@ -143,6 +143,7 @@ class MutableSequence(Sequence):
 
     def edit(self, meter: Meter) -> list[Value]:
         """Returns all items for changing in place. A stored list is then rewritten as a whole."""
+        meter.drop_index(self)
         if not isinstance(self.items, list):
             meter.spend_items(len(self.items))
             self.items = self.items.all()
