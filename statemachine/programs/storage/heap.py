@@ -7,7 +7,7 @@ a page stays small and a string that is shared is stored once.
 
 from collections.abc import Callable, Iterable
 from functools import partial
-from operator import attrgetter
+from operator import attrgetter, is_
 from typing import Any, Final
 
 from konik.statemachine.programs.codec import Codec
@@ -27,7 +27,7 @@ from konik.statemachine.programs.storage.cells import (
 )
 from konik.statemachine.programs.storage.packing import Packing
 from konik.statemachine.programs.storage.scalars import range_text, scalar, scalar_text
-from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, RecordClass
+from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, EnumMember, RecordClass
 from konik.statemachine.programs.values.iteration import Cursor, DequeCursor, Enumerate, TableCursor, Zip
 from konik.statemachine.programs.values.kinds import Deque, Expired, List, Opaque, Record, Sequence, Tuple
 from konik.statemachine.programs.values.mappings import (
@@ -88,6 +88,8 @@ _NAMES: Final = {kind: name for name, (kind, _) in _STORED.items()}
 _STATE: Final = {kind: _getter(attributes) for kind, attributes in _STORED.values() if attributes}
 _PACKABLE: Final = frozenset(kind for kind in _NAMES if issubclass(kind, Packable))
 _IMMUTABLE: Final = frozenset((Tuple, FrozenSet, Opaque, DictView, Zip))
+_MIGRATED: Final = frozenset((EnumMember, Expired))
+"""After a migration, such an item can be stored differently from how it was loaded."""
 
 
 class _Identity:
@@ -117,6 +119,8 @@ class Heap:
         """The pages and buckets of each paged object that was loaded."""
         self._unwritten: list[Value] = []
         """Every mutable object that was loaded, and every object that was given an address."""
+        self._as_loaded: dict[int, list[Value]] = {}
+        """The items of the records and small lists that need not be stored while they have these very items."""
         self._long_scalars: dict[str, int] = {}
         self._scalar_items: dict[_Identity, list[Any]] = {}
         self._packing: Packing | None = None
@@ -214,16 +218,22 @@ class Heap:
             value.cls = ISO_CALENDAR_DATE if class_id == ISO_CALENDAR_DATE.id else self._codec.classes.get(class_id)
             if not isinstance(value.cls, RecordClass):
                 return Expired("an object whose class was removed")
+            is_plain = not unset and dict not in map(type, fields)  # A packed item can change in place.
             value.extra, *values = self._values(fields)
             value.fields = dict(zip(names, values, strict=True))
             if names != list(value.cls.fields):
                 self._match_fields(value)
+            elif is_plain and _MIGRATED.isdisjoint(map(type, values)):
+                self._as_loaded[address] = values
         elif kind is Error:
             value.classes, value.is_masked = tuple(content[0]), "masked" in content[2:]
             value.attributes = self._values(content[-1])[0] if type(content[-1]) is list and content[2:] else None
             value.cause, value.content, value.failure, *value.arguments = self._values(content[1])
         elif isinstance(value, Sequence):
+            is_plain = kind is List and layout is None and dict not in map(type, content[0])
             value.items = self._restore_items(address, layout, content)
+            if is_plain and _MIGRATED.isdisjoint(map(type, content[0])):
+                self._as_loaded[address] = content[0][:]
         elif isinstance(value, HashTable):
             value.entries = self._restore_items(address, layout, content)
             if layout is None:
@@ -292,7 +302,7 @@ class Heap:
         while self._unwritten:
             if type(value := self._unwritten.pop()) is Cursor:
                 self._store_cursor(value)
-            else:
+            elif value.address not in self._as_loaded or not _has_items(value, self._as_loaded[value.address]):
                 self._store(value)
         self.cells.finish()
         self.close()
@@ -301,6 +311,7 @@ class Heap:
         """Forgets the loaded values, whose references lead back to the heap."""
         self._loaded.clear()
         self._unwritten.clear()
+        self._as_loaded.clear()
         self._packing = None
 
     def _items(self, values: Iterable[Value], references: list[int]) -> list[Any]:
@@ -427,6 +438,15 @@ class Heap:
         for number, bucket in buckets.items():
             self.cells.write(object_key(address, BUCKET, number), bucket, [], is_new)
         return [start, stop, count], [len(index)]
+
+
+def _has_items(value: Record | List, items: list[Value]) -> bool:
+    """Compares by identity, because 1, 1.0 and True are stored differently."""
+    if isinstance(value, Record):
+        return not value.unset and all(map(is_, value.fields.values(), items))
+    if isinstance(held := value.items, PagedList):
+        return (held.start, held.stop) == (0, len(items)) and all(map(is_, held.pages[0], items))
+    return len(held) == len(items) and all(map(is_, held, items))
 
 
 def _parts(value: Value) -> list[Value]:
