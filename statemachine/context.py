@@ -19,6 +19,7 @@ from konik.statemachine.budget import FuelBudget
 from konik.statemachine.entry import Command, Effect
 from konik.statemachine.indexing import call_lists, index_entries
 from konik.statemachine.indexing.indexes import INDEXED, STATUSES
+from konik.statemachine.near_limits import NearLimits
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, RefusalTag, Rejection
@@ -120,6 +121,8 @@ class Plans:
         """What queries have computed for their next call, oldest first. Commands never read it."""
         self.computations: dict[bytes, Any] = {}
         """Programs that are between two slices. See `engines/python/live/sessions/slices.py`."""
+        self.near_limits = NearLimits()
+        """Commands only write it, for a metric."""
 
     def put(self, key: bytes, definition: T) -> T:
         if len(self._cached) >= limits.DEFINITIONS_KEPT_MAX:

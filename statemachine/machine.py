@@ -90,6 +90,7 @@ class Machine:
         The keys are field names of WfMetrics and TaskMetrics.
         """
         self.failing_tasks = FailingTasks()
+        self.near_limits = self._transactions.plans.near_limits
         self.paths = Counter[tuple[str, str]]()
         """Commands and timers since this process started, by method or kind of timer, and by reason.
 

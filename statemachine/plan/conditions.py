@@ -76,6 +76,16 @@ class Conditions:
         once = {(body, node) for node in threads[body].nodes} - {(body, node) for node in _near_loops(threads[body])}
         return frozenset(name for name, places in writers.items() if len(places) == 1 and places[0] in once)
 
+    @cached_property
+    def gates(self) -> frozenset[Place]:
+        """The waits with which a thread begins, before it has anything of its own: `if not shared[0]: wait`."""
+        found = set[Place]()
+        for name, first in (each for name in self._spec.thread_specs for each in self._successors(self._entry(name))):
+            match code_of(program := self._node((name, first))):
+                case [tree.SetPlace(), tree.If(tree.UnaryOp("not", tree.Item(tree.Var(), 0)), [tree.Exit(0)], []), _]:
+                    found |= {(name, each.sink_node_name) for each in program.outgoing_edges[:1]}
+        return frozenset(each for each in found if self._node(each).HasField("wait_for_condition"))
+
     def assigned_before(self, step: str) -> set[str]:
         """Returns the names that can have been assigned while the body stands at this step."""
         threads, body = self._spec.thread_specs, self._spec.entrypoint_thread_name

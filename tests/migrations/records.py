@@ -371,6 +371,8 @@ class Records:
         if table == "PART_THREAD_SET" and rest[:1] == b"\x04":  # A finished wait watches until the next change.
             steps = (each for at, each in self.steps.items() if at[1] == keys.last_number(key))
             return not any(each.HasField("wait_for_condition") and not each.HasField("end_time") for each in steps)
+        if table == "PART_THREAD_SET" and rest == b"\x54":  # The cursor that saves reviews for a stall.
+            return True
         if table == "PART_THREAD_SET":  # Needless wake-ups after a handler, and the list that saves such wake-ups.
             return rest[:1] in (b"\x03", b"\x09") or (rest[:1] == b"\x06" and self._has_offer(keys.last_number(key)))
         if table == "PART_KEPT_VALUE":  # The first value of an input that still has it, or that the code lacks.

@@ -182,6 +182,8 @@ def _on_at_step(turn: ThreadTurn) -> Next:
             continuations.follow(at)
         else:
             transitions.leave(at, output)
+        if at.plan.kind == "wait_for_condition" and group.is_first_at_gate(at):
+            return [*_run_from(_continue(turn), turn), at.thread.parent_thread_id]
     elif not at.node_run.failures:
         member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
         if member is None:

@@ -3,10 +3,14 @@
 A run is stuck if all threads that may move wait for conditions without a timeout, or for permits that those threads
 hold, and no interrupt can change that. A workflow that only waits to be interrupted is not: its handlers are its
 purpose. A cycle of permits alone needs no check, because a deploy refuses it.
+
+A review reads the run's threads, and each move asks for one. A run with many threads therefore stores a cursor into its
+live threads. While the first thread from there on waits for something outside the run, it needs no review. Otherwise
+the review moves the cursor on, so that a fan-out passes each waiting thread once, and not once for each item.
 """
 
 from collections import Counter
-from itertools import islice
+from itertools import chain, islice
 from typing import Final
 
 from konik.api.pb.enums_pb2 import RUNNING, TASK_PENDING
@@ -33,13 +37,19 @@ from konik.statemachine.storage import keys
 _REVIEW: Final = messages.MessageKind("ReviewStalledWfRun", Turn, order=lambda turn: b"\xff")
 """It comes after all turns, because a thread that is about to be woken looks as if it waited."""
 
+_CURSOR: Final = keys.PART_THREAD_SET + b"\x54"
+"""The value is a key of `wakeups.LIVE`, without the set's prefix. Its thread may have finished."""
+
+_INNER_WAITS: Final = frozenset(("wait_for_condition", "start_multiple_threads", "exit"))
+
 
 def watch(run: Run) -> None:
     """Call it after threads of a run with conditions have moved."""
     context = run.context
     if not version.STUCK_RUNS.is_active(context.txn) or wakeups.contains(run, wakeups.IN_REVIEW, 0):
         return
-    if _may_be_stuck(run) or records.incident_of(context, run.prefix, membership.STALL) is not None:
+    is_in_doubt = _may_be_stuck(run) and not _has_hope_at_cursor(run)
+    if is_in_doubt or records.incident_of(context, run.prefix, membership.STALL) is not None:
         wakeups.add(run, wakeups.IN_REVIEW, 0)
         context.send(_REVIEW, Turn(node_run_id=NodeRunId(wf_run_id=run.wf_run.id)))
 
@@ -56,12 +66,51 @@ def _may_be_stuck(run: Run) -> bool:
     return run.wf_run.status == RUNNING and (bool(interrupts.handlers(run)) or not run.plan.entrypoint.interrupts)
 
 
+def _has_hope_at_cursor(run: Run) -> bool:
+    txn, live = run.context.txn, run.prefix + wakeups.LIVE
+    if (cursor := txn.get(run.prefix + _CURSOR)) is None or interrupts.holding(run):
+        return False
+    if (found := txn.first(live + cursor, keys.after(live))) is None:
+        return False
+    at = current_node(run, run.thread(keys.last_number(found[0])))
+    # A step or a child workflow can wait for a permit that the run itself holds.
+    may_need_permit = run.plan.has_blocks and (at.plan.kind == "wait_for_child_wf" or _awaited(at))
+    return not may_need_permit and _is_at_work(at)
+
+
+def _is_at_work(at: At) -> bool:
+    return _has_hope(at) or not (at.plan.kind in _INNER_WAITS or at.node_run.failures)
+
+
+def _has_hope(at: At) -> bool:
+    """Returns whether an operator, a turn or a timeout can move the thread, whatever its step is."""
+    if at.thread.status != RUNNING or at.node_run.turn or node_runs.due_ms(at.node_run) is not None:
+        return True
+    return failure_holds.is_held(at)
+
+
+def _move_cursor(run: Run) -> None:
+    """Moves the cursor to the next thread that is at work, and wraps around. The next review continues a long search."""
+    txn, live = run.context.txn, run.prefix + wakeups.LIVE
+    has_many = run.wf_run.greatest_threadrun_number > limits.THREADS_WITHOUT_CURSOR_MAX
+    if not has_many or not version.STALL_CURSORS.is_active(txn):
+        return
+    key = start = live + (txn.get(run.prefix + _CURSOR) or b"")
+    for key, _ in islice(chain(txn.scan(start, keys.after(live)), txn.scan(live, start)), limits.THREADS_REVIEWED_MAX):
+        if _is_at_work(current_node(run, run.thread(keys.last_number(key)))):
+            break
+    if key != start:
+        txn.put(run.prefix + _CURSOR, key.removeprefix(live))
+
+
 @_REVIEW.on_receipt()
 def _on_review(context: Context, review: Turn) -> None:
     if (run := wf_runs.find(context, review.node_run_id.wf_run_id)) is None:
         return
     wakeups.remove(run, wakeups.IN_REVIEW, 0)
-    waiting = _waiting(run) if _may_be_stuck(run) else []
+    if wakeups.first(run, wakeups.DEFERRED) is None:  # A thread in the backlog can look as if it waited.
+        _move_cursor(run)
+    waiting = _waiting(run) if _may_be_stuck(run) and not _has_hope_at_cursor(run) else []
     conditions = [each for each in waiting if each.plan.kind == "wait_for_condition"]
     taken = _taken_limits(waiting, _paused(run, waiting))
     if conditions and taken is not None and (reason := _reason(run, waiting, taken)):
@@ -76,8 +125,7 @@ def _waiting(root: Run) -> list[At]:
     follows_permits = root.plan.has_blocks and version.KEPT_LOCKS.is_active(root.context.txn)
     for run, number in pending:  # The loop appends the members of groups, and the threads of children.
         at = current_node(run, run.thread(number))
-        has_hope = at.thread.status != RUNNING or at.node_run.turn or node_runs.due_ms(at.node_run) is not None
-        if has_hope or failure_holds.is_held(at) or len(pending) > limits.THREADS_REVIEWED_MAX:
+        if _has_hope(at) or len(pending) > limits.THREADS_REVIEWED_MAX:
             return []
         if at.plan.kind == "exit" or at.node_run.failures:
             continue  # The body waits for its concurrent handlers.

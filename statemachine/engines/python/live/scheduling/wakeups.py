@@ -4,13 +4,14 @@ A set is a range of keys inside a WfRun, and each key ends in a thread's number.
 its situation again, so a needless wake-up is harmless. A set of any size is woken in portions.
 """
 
+from bisect import bisect_left
 from collections.abc import Sequence
 from itertools import islice
 from typing import Final
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import WakeThreads
-from konik.statemachine import limits, messages
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
@@ -34,7 +35,7 @@ DEFERRED: Final = keys.PART_THREAD_SET + b"\x07"
 UNLISTED: Final = keys.PART_THREAD_SET + b"\x08"
 """If the run drops history: ended threads that their group does not list, in the order of LIVE. Never woken."""
 _WATCHED: Final = keys.PART_THREAD_SET + b"\x09"
-"""If the run drops history: for each thread, the sets in which it watches."""
+"""For each thread, the sets in which it watches. Before version 6, only if the run drops history."""
 UNCONFIRMED: Final = keys.PART_THREAD_SET + b"\x50"
 """Threads whose correlation key has not confirmed their wait, by the group in which they race. Never woken."""
 UNDECIDED: Final = keys.PART_THREAD_SET + b"\x51"
@@ -80,19 +81,21 @@ def watching(heap_key: bytes) -> bytes:
 
 def watch(run: Run, sets: Sequence[bytes], number: int) -> None:
     """Adds the thread to sets of watchers. It leaves them when it is woken, or by `unwatch`."""
-    if run.plan.drops_history and sets:
+    if sets and (run.plan.drops_history or version.ENDED_WATCHES.is_active(run.context.txn)):
         unwatch(run, number)
         run.context.txn.put(run.prefix + _WATCHED + keys.number(number), " ".join(map(bytes.hex, sets)).encode())
-    for threads in sets:
-        add(run, threads, number)
+    member = keys.number(number)
+    run.context.txn.write({run.prefix + threads + member: b"\x01" for threads in sets})
 
 
 def unwatch(run: Run, number: int) -> None:
-    key = run.prefix + _WATCHED + keys.number(number)
-    if (sets := run.context.txn.get(key)) is not None:
-        run.context.txn.delete(key)
-        for threads in sets.decode().split():
-            remove(run, bytes.fromhex(threads), number)
+    _unwatch(run.context, run.prefix, keys.number(number))
+
+
+def _unwatch(context: Context, run_prefix: bytes, member: bytes) -> None:
+    if (sets := context.txn.get(run_prefix + _WATCHED + member)) is not None:
+        for threads in (_WATCHED, *map(bytes.fromhex, sets.decode().split())):
+            context.txn.delete(run_prefix + threads + member)
 
 
 def wake(run: Run, number: int) -> None:
@@ -106,14 +109,38 @@ def wake_all(run: Run, threads: bytes, *, removes: bool = False) -> None:
         run.context.send(_wake_portion, WakeThreads(wf_run_id=run.wf_run.id, threads=threads, removes=removes))
 
 
+def wake_watchers(run: Run, heap_keys: Sequence[bytes]) -> None:
+    """Wakes the threads whose conditions have read one of these keys, in the order of the keys."""
+    sets = [WATCHING_ALL, *map(watching, heap_keys)]
+    watched = _with_members(run, sorted(sets))
+    for threads in sets:
+        if threads in watched:
+            run.context.send(_wake_portion, WakeThreads(wf_run_id=run.wf_run.id, threads=threads, removes=True))
+
+
+def _with_members(run: Run, sets: list[bytes]) -> set[bytes]:
+    """Returns those of the sorted sets that have a member. Each seek skips all empty sets before the key it finds."""
+    found, position, stop = set[bytes](), 0, keys.after(run.prefix + sets[-1])
+    while position < len(sets) and (member := run.context.txn.first(run.prefix + sets[position], stop)):
+        key = member[0].removeprefix(run.prefix)
+        position = bisect_left(sets, key)
+        if key.startswith(sets[position - 1]):
+            found.add(sets[position - 1])
+    return found
+
+
 @messages.on("WakeThreads", WakeThreads)
 def _wake_portion(context: Context, request: WakeThreads) -> None:
-    prefix = keys.wf_run(context.tenant, request.wf_run_id) + request.threads
+    run_prefix = keys.wf_run(context.tenant, request.wf_run_id)
+    prefix = run_prefix + request.threads
+    ends_watches = request.threads.startswith(WATCHING) and version.ENDED_WATCHES.is_active(context.txn)
     found = context.txn.scan(prefix + request.begin, keys.after(prefix))
     portion = [key for key, _ in islice(found, limits.WOKEN_PER_TRANSACTION_MAX)]
     for key in portion:
         if request.removes:
             context.txn.delete(key)
+        if ends_watches:  # Otherwise each further key of the same change would wake it again.
+            _unwatch(context, run_prefix, key.removeprefix(prefix))
         wf_runs.wake_thread(context, NodeRunId(wf_run_id=request.wf_run_id, thread_run_number=last_number(key)))
     if len(portion) == limits.WOKEN_PER_TRANSACTION_MAX:
         rest = WakeThreads()

@@ -11,11 +11,12 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.scheduling import wakeups
 from konik.statemachine.engines.python.live.sessions import mirror, seeds
 from konik.statemachine.engines.python.live.sessions.host import RunHost
+from konik.statemachine.near_limits import HALF_FUEL, HALF_VALUE_BYTES
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs.host import Host
-from konik.statemachine.programs.meter import LimitExceeded
+from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded
 from konik.statemachine.programs.session import EncodingFailed, ProgramFailed, Session
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
@@ -121,7 +122,9 @@ class Evaluator:
         finally:
             if self._session.logs:
                 self._take_logs(masked=self._run.masks(assignment))
-        if value.ByteSize() > limits.VALUE_BYTES_MAX:
+        if (size := value.ByteSize()) > HALF_VALUE_BYTES:
+            self._note_use("value_size", size)
+        if size > limits.VALUE_BYTES_MAX:
             raise NodeFailed(
                 failures.limit_exceeded(f"a value exceeded the size limit of {limits.VALUE_BYTES_MAX:,} bytes")
             )
@@ -154,7 +157,13 @@ class Evaluator:
         self._session.leave_to(successor.module)
 
     def refill(self) -> None:
+        if (left := self.meter.left) < HALF_FUEL:
+            self._note_use("fuel", FUEL_MAX - left)
         self.meter.refill()
+
+    def _note_use(self, limit: str, used: int) -> None:
+        context = self._run.context
+        context.plans.near_limits.note(context.tenant, self._run.wf_run.wf_spec_id.name, limit, used, context.now_ms)
 
     def move_logs_to(self, node_run: NodeRun) -> None:
         if self.logs:
@@ -172,6 +181,10 @@ class Evaluator:
 
     def _commit(self) -> None:
         """Writes the heap and the Variables, charges the fuel, and wakes the conditions that the writes concern."""
+        if (left := self.meter.left) < HALF_FUEL:
+            self._note_use("fuel", FUEL_MAX - left)
+        if (output := self.host.step_output) is not None and (size := output.ByteSize()) > HALF_VALUE_BYTES:
+            self._note_use("value_size", size)
         run, changes = self._run, self._session.commit()
         run.context.fuel += self.meter.used + limits.FUEL_PER_WRITE * len(self.host.written)
         if not self.host.written:
@@ -181,10 +194,7 @@ class Evaluator:
         if changes or run.plan.has_indexed_documents:
             mirror.update(run, self._session, changes, self._thread)
         if run.plan.has_conditions:
-            wakeups.wake_all(run, wakeups.WATCHING_ALL, removes=True)
-            if wakeups.first(run, wakeups.WATCHING) is not None:
-                for key in self.host.written:
-                    wakeups.wake_all(run, wakeups.watching(key), removes=True)
+            wakeups.wake_watchers(run, self.host.written)
 
 
 def _raised(run: Run, error: ProgramFailed, *, masked: bool) -> NodeFailed:

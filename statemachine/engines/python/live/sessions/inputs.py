@@ -9,6 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions.host import ReadOnlyHost
+from konik.statemachine.near_limits import HALF_VALUE_BYTES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.codec import Codec
@@ -47,6 +48,9 @@ def check(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> N
     The check cannot pause for other tenants, so it has little fuel. It takes the smallest inputs first, and leaves the
     rest to the run.
     """
+    for value in given.values():
+        if (size := value.ByteSize()) > HALF_VALUE_BYTES:
+            context.plans.near_limits.note(context.tenant, plan.spec.id.name, "value_size", size, context.now_ms)
     module = plan.programs.module
     if not version.CHECKED_INPUTS.is_in(module.definitions.language):
         return  # A stored workflow may catch that error, or never use the input.

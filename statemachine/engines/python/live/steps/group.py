@@ -2,6 +2,9 @@
 
 The NodeRun holds only counters, so starting and ending a member costs the same in a group of any size. To abort the
 members, the group sets `stopping` and wakes them; each member then aborts itself.
+
+The members of a gather can begin with a *gate*: a wait that is the same for all, such as that for the start of earlier
+asyncio tasks. Only the first member waits there. The others start when it has passed, and so need no wait.
 """
 
 from bisect import bisect_right
@@ -20,7 +23,7 @@ from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.engines.python.live.steps.step import StepType, optional_int
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
-from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.wf_runs import Run
 
 
@@ -62,7 +65,7 @@ def start_member(at: At) -> ThreadRun | None:
     """Starts the group's next thread if it may start now."""
     node, started = at.plan.node.start_multiple_threads, at.node_run.start_multiple_threads
     group = started.group
-    if not _may_start_member(at):
+    if not _may_start_member(at) or (group.started == 1 and _is_behind_gate(at)):
         return None
     spec = spec_of(node, group, group.started)
     member = threads.start(at.run, spec, CHILD, at.thread, at.node_run.id.position, group.started)
@@ -71,6 +74,22 @@ def start_member(at: At) -> ThreadRun | None:
         started.child_thread_ids.append(member.number)
     at.run.save_node_run(at.node_run)
     return member
+
+
+def _is_behind_gate(at: At) -> bool:
+    started = at.node_run.start_multiple_threads
+    if started.group.stopping or started.group.completed or not at.run.plan.has_conditions or not _starts_all(at):
+        return False
+    is_uniform = not at.plan.node.start_multiple_threads.group.branches
+    return is_uniform and is_first_at_gate(current_node(at.run, at.run.thread(started.child_thread_ids[0])))
+
+
+def is_first_at_gate(at: At) -> bool:
+    """Returns whether the thread is the first member of a group, and stands at its gate."""
+    run, thread = at.run, at.thread
+    if thread.type != CHILD or thread.group_index or not version.GATED_GROUPS.is_active(run.context.txn):
+        return False
+    return (thread.thread_spec_name, at.plan.name) in run.plan.programs.conditions.gates
 
 
 def unstarted_rivals(at: At) -> list[str]:

@@ -213,6 +213,8 @@ def _holds(at: At) -> bool:
     with evaluator(at.run, at.thread.number) as programs:
         read = programs.host.read = {}
         if condition(at.plan.node.wait_for_condition.condition, Scope(at.run, at.thread)):
+            if version.ENDED_WATCHES.is_active(at.run.context.txn):
+                wakeups.unwatch(at.run, at.thread.number)
             return True
     if not programs.host.is_volatile and version.EXACT_WATCHES.is_active(at.run.context.txn):
         read.pop(HEADER_KEY, None)  # Every session reads it, and nearly every write changes it.
