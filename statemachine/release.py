@@ -211,6 +211,7 @@ _ADDED_IN_6: Final = {
     "UserTaskNode": "title shown hidden initial excluded distinct escalations",
     "UserTaskEscalationDef": "delay_seconds user_id user_group",
     "UTActionTrigger": "is_notification",
+    "ThreadSpec": "awaited",
     "ResolveIncidentRequest": "include_waiting",
     "ConfigureCluster": "random_run_ids",
     "CompleteUserTaskRunRequest": "check_constraints",

@@ -180,7 +180,7 @@ class ThreadVarDef(_message.Message):
     def __init__(self, var_def: _Optional[_Union[_expressions_pb2.VariableDef, _Mapping]] = ..., required: bool = ..., searchable: bool = ..., json_indexes: _Optional[_Iterable[_Union[JsonIndex, _Mapping]]] = ..., access_level: _Optional[_Union[WfRunVariableAccessLevel, str]] = ...) -> None: ...
 
 class ThreadSpec(_message.Message):
-    __slots__ = ("nodes", "variable_defs", "interrupt_defs", "retention_policy", "temporaries", "deadline")
+    __slots__ = ("nodes", "variable_defs", "interrupt_defs", "retention_policy", "temporaries", "deadline", "awaited")
     class NodesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -194,13 +194,15 @@ class ThreadSpec(_message.Message):
     RETENTION_POLICY_FIELD_NUMBER: _ClassVar[int]
     TEMPORARIES_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_FIELD_NUMBER: _ClassVar[int]
+    AWAITED_FIELD_NUMBER: _ClassVar[int]
     nodes: _containers.MessageMap[str, Node]
     variable_defs: _containers.RepeatedCompositeFieldContainer[ThreadVarDef]
     interrupt_defs: _containers.RepeatedCompositeFieldContainer[InterruptDef]
     retention_policy: ThreadRetentionPolicy
     temporaries: _containers.RepeatedScalarFieldContainer[str]
     deadline: _expressions_pb2.VariableAssignment
-    def __init__(self, nodes: _Optional[_Mapping[str, Node]] = ..., variable_defs: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., interrupt_defs: _Optional[_Iterable[_Union[InterruptDef, _Mapping]]] = ..., retention_policy: _Optional[_Union[ThreadRetentionPolicy, _Mapping]] = ..., temporaries: _Optional[_Iterable[str]] = ..., deadline: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
+    awaited: _expressions_pb2.VariableAssignment
+    def __init__(self, nodes: _Optional[_Mapping[str, Node]] = ..., variable_defs: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., interrupt_defs: _Optional[_Iterable[_Union[InterruptDef, _Mapping]]] = ..., retention_policy: _Optional[_Union[ThreadRetentionPolicy, _Mapping]] = ..., temporaries: _Optional[_Iterable[str]] = ..., deadline: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., awaited: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
 
 class ThreadRetentionPolicy(_message.Message):
     __slots__ = ("seconds_after_thread_termination",)
