@@ -125,12 +125,9 @@ class WorkflowFunction(Callee, Generic[P, R]):
         # Each thread has its own decimal context, and a module can set only that of the thread that imports it.
         is_own = threading.get_ident() == self._defining_thread
         with decimal.localcontext(decimal.getcontext() if is_own else self._decimal_context):
-            result = compiled(self.name, self.function, self.deadline, searchable=self.searchable)
-        forms = filter(None, (result, result.previous, result.undeclared))
-        for each in (each for form in forms for each in (form, form.uncorrected)):
-            if each is not None and self._retention is not None:
-                each.request.retention_policy.CopyFrom(self._retention)
-        return result
+            return compiled(
+                self.name, self.function, self.deadline, searchable=self.searchable, retention=self._retention
+            )
 
     @property
     def tasks(self) -> list[Task[Any]]:

@@ -87,7 +87,7 @@ _FORMS: dict[type[tree.Node], str] = {
     tree.InitializeException: _ATTRIBUTES,
 }
 EXTENSIONS = ("calendar.isleap", "calendar.monthrange", "collections.deque", "zoneinfo.ZoneInfo")
-"""The functions and classes that need `Module.require_extension`."""
+"""The functions and classes that need `Feature.EXTENSIONS`."""
 _KEYS = {
     ("mro", "attributes"): _ATTRIBUTES,
     ("mro", "methods"): "an exception class with its own __str__",

@@ -1,7 +1,6 @@
 """Runs the compiler's passes, and assembles their result into the request that registers a workflow."""
 
 import ast
-import copy
 import decimal
 import inspect
 import json
@@ -13,7 +12,7 @@ from collections.abc import Callable, Container, Generator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from functools import partial
+from functools import cache, partial
 from pathlib import PurePath
 from types import FunctionType, NoneType
 from typing import Any
@@ -22,7 +21,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
-from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
+from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef, WorkflowRetentionPolicy
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import dump
 from konik.sdk.compiler import catalog, ir
@@ -42,8 +41,10 @@ from konik.sdk.compiler.constructs.common.functions import new_scope
 from konik.sdk.compiler.constructs.python import blocks, calls, imports, members, omitted, patterns
 from konik.sdk.compiler.constructs.steps import compensation, deadlines, forms, restarts
 from konik.sdk.compiler.constructs.steps.concurrency import exit_step
+from konik.sdk.compiler.earlier import attempts
 from konik.sdk.compiler.ir import Place, Thread, Variable
 from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
+from konik.sdk.compiler.target import CURRENT, Feature, Target
 from konik.sdk.compiler.translation import zones
 from konik.sdk.compiler.translation.children import Traits, compiling, descendants, is_for_parent
 from konik.sdk.compiler.translation.libraries import refusing_at_users_line
@@ -61,10 +62,10 @@ from konik.sdk.refusals import add_refusals
 from konik.sdk.resources.machine_version import (
     DECLARED_RESULTS,
     EXCEPTIONS,
+    LANGUAGE,
     LOCALS,
     MASKS,
     RESTARTS,
-    USUAL_LANGUAGE,
     with_language,
 )
 from konik.sdk.source_files import declares_workflow
@@ -105,13 +106,19 @@ class Compiled:
     """Whether its body is empty, so that it stands for a workflow that another codebase deploys."""
     declared_children: frozenset[str]
     """The names of the children that are declarations."""
-    has_improvements: bool = False
-    previous: "Compiled | None" = None
-    """If it `has_improvements`, the workflow as release 0.4.0 compiled it. Older clusters get this form."""
-    uncorrected: "Compiled | None" = None
-    """The workflow for a cluster with the first language version, if its `needs` only correct results of that one."""
-    undeclared: "Compiled | None" = None
-    """If a descendant is a declaration, the workflow as release 0.3.0 compiled it, which had no declarations."""
+    target: Target
+    compile_for: "Callable[[Target], Compiled | None]" = lambda _: None
+    """Compiles the same source for another target, once. It returns None if that target refuses the workflow."""
+
+    def as_of(self, release: int) -> "Compiled":
+        """Returns the workflow as that release compiled it, or else as the first later release that accepted it."""
+        return next(filter(None, (self.compile_for(Target(x)) for x in range(release, self.target.release))), self)
+
+    @property
+    def uncorrected(self) -> "Compiled | None":
+        """The workflow for a cluster with the first language version, if its `needs` only correct results."""
+        found = self.compile_for(self.target.without(Feature.CORRECTIONS)) if self.needs else None
+        return None if found is None or found.needs else found
 
 
 def compiled(
@@ -120,30 +127,37 @@ def compiled(
     deadline: timedelta | None = None,
     *,
     searchable: Sequence[str] | None = None,
+    retention: WorkflowRetentionPolicy | None = None,
 ) -> Compiled:
     """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run.
 
     The compiler calls the user's objects, which may raise anything. That and its own bugs also become refusals.
     """
-    source = source_of_workflow(typing.cast(FunctionType, function))
-    omissions = Omissions()
-    compile_with = _refusing_crashes(source)(
-        partial(compile_source, name, source, deadline, searchable, omissions=omissions)
-    )
-    with compiling(function):
-        try:
-            result = _with_uncorrected(compile_with)
-        except WorkflowSyntaxError as refusal:
-            if not is_for_parent():
-                add_refusals(refusal, further_refusals(refusal, omissions, compile_with))
-            raise
-        if result.has_improvements:
-            with suppress(WorkflowError):
-                result = replace(result, previous=_with_uncorrected(partial(compile_with, is_previous=True)))
-        if any(each.is_declaration for each in descendants(result.children)):
-            with suppress(WorkflowError):
-                return replace(result, undeclared=_with_uncorrected(partial(compile_with, has_declarations=False)))
-        return result
+    source, context = source_of_workflow(typing.cast(FunctionType, function)), decimal.getcontext().copy()
+
+    def compile_with(target: Target, omissions: Omissions) -> Compiled:
+        with compiling(function), decimal.localcontext(context), _refusing_crashes(source):
+            result = compile_source(name, source, deadline, searchable, target, omissions)
+        if retention is not None:
+            result.request.retention_policy.CopyFrom(retention)
+        return replace(result, compile_for=compile_for)
+
+    @cache
+    def compile_for(target: Target) -> Compiled | None:
+        with suppress(WorkflowError):
+            return compile_with(target, Omissions())
+        return None
+
+    try:
+        return compile_with(CURRENT, omissions := Omissions())
+    except WorkflowSyntaxError as refusal:
+        if (released := compile_for(Target(attempts.LAST_RELEASE))) is not None:
+            message = f"{name} is compiled as in Konik 0.5.0, without later corrections: {refusal.msg}"
+            warnings.warn_explicit(message, UserWarning, refusal.filename or source.file, refusal.lineno or 1)
+            return released
+        if not is_for_parent():
+            add_refusals(refusal, further_refusals(refusal, omissions, partial(compile_with, CURRENT, omissions)))
+        raise
 
 
 @contextmanager
@@ -158,14 +172,6 @@ def _refusing_crashes(source: Source) -> Generator[None]:
         raise source.error(source.tree, _crashed(error)) from error
 
 
-def _with_uncorrected(compile_with: Callable[..., Compiled]) -> Compiled:
-    result = compile_with()
-    with suppress(WorkflowError):
-        if result.needs and not (older := compile_with(is_corrected=False)).needs:
-            return replace(result, uncorrected=older)
-    return result
-
-
 def _crashed(error: BaseException | None) -> str:
     return (
         f"compiling this raised {''.join(traceback.format_exception_only(error)).strip()}. Move the code into a @task. "
@@ -178,27 +184,13 @@ def compile_source(
     source: Source,
     deadline: timedelta | None = None,
     searchable: Sequence[str] | None = None,
-    *,
-    is_corrected: bool = True,
-    has_declarations: bool = True,
-    is_previous: bool = False,
+    target: Target = CURRENT,
     omissions: Omissions | None = None,
 ) -> Compiled:
     """Like `compiled`, but it stops at the first refusal, and lets an unexpected exception through."""
     omissions = Omissions() if omissions is None else omissions
-    translate = partial(_translate, source, deadline, omissions)
-    ambiguous, new_module = (
-        frozenset[str](),
-        partial(Module, has_declarations=has_declarations, is_previous=is_previous),
-    )
-    # The other forms would repeat the warnings.
-    warns = is_corrected and has_declarations and not is_previous and not omissions
-    if is_corrected:
-        to, inputs = _with_identities(source, translate, partial(new_module, ambiguous))
-        if ambiguous := to.module.ambiguous_exceptions():  # They are known only now, and their names are in the IR.
-            to, inputs = _with_identities(source, translate, partial(new_module, ambiguous))
-    else:
-        to, inputs = translate(new_module(is_corrected=False))
+    to = _translate(source, deadline, omissions, target)
+    inputs, has_declarations = to.inputs, target.has(Feature.DECLARATIONS)
     add_guards(to)
     has_masked_content = any(
         map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
@@ -209,13 +201,13 @@ def compile_source(
         if task is not None and masks_whole_value(task.returns):
             return True
         child = to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
-        below = descendants([child] if child else [], has_declarations=has_declarations)
+        below = descendants([child] if child else [], target.release)
         # The code of a declaration's owner is not known.
         return has_masked_content or any(x.can_fail_masked or (x.is_declaration and has_declarations) for x in below)
 
     to.masking.solve(to.threads, to.module, fails_masked)
     sent_values.check(source, to, inputs)
-    for file, line, message in sorted(to.warnings) if warns else ():
+    for file, line, message in sorted(to.warnings) if target == CURRENT and not omissions else ():
         warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
     assembler = Assembler(to, inputs)
     request = assembler.request(name)
@@ -235,7 +227,7 @@ def compile_source(
         assembler.needs["strict=True"] = DECLARED_RESULTS
     if to.restarts:
         module = json.dumps(json.loads(module) | {RESTARTS: restart_digests(to, inputs, request)})
-    request.module = with_language(module, max([USUAL_LANGUAGE, *assembler.needs.values()]))
+    request.module = with_language(module, LANGUAGE)
     is_declaration = declares_workflow(source.function)
     return Compiled(
         request,
@@ -253,10 +245,10 @@ def compile_source(
             has_masked_content or assembler.has_masks,
             is_declaration,
         ),
-        needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if ambiguous else {}),
+        needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if to.module.qualified else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
         is_declaration=is_declaration,
-        has_improvements=to.module.has_improvements,
+        target=target,
         declared_children=frozenset(name for name, each in found.children.items() if declares_workflow(each.function)),
     )
 
@@ -271,57 +263,44 @@ def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str]
     }
 
 
-Translation = tuple[Translator, dict[Variable, inspect.Parameter]]
+def _translate(source: Source, deadline: timedelta | None, omissions: Omissions, target: Target) -> Translator:
+    """Translates the workflow. That is repeated only if later code disproves an assumption that is already in the IR.
+
+    The assumptions are that branches share no objects, that no global object changes, and that each exception class has
+    a name of its own.
+    """
+
+    def translate(qualified: Container[str] = (), changing: Container[int] = ()) -> Translator:
+        def attempt(target: Target, is_shared: bool = False) -> Translator:
+            to = _translate_once(source, deadline, omissions, Module(target, qualified, changing), is_shared)
+            return attempt(target, is_shared=True) if to.assumes_no_sharing and to.has_shared_objects else to
+
+        is_earlier = target.release <= attempts.LAST_RELEASE
+        return attempts.with_fewest_features(attempt, target) if is_earlier else attempt(target)
+
+    if not target.has(Feature.CORRECTIONS):
+        return translate()
+    to = _with_identities(source, translate)
+    ambiguous = to.module.ambiguous_exceptions()
+    return _with_identities(source, partial(translate, ambiguous)) if ambiguous else to
 
 
-def _with_identities(
-    source: Source, translate: Callable[[Module], Translation], new_module: Callable[..., Module]
-) -> Translation:
-    to, inputs = translate(new_module())
-    if changed := (identities := Identities(to, inputs)).changed():
+def _with_identities(source: Source, translate: Callable[..., Translator]) -> Translator:
+    identities = Identities(to := translate())
+    if changed := identities.changed():
         # The first translation has read these objects as constants. It is kept if the workflow needs one of them at
         # compile time, and no name leads a change to it.
         with suppress(*([] if identities.changed(by_name=True) else [WorkflowSyntaxError])):
-            to, inputs = translate(new_module(changed))
-            identities = Identities(to, inputs)
+            identities = Identities(to := translate(changing=changed))
         identities.warn_of_changes(source)
     if identities.is_noticed() or changed:
         identities.share()
-    return to, inputs
-
-
-def _translate(source: Source, deadline: timedelta | None, omissions: Omissions, module: Module) -> Translation:
-    """Awaitables are the last resort, so that a workflow which compiles without them keeps its programs."""
-    try:
-        return _translate_without_awaitables(source, deadline, omissions, module)
-    except WorkflowError:
-        if not isinstance(source.tree, ast.AsyncFunctionDef):
-            raise
-    return _translate_into(module.extended(has_awaitables=True), source, deadline, omissions)
-
-
-def _translate_without_awaitables(
-    source: Source, deadline: timedelta | None, omissions: Omissions, module: Module
-) -> Translation:
-    try:
-        return _translate_into(module, source, deadline, omissions)
-    except WorkflowError:
-        if not module.wants_extension:
-            raise
-    return _translate_into(module.extended(), source, deadline, omissions)
-
-
-def _translate_into(module: Module, source: Source, deadline: timedelta | None, omissions: Omissions) -> Translation:
-    """Whether branches share objects is known only at the end, and decides what is evaluated before each step."""
-    blank = copy.deepcopy(module)
-    translate = partial(_translate_once, source, deadline, omissions)
-    to, inputs = translate(module, has_shared_objects=False)
-    return translate(blank, has_shared_objects=True) if to.has_shared_objects else (to, inputs)
+    return to
 
 
 def _translate_once(
-    source: Source, deadline: timedelta | None, omissions: Omissions, module: Module, *, has_shared_objects: bool
-) -> Translation:
+    source: Source, deadline: timedelta | None, omissions: Omissions, module: Module, has_shared_objects: bool
+) -> Translator:
     syntax, hints = source.tree, _annotations(source, omissions)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
     returns = hints.get("return")
@@ -329,20 +308,19 @@ def _translate_once(
     scope = new_scope(source, syntax, None, thread)
     context = Context(scope, thread, thread.body, (Activation(syntax, body, result, returns),))
     to = Translator(source.function, context, module, omissions=omissions, has_shared_objects=has_shared_objects)
+    to.has_awaitables = isinstance(syntax, ast.AsyncFunctionDef) and to.target.has(Feature.AWAITABLES)
     to.threads.append(thread)
     with refusing_at_users_line(source, to.definitions.sources):
-        return to, _translate_workflow(source, deadline, hints, to)
+        _translate_workflow(source, deadline, hints, to)
+    return to
 
 
-def _translate_workflow(
-    source: Source, deadline: timedelta | None, hints: Mapping[str, Any], to: Translator
-) -> dict[Variable, inspect.Parameter]:
-    """Returns the inputs."""
+def _translate_workflow(source: Source, deadline: timedelta | None, hints: Mapping[str, Any], to: Translator) -> None:
     (thread,), (activation,), scope = to.threads, to.context.calls, to.context.scope
     syntax, body, result, returns = source.tree, activation.inlined, activation.result, activation.returns
     assert body is not None
-    inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
-    for variable in inputs:
+    to.inputs = {scope.variable(name): each for name, each in inspect.signature(source.function).parameters.items()}
+    for variable in to.inputs:
         to.check_round_trip(hints[variable.name], parameter_at(syntax, variable.name))
         to.describe(hints[variable.name], parameter_at(syntax, variable.name))  # adds its classes to the module
         names.declare(variable, hints[variable.name], to)
@@ -371,14 +349,13 @@ def _translate_workflow(
                 to.definitions.annotations.append(returns)  # Its StructDef says which fields are masked.
         code = ir.Sensitivity(result, True) if is_masked else result
         to.argument(exit, exit.node.exit.return_content, code, described, maskable=is_masked)
-    exit = restarts.add_exits(thread, exit, {each.name: each for each in inputs}, to)
-    if to.module.has_awaitables:
+    exit = restarts.add_exits(thread, exit, {each.name: each for each in to.inputs}, to)
+    if to.has_awaitables:
         awaitables.check(to)
         task_scopes.start_tasks(to)
         semaphores.finish(body.body, to)
     compensation.guard(thread, exit, to)
     members.resolve(to)
-    return inputs
 
 
 def _with_exceptions(module: str, to: Translator) -> str:
@@ -387,9 +364,7 @@ def _with_exceptions(module: str, to: Translator) -> str:
     if not own:
         return module
     plain = {path.rpartition(".")[2] for path in own if not path.startswith(STANDARD)}
-    children = (
-        descendants(to.definitions.children.values(), has_declarations=to.module.has_declarations) if plain else ()
-    )
+    children = descendants(to.definitions.children.values(), to.target.release) if plain else ()
     below = {path for each in children for path in each.exception_paths if path not in own}
     table = {
         "paths": {name: path for path, name in own.items()},
@@ -483,7 +458,7 @@ class Assembler:
             "inputs": list(types),
         }
         request.module = self._module_json(parts)
-        if module.is_corrected and (context := self._decimal_context()):
+        if module.target.has(Feature.CORRECTIONS) and (context := self._decimal_context()):
             request.module = self._module_json(parts | context)
         return request
 

@@ -34,13 +34,13 @@ from konik.sdk.registration.specs import (
 )
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.resources.limits import summaries
-from konik.sdk.resources.machine_version import PROGRAMS, language_of, with_language
+from konik.sdk.resources.machine_version import LANGUAGE, PROGRAMS, language_of, with_language
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.type_json import type_json
 from konik.sdk.values.type_tree import RecordRef
 
 SAME_OUTPUT_SINCE: Final = 4
-"""The first language version whose output this compiler reproduces, if need be as a workflow's `previous` form."""
+"""The first language version whose output this compiler reproduces."""
 
 _DERIVED: Final = frozenset(
     "places source defaults action_defaults masked mask_correlation_key outgoing_edges failure_edges shielded_if "
@@ -64,11 +64,17 @@ class Workflow(declarations.Workflow, Protocol):
     @property
     def limits(self) -> Sequence[PutLimitRequest]: ...
     @property
-    def previous(self) -> "Workflow | None": ...
-    @property
     def uncorrected(self) -> "Workflow | None": ...
-    @property
-    def undeclared(self) -> "Workflow | None": ...
+    def as_of(self, release: int) -> "Workflow": ...
+
+
+async def languages_of(client: ApiClient, name: str) -> set[int]:
+    """Returns the language versions of a workflow's stored versions. All, if the caller may not list those."""
+    try:
+        stored = [await readable(client, id) for id in await versions(client, name)]
+    except PermissionDenied:
+        return set(range(PROGRAMS, LANGUAGE + 1))
+    return {language_of(each.module) for each in stored if each is not None and each.module}
 
 
 async def version_of(client: ApiClient, name: str, family: Mapping[str, Workflow]) -> WfSpec | None:
@@ -84,8 +90,7 @@ async def version_of(client: ApiClient, name: str, family: Mapping[str, Workflow
 
 async def _is_unchanged(client: ApiClient, stored: WfSpec, family: Mapping[str, Workflow]) -> bool:
     workflow = family[stored.id.name]
-    previous = workflow.previous or workflow
-    earlier = workflow.undeclared or previous
+    previous, earlier = workflow.as_of(SAME_OUTPUT_SINCE), workflow.as_of(SAME_OUTPUT_SINCE - 1)
     forms = (each.request for each in (previous, earlier, earlier.uncorrected) if each is not None)
     if not any(_has_same_text(stored, each) and _has_same_values(stored, each) for each in forms):
         return False

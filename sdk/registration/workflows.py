@@ -58,7 +58,7 @@ from konik.sdk.resources.machine_version import (
     DECLARATIONS,
     FACTORIES,
     FACTORY_SYNTAX,
-    IMPROVEMENTS,
+    LANGUAGE,
     OPTIONAL_LOCKS,
     PROGRAMS,
     REPAIRS,
@@ -95,11 +95,8 @@ class CompiledWorkflow(declarations.Workflow, Protocol):
     @property
     def limits(self) -> Sequence[PutLimitRequest]: ...
     @property
-    def previous(self) -> "CompiledWorkflow | None": ...
-    @property
     def uncorrected(self) -> "CompiledWorkflow | None": ...
-    @property
-    def undeclared(self) -> "CompiledWorkflow | None": ...
+    def as_of(self, release: int) -> "CompiledWorkflow": ...
 
 
 async def register_workflows(
@@ -117,10 +114,9 @@ async def register_workflows(
     language, workflows = await for_cluster(client, workflows)
     marks, specs = await fingerprints_in(client, workflows), dict(declared.deployed)
     versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
-    if None in versions.values():
-        previous = await _registered_previously(client, workflows)
-        versions = {name: known or previous.get(name) for name, known in versions.items()}
-    unknown = [name for name, known in versions.items() if known is None]
+    languages = {name: await earlier_compilers.languages_of(client, name) for name in versions if not versions[name]}
+    versions |= await _registered_previously(client, workflows, languages)
+    unknown = [name for name, found in languages.items() if not versions[name] and any(x < DECLARATIONS for x in found)]
     for earlier, stored in await _registered_undeclared(client, given, unknown, language):
         name = earlier.request.name
         marks[name], versions[name] = stored.fingerprint, stored
@@ -198,15 +194,26 @@ async def register_workflows(
     return [specs[name] for name in family if name in specs]
 
 
-async def _registered_previously(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> dict[str, WfSpec]:
-    """Returns the versions that have this code as release 0.4.0 compiled it. Only a deploy replaces them."""
+async def _registered_previously(
+    client: ApiClient, workflows: Sequence[CompiledWorkflow], languages: Mapping[str, set[int]]
+) -> dict[str, WfSpec]:
+    """Returns the versions that have this code as an earlier release compiled it. Only a deploy replaces them.
+
+    `languages` has the stored language versions of the workflows to look for. Only their releases are compiled for.
+    """
     found: dict[str, WfSpec] = {}
-    if any(each.previous for each in workflows):
-        for name, mark in (await fingerprints_in(client, [each.previous or each for each in workflows])).items():
-            stored = await _readable_version(client, name, mark)
-            if stored is not None and language_of(stored.module) < IMPROVEMENTS:
+    for release in sorted({_release_for(x) for stored in languages.values() for x in stored if x < LANGUAGE}):
+        marks = await fingerprints_in(client, [each.as_of(release) for each in workflows])
+        for name in languages:
+            stored = await _readable_version(client, name, marks[name])
+            if stored is not None and language_of(stored.module) <= release:
                 found[name] = stored
     return found
+
+
+def _release_for(language: int) -> int:
+    """Returns the release whose output a cluster with this language version gets."""
+    return max(language, earlier_compilers.SAME_OUTPUT_SINCE)
 
 
 async def _registered_undeclared(
@@ -216,11 +223,10 @@ async def _registered_undeclared(
 
     Their fingerprints were different. Taken for new code, they would revert a deploy when a process restarts.
     """
-    wanted = {each.request.name for each in workflows if each.undeclared and each.request.name in names}
-    forms = [each.undeclared or each.previous or each for each in workflows] if wanted else []
+    forms = [each.as_of(DECLARATIONS - 1) for each in workflows] if names else []
     forms = [(each.uncorrected or each) if language == PROGRAMS else each for each in forms]
     marks, found = fingerprints(forms, has_declarations=False), list[tuple[CompiledWorkflow, WfSpec]]()
-    for form in (each for each in forms if each.request.name in wanted):
+    for form in (each for each in forms if each.request.name in names):
         stored = await _readable_version(client, form.request.name, marks[form.request.name])
         # A later version has this fingerprint if the child's body was `pass`, so the code has changed since.
         if stored is not None and language_of(stored.module) < DECLARATIONS:
@@ -364,7 +370,7 @@ async def for_cluster(client: ApiClient, workflows: Sequence[CompiledWorkflow]) 
     for workflow in reversed(workflows):  # The last one is the one that the caller has named.
         subject = f"the workflow {workflow.request.name}"
         await require_version(client, subject, ", or write the workflow with the builder")
-        for feature, needed in workflow.needs.items() if workflow.uncorrected is None else ():
+        for feature, needed in _form_for(workflow, await active_language(client)).needs.items():
             await require_version(client, f"{feature} in {subject}", needed=needed)
         if workflow.request.retention_policy.seconds_holding_failures:
             await require_version(client, f"hold_failures in {subject}", ", or remove the option", needed=REPAIRS)
@@ -372,18 +378,20 @@ async def for_cluster(client: ApiClient, workflows: Sequence[CompiledWorkflow]) 
             await require_version(client, f"a strict Rate in {subject}", needed=STRICT_RATES)
         if any(each.settings.is_no_lock for each in workflow.limits):
             await require_version(client, f"lock=False in {subject}", needed=OPTIONAL_LOCKS)
-    language, fitting = await active_language(client), list(workflows)
-    for index, workflow in enumerate(workflows):
-        if language < IMPROVEMENTS and workflow.previous is not None:
-            fitting[index] = workflow = workflow.previous
+    language = await active_language(client)
+    for workflow in (each.as_of(_release_for(language)) for each in workflows):
         if language == PROGRAMS and workflow.uncorrected is not None:
-            fitting[index] = workflow.uncorrected
             log.warning(
                 "the workflow %s can differ from Python, because the cluster is too old for %s. "
                 "Upgrade every node to Konik 0.3.0, and then run `konik deploy`",
                 *(workflow.request.name, " and ".join(workflow.needs)),
             )
-    return language, fitting
+    return language, [_form_for(each, language) for each in workflows]
+
+
+def _form_for(workflow: CompiledWorkflow, language: int) -> CompiledWorkflow:
+    form = workflow.as_of(_release_for(language))
+    return (form.uncorrected or form) if language == PROGRAMS else form
 
 
 async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) -> list[int]:

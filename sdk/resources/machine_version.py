@@ -79,9 +79,6 @@ SHARED_POLLS: Final = 5
 JOB_DEPLOYS: Final = 5
 """The first version of the state machine that keeps a job from workers with an incompatible signature."""
 
-IMPROVEMENTS: Final = 5
-"""The first language version that gets the output which the compiler's `may_improve` guards."""
-
 FORM_OPTIONS: Final = 6
 """The first version of the state machine whose forms have titles, rules, notifications and escalations."""
 
@@ -96,9 +93,6 @@ MATCHED_TIMES: Final = 6
 
 KILLS: Final = 6
 """The first version of the state machine whose terminations can kill running attempts."""
-
-USUAL_LANGUAGE: Final = 5
-"""The language version of code that needs no later one. Those only add features, so a deploy has no reason to move."""
 
 LANGUAGE: Final = 6
 """The newest language version. A language version has the number of the state machine that introduced it."""

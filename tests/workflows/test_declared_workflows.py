@@ -545,7 +545,7 @@ def registered_by_0_3():
         (reorder, "f05f8ad6f509ae9f72a6435845235eef"),
         (restock, "33e06a52fa700da85fbfb89d61699e28"),
     ):
-        request = copy.deepcopy((flow.compiled.undeclared or flow.compiled).request)
+        request = copy.deepcopy(flow.compiled.as_of(3).request)
         request.module, request.fingerprint = with_language(request.module, 3), fingerprint
         cluster.engine.call("PutWfSpec", request)
     return cluster

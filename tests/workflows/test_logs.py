@@ -145,6 +145,6 @@ def test_only_fields_change_what_an_earlier_release_has_compiled():
     plain, with_fields = (flow_of(f"plain.info('%s', n{more})").compiled for more in ("", ", extra={'n': n}"))
     programs = [
         {name: node.nop.program for name, node in each.request.thread_specs["entrypoint"].nodes.items()}
-        for each in (plain, with_fields.previous)
+        for each in (plain, with_fields.as_of(4))
     ]
-    assert plain.previous is None and programs[0] == programs[1]
+    assert plain.as_of(4).request == plain.request and programs[0] == programs[1]

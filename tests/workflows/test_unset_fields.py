@@ -258,7 +258,7 @@ def test_set_fields_change_no_restart_digest_of_release_0_4():
     body = "kept = Patch(email='e'); row = {'patch': given}; "
     body += "restart(Order(**row).patch, CLEAR, Envelope(note=kept.name))"
     compiled = program(body).flow.compiled
-    new, old = (json.loads(each.request.module)["restarts"] for each in (compiled, compiled.previous))
+    new, old = (json.loads(each.request.module)["restarts"] for each in (compiled, compiled.as_of(4)))
     assert new == old
 
 

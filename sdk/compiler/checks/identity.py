@@ -37,7 +37,7 @@ _PICKING_METHODS = frozenset({"get", "pop", "popleft", "setdefault"})
 class Identities:
     """Follows the objects of the module through a translated workflow."""
 
-    def __init__(self, to: Translator, inputs: Iterable[Variable]) -> None:
+    def __init__(self, to: Translator) -> None:
         self._to = to
         functions = to.module.functions
         bodies = [each.body for each in to.threads]
@@ -50,7 +50,7 @@ class Identities:
         self._inside = {id(each.value): self._mentioned(each.code) for each in self._constants}
         self._methods = _called_through_classes(to.module.classes.values())
         self._parameters = {name for each in functions.values() for name in each.parameters}
-        self._held = defaultdict[Hashable, Objects](set, {each: {_ARRIVED} for each in inputs})
+        self._held = defaultdict[Hashable, Objects](set, {each: {_ARRIVED} for each in to.inputs})
         """By variable, and by a tuple for a function's parameter or result."""
         self._contained: Objects = {each for inside in self._inside.values() for each in inside}
         for method in self._methods:

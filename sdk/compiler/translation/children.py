@@ -31,11 +31,11 @@ def compiling(function: object) -> Generator[None]:
 
 
 def is_for_parent() -> bool:
-    """Whether the workflow that is being compiled is only inspected, as the descendant of another one."""
-    return len(_compiling.get()) > 1
+    """Whether a workflow that is compiled now is only inspected, as the descendant of another one."""
+    return bool(_compiling.get())
 
 
-def descendants(children: Iterable[Callee], *, has_declarations: bool = True) -> Iterator[Traits]:
+def descendants(children: Iterable[Callee], release: int) -> Iterator[Traits]:
     """Compiles the children and theirs. One that is refused is skipped, because its parent cannot be registered."""
     pending, seen = list[Any](children), set(_compiling.get())
     while pending:
@@ -44,4 +44,4 @@ def descendants(children: Iterable[Callee], *, has_declarations: bool = True) ->
             seen.add(child.function)
             with suppress(WorkflowError):
                 pending += child.compiled.children
-                yield (child.compiled if has_declarations else child.compiled.undeclared or child.compiled).traits
+                yield child.compiled.as_of(release).traits

@@ -8,6 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Hashable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
+from functools import partial
 from types import MappingProxyType, ModuleType
 from typing import Any, TypeGuard, cast
 from uuid import UUID
@@ -18,8 +19,9 @@ from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.ir import DISPLAYS, Constant, as_json, call
+from konik.sdk.compiler.target import CURRENT, Feature, Target
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
-from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError
+from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language.class_paths import RAISED_BY_CLUSTER, STANDARD, class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.names import dashed
@@ -55,30 +57,11 @@ def has_private_class(value: object) -> bool:
 class Module:
     """What becomes `WfSpec.module`."""
 
-    def __init__(
-        self,
-        qualified: frozenset[str] = frozenset(),
-        changing: Container[int] = (),
-        *,
-        is_corrected: bool = True,
-        has_declarations: bool = True,
-        is_previous: bool = False,
-    ) -> None:
-        self._is_previous = is_previous
-        self.has_improvements = False
-        """Whether the workflow has a construct that `may_improve` guards."""
-        self.is_corrected = is_corrected
-        """Whether it may use the corrections of language version 3, which the first one cannot run."""
-        self.has_declarations = has_declarations
-        """Whether a child with an empty body is a declaration. Release 0.3.0 took it for ordinary code."""
-        self.is_extended = False
-        """Whether it may use the constructs that `require_extension` guards."""
-        self.wants_extension = False
-        self.has_awaitables = False
-        """Whether coroutines, asyncio tasks and semaphores are values. Only a workflow that needs that has it."""
+    def __init__(self, target: Target = CURRENT, qualified: Container[str] = (), changing: Container[int] = ()) -> None:
+        self.target = target
         self.changing = changing
         """The `id` of each object of the user's module that the workflow may change. Only a run can read it."""
-        self._qualified = qualified
+        self.qualified = qualified
         """The paths of the exception classes that cannot have their plain names."""
         self.exception_names: dict[str, str] = {}
         """The name of each exception class in programs and failure edges, by the class's path."""
@@ -96,33 +79,6 @@ class Module:
         self.initializers: dict[object, type] = {}
         """The exception class of each `__init__` that the workflow runs."""
 
-    def may_improve(self) -> bool:
-        """Guards output that differs from that of release 0.4.0. It is False in the forms for earlier releases."""
-        self.has_improvements = True
-        return self.is_corrected and self.has_declarations and not self._is_previous
-
-    def require_extension(self) -> None:
-        """Guards a construct that earlier releases refused. Raises WorkflowError in the first translation.
-
-        The compiler works around some refusals, for example in a `__str__` that may never run. Such a workflow must
-        keep its programs, so only one that is refused in the end is translated again, with `extended`.
-        """
-        self.wants_extension = True
-        if not self.is_extended:
-            raise WorkflowError("this needs language version 3")
-
-    def extended(self, *, has_awaitables: bool = False) -> "Module":
-        """Returns an empty module with the same options, which has all constructs."""
-        module = Module(
-            self._qualified,
-            self.changing,
-            is_corrected=self.is_corrected,
-            has_declarations=self.has_declarations,
-            is_previous=self._is_previous,
-        )
-        module.is_extended, module.has_awaitables = True, has_awaitables
-        return module
-
     def describe(self, annotation: Annotation) -> Any:
         """The type as the codec reads it. Raises TaskSignatureError if values of it cannot be stored."""
         return "any" if annotation is None else schema.describe(annotation, self.class_id)
@@ -135,7 +91,9 @@ class Module:
                 if issubclass(kind, BaseException):
                     self.classes[id] = self._exception(kind)
                 else:
-                    self.classes[id] = schema.describe_class(kind, self.class_id, self.may_improve)
+                    self.classes[id] = schema.describe_class(
+                        kind, self.class_id, partial(self.target.has, Feature.UNSET_FIELDS)
+                    )
             except (TaskSignatureError, UnreadableAnnotation):
                 del self.class_ids[kind]
                 raise
@@ -143,7 +101,7 @@ class Module:
 
     def exception_name(self, kind: type[BaseException]) -> str:
         path = class_path(kind)
-        return self.exception_names.setdefault(path, path if path in self._qualified else kind.__name__)
+        return self.exception_names.setdefault(path, path if path in self.qualified else kind.__name__)
 
     def ambiguous_exceptions(self) -> frozenset[str]:
         """The paths of the classes that share their name with another class of the workflow, or of the cluster."""
@@ -215,12 +173,12 @@ class Module:
         with transfers.defining():
             defined = to_value(value, declared)
         sent = to_value(value, declared)
-        return sent if sent != without_unset(sent) and self.may_improve() else defined
+        return sent if sent != without_unset(sent) and self.target.has(Feature.UNSET_FIELDS) else defined
 
     def with_unset(self, fields: dict[str, Expression], given: Container[str]) -> dict[str, Expression]:
         """Returns the fields for a new pydantic model, in which only those that are `given` count as set."""
         unset = " ".join(name for name in fields if name not in given)
-        return {**fields, tree.UNSET_KEY: unset} if unset and self.may_improve() else fields
+        return {**fields, tree.UNSET_KEY: unset} if unset and self.target.has(Feature.UNSET_FIELDS) else fields
 
     def _instance(self, value: object) -> Expression:
         kind = type(value)
@@ -232,13 +190,16 @@ class Module:
             return self._record(value)
         if type(value) is bytes:
             return tree.Bytes(value.hex())
-        if type(value) is ZoneInfo and value.key in time_zones.names():
-            self.wants_extension = True
-            if self.is_extended:
-                return call("zoneinfo.ZoneInfo", value.key)
+        if type(value) is ZoneInfo and value.key in time_zones.names() and self.target.has(Feature.EXTENSIONS):
+            return call("zoneinfo.ZoneInfo", value.key)
         zone = value.tzinfo if isinstance(value, datetime | time) else None
         keywords = {"fold": 1} if isinstance(value, datetime | time) and value.fold else {}
-        if type(value) is time and isinstance(zone, ZoneInfo) and zone.key in time_zones.names() and self.is_corrected:
+        if (
+            type(value) is time
+            and isinstance(zone, ZoneInfo)
+            and zone.key in time_zones.names()
+            and self.target.has(Feature.CORRECTIONS)
+        ):
             return tree.BuiltInCall(
                 "datetime.time", [*_clock_fields(value)[:-1], call("zoneinfo.ZoneInfo", zone.key)], keywords
             )
@@ -264,7 +225,10 @@ class Module:
         has_place_for_mark = shape.form == "object" and kind not in STRUCTS
         is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
         # `new` validates a model, which could change or refuse the fields that this object already has.
-        if is_final or (is_model and (record.validator is not None or (self.is_corrected and not _is_valid(value)))):
+        if is_final or (
+            is_model
+            and (record.validator is not None or (self.target.has(Feature.CORRECTIONS) and not _is_valid(value)))
+        ):
             return tree.Restore(id, fields, is_final)
         return tree.New(id, fields)
 

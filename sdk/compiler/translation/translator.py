@@ -13,6 +13,7 @@ from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial, singledispatch
+from inspect import Parameter
 from itertools import count
 from typing import Any, NamedTuple
 
@@ -28,6 +29,7 @@ from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.source import Source, heading_of
+from konik.sdk.compiler.target import Target
 from konik.sdk.compiler.translation.call_flows import CallFlows, Region, Regions
 from konik.sdk.compiler.translation.envelopes import Envelopes, check_use, mismatch
 from konik.sdk.compiler.translation.masking import Masking
@@ -64,6 +66,8 @@ class Definitions:
     sources: list[Source] = field(default_factory=list)
     """The helper functions and methods that were compiled."""
 
+
+Consumer = Callable[[list[Operand], Callable[[], bool]], list[Operand] | None]
 
 STEPS_MAX = 2_000
 """The steps of one workflow. Each call of a helper function counts that function's steps again."""
@@ -206,6 +210,7 @@ class Translator:
     omissions: Omissions = field(default_factory=Omissions)
     definitions: Definitions = field(default_factory=Definitions)
     threads: list[Thread] = field(default_factory=list)
+    inputs: dict[Variable, Parameter] = field(default_factory=dict)
     interrupts: list[InterruptDef] = field(default_factory=list)
     restarts: list[Restart] = field(default_factory=list)
     accesses: list[Access] = field(default_factory=list)
@@ -222,13 +227,21 @@ class Translator:
     has_wide_child_ids: bool = False
     """Whether the id of a child certainly has more than letters, digits and inner hyphens."""
     has_shared_objects: bool = False
-    """Whether concurrent branches can change each other's objects. Such a workflow is translated again, knowing it."""
+    """Whether the code so far lets concurrent branches change each other's objects. Read it with `shares_objects`."""
+    assumes_no_sharing: bool = False
+    """Whether some IR is right only if they cannot."""
+    has_awaitables: bool = False
+    """Whether coroutines, asyncio tasks and semaphores are values, as they are in an `async def` workflow."""
     warnings: set[tuple[str, int, str]] = field(default_factory=set)
-    """Each with its file and line. A workflow is translated several times, so they are issued afterwards."""
+    """Each with its file and line. They are issued once the workflow is accepted."""
     types: dict[int, tuple[Expression, Annotation]] = field(default_factory=dict)
     """Each expression with its type, by its `id`."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
+
+    @property
+    def target(self) -> Target:
+        return self.module.target
 
     @contextmanager
     def within(self, **changes: Any) -> Generator[None]:
@@ -363,9 +376,14 @@ class Translator:
 
     def may_mutate(self, block: walker.Code) -> bool:
         """Whether an object can change while these statements run. A handler or a branch can run at any step."""
-        has_others = bool(self.interrupts) or self.has_shared_objects
-        is_interrupted = has_others and walker.contains(block, ir.Step)
-        return is_interrupted or effects.may_mutate(block, self.module.functions)
+        if effects.may_mutate(block, self.module.functions):
+            return True
+        return walker.contains(block, ir.Step) and (bool(self.interrupts) or self.shares_objects())
+
+    def shares_objects(self) -> bool:
+        """Ask only where the answer changes the IR: if later code disproves it, the workflow is translated again."""
+        self.assumes_no_sharing |= not self.has_shared_objects
+        return self.has_shared_objects
 
     def has_effects(self, *operands: Operand) -> bool:
         """Whether it matters when, or how often, these operands are evaluated."""
@@ -420,7 +438,7 @@ class Translator:
         nodes: Sequence[ast.expr],
         translate: Callable[[ast.expr], Operand] | None = None,
         before: Sequence[Operand] = (),
-        consume: Callable[[list[Operand], bool], list[Operand] | None] | None = None,
+        consume: Consumer | None = None,
     ) -> list[Operand]:
         """Translates expressions in order, after those `before`. A value that precedes a step is saved before it.
 
@@ -438,7 +456,7 @@ class Translator:
                 if has_lazy and self.steps > steps_before:
                     raise self.refuse(node, _LAZY_BEFORE_STEP)
                 meanwhile = [*(each.code for each in found[saved:] if isinstance(each, Computed)), *steps]
-                if consume is not None and (consumed := consume(found, self.may_mutate(meanwhile))) is not None:
+                if consume and (consumed := consume(found, partial(self.may_mutate, meanwhile))) is not None:
                     found, saved = consumed, 0
                 found[saved:], saved = map(self.save, found[saved:]), len(found)
                 self.emit(*steps)
@@ -503,7 +521,7 @@ class Translator:
 
         `replaces` says that the following code cannot see the variable's earlier values.
         """
-        if self.module.has_awaitables:
+        if self.has_awaitables:
             self.call_flows.on_assignment(variable, code, self.context.regions, replaces=replaces)
         self.masking.on_assignment(variable, code)
         self.omissions.on_store(variable, code)

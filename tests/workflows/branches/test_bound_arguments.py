@@ -81,7 +81,7 @@ def test_no_call_starts_if_an_argument_fails_after_new_fuel(calls, error):
 
 def compile_as_0_3(patch):
     """That release evaluated all arguments in the branches, and had no guards."""
-    patch.setattr(bound_calls.Binder, "call", lambda self, node: node)
+    patch.setattr(bound_calls.Binder, "call", lambda self, node, function=None: node)
     patch.setattr(bound_calls, "active_parts_of_item", lambda node, to: [])
     patch.setattr(compiled, "add_guards", lambda to: None)
 

@@ -145,7 +145,7 @@ def as_completed(node: ast.Call, to: Translator) -> Operand:
 
 def _require_place_for_task(node: ast.Call, to: Translator) -> None:
     to.require_thread()
-    if not to.module.has_awaitables:
+    if not to.has_awaitables:
         raise to.refuse(node, f"{ast.unparse(node.func)}() needs an `async def` workflow. Write `with parallel():`")
     if to.context.blocks:
         raise to.refuse(node, f"a task could outlive the `with` block of its limit. {GATHER_INSTEAD}")

@@ -26,7 +26,7 @@ _OF_MODULE = (
 
 
 def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
-    if not to.module.has_awaitables:
+    if not to.has_awaitables:
         advice = instead_of_block(kind) if kind is asyncio.Lock else "Write `for item in parallel(items, limit=3):`"
         raise to.refuse(node, f"asyncio.{kind.__name__} needs an `async def` workflow. {advice}")
     to.needs.add(f"asyncio.{kind.__name__}")

@@ -46,6 +46,7 @@ from konik.sdk.compiler.constructs.steps import (
     tasks,
     waits,
 )
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
@@ -90,15 +91,32 @@ def _(node: ast.Await, to: Translator) -> Operand:
 def _(node: ast.Call, to: Translator) -> Operand:
     if (initialized := initializers.base_call(node, to)) is not None:
         return initialized
-    if _is_stored(node, to) and bound_calls.is_async(bound_calls.named_function(node.func, to)):
+    # `_call_member` decides for a method, because reading a library's attribute can have effects.
+    is_member = isinstance(node.func, ast.Attribute) and to.target.has(Feature.DIRECT_AWAITS)
+    if _is_stored(node, to) and not is_member and bound_calls.is_async(bound_calls.named_function(node.func, to)):
         return awaitables.coroutine(node, to)
     match node.func:
         case ast.Attribute(value, name):
-            return _call_member(expression(value, to), name, node, to)
+            owner = expression(value, to)
+            return _await_result(owner, node, to) or _call_member(owner, name, node, to)
         case ast.Call(func=ast.Attribute(value, "options")) as options:
             return _call_with_options(expression(value, to), options, node, to)
         case _:
-            return _call_operand(expression(node.func, to), node, to)
+            called = expression(node.func, to)
+            return _await_result(called, node, to) or _call_operand(called, node, to)
+
+
+def _await_result(operand: Operand, node: ast.Call, to: Translator) -> Operand | None:
+    """Translates `await f()` as `call = f(); await call` if `f` is not async. `operand` is `f`, or its object."""
+    evaluated = node.func.value if isinstance(node.func, ast.Attribute) else node.func
+    if node is not to.context.awaited or isinstance(evaluated, bound_calls.Name):
+        return None
+    function: ast.expr = bound_calls.stand_in(operand, evaluated)
+    if isinstance(node.func, ast.Attribute):
+        function = ast.Attribute(function, node.func.attr, ast.Load())
+    call = bound_calls.calling(function, node)
+    is_value = bound_calls.returns_awaitable(call, to) and bound_calls.is_direct(node, to)
+    return awaitables.await_value(call, to) if is_value else None
 
 
 def _call_member(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
@@ -123,7 +141,7 @@ def _call_with_options(owner: Operand, options: ast.Call, node: ast.Call, to: Tr
 def _call_operand(called: Operand, node: ast.Call, to: Translator) -> Operand:
     choices = [called.value] if isinstance(called, Known) else tables.functions_of(called.type).values()
     if _is_stored(node, to) and choices and all(map(bound_calls.is_async, choices)):
-        return awaitables.coroutine(_calling(bound_calls.stand_in(called, node.func), node), to)
+        return awaitables.coroutine(bound_calls.calling(bound_calls.stand_in(called, node.func), node), to)
     if isinstance(called, Known):
         return _call(called.value, node, to)
     if tables.functions_of(called.type):
@@ -134,11 +152,7 @@ def _call_operand(called: Operand, node: ast.Call, to: Translator) -> Operand:
 
 def _is_stored(node: ast.Call, to: Translator) -> bool:
     """Whether the call makes a coroutine as a value, if its function is async."""
-    return to.module.has_awaitables and node is not to.context.awaited and node not in to.context.raced
-
-
-def _calling(function: ast.expr, node: ast.Call) -> ast.Call:
-    return ast.copy_location(ast.Call(ast.copy_location(function, node.func), node.args, node.keywords), node)
+    return to.has_awaitables and node is not to.context.awaited and node not in to.context.raced
 
 
 def _table_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand | None:
@@ -226,7 +240,7 @@ def _method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operan
     member = dict(own_members(kind)).get(name) if classes.is_users_class(kind) else None
     if _is_stored(node, to) and bound_calls.is_async(member):
         receiver = bound_calls.stand_in(owner, typing.cast(ast.Attribute, node.func).value)
-        return awaitables.coroutine(_calling(ast.Attribute(receiver, name, ast.Load()), node), to)
+        return awaitables.coroutine(bound_calls.calling(ast.Attribute(receiver, name, ast.Load()), node), to)
     if isinstance(owner, Computed):
         awaitables.refuse_method(owner, name, node, to)
         semaphores.refuse_method(owner, name, node, to)

@@ -12,6 +12,7 @@ from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.constructs.common.names import refuse_metaclass
 from konik.sdk.compiler.ir import call
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.values.records import is_record
@@ -80,5 +81,5 @@ def _class_name(kind: type[object], node: ast.AST, to: Translator) -> str:
     if kind not in _built_in_classes():
         raise to.refuse(node, f"a workflow cannot test for {kind.__name__}. Name the concrete classes")
     if _built_in_classes()[kind] in catalog.EXTENSIONS:
-        to.module.require_extension()
+        to.target.require(Feature.EXTENSIONS)
     return _built_in_classes()[kind]

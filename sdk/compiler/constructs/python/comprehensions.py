@@ -154,7 +154,7 @@ def before_arguments(
     with to.collecting() as steps:
         others = to.operands(nodes[1:], translate)
     to.emit(*block[:-1])
-    is_changed = to.may_mutate(block) and not all(map(_is_inert, others))
+    is_changed = not all(map(_is_inert, others)) and to.may_mutate(block)
     # Here the order can be observed. Python takes the generator's iterator, evaluates the others, and then runs the
     # loop.
     if steps or to.has_effects(*others) or is_changed or any(map(_may_raise, others)):

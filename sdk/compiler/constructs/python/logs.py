@@ -18,6 +18,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, saved
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
 from konik.sdk.compiler.constructs.python.operators import unpacking
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.envelopes import holds_envelope
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator
@@ -86,7 +87,7 @@ def is_standard(called: Any) -> bool:
 def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
     arguments = arguments_of(node, to)
     has_fields = name == "exception" or not arguments.keywords.keys().isdisjoint({"extra", "exc_info"})
-    keeps_fields = has_fields and to.module.may_improve()
+    keeps_fields = has_fields and to.target.has(Feature.LOG_FIELDS)
     unused = [each for keyword, each in arguments.keywords.items() if keyword in _FOR_STACKS or not keeps_fields]
     if to.has_effects(*unused) or any(map(_looks_up_or_computes, unused)):
         arguments = saved(arguments, to)
@@ -125,7 +126,7 @@ def is_get_logger(called: object) -> bool:
 
 
 def get_logger(node: ast.Call, to: Translator) -> Operand:
-    to.module.require_extension()
+    to.target.require(Feature.EXTENSIONS)
     names, keywords = _arguments(node, to)
     for each in names:
         to.discard(each)
@@ -133,7 +134,7 @@ def get_logger(node: ast.Call, to: Translator) -> Operand:
 
 
 def call_method(library: type[BoundLogger], logger: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
-    to.module.require_extension()
+    to.target.require(Feature.EXTENSIONS)
     levels, spelled = _LIBRARY_LEVELS[library], ast.unparse(node.func)
     is_async = library is StructlogLogger and name.startswith("a")
     name = name[1:] if is_async else name
@@ -163,7 +164,11 @@ def call_method(library: type[BoundLogger], logger: Operand, name: str, node: as
 
 def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
     """Makes a logger of the module a value of the run, so that its variable can be assigned in a branch."""
-    if isinstance(operand, Known) and to.module.is_extended and (library := library_of(operand)) is not None:
+    if (
+        isinstance(operand, Known)
+        and to.target.has(Feature.EXTENSIONS)
+        and (library := library_of(operand)) is not None
+    ):
         return _logger(library, _bound_fields(library, operand, node, to), node, to)
     return operand
 

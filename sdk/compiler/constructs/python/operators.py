@@ -20,8 +20,9 @@ from konik.sdk.compiler.constructs.common.arguments import Arguments
 from konik.sdk.compiler.constructs.common.functions import call_function, is_users
 from konik.sdk.compiler.constructs.common.names import iterable_code, target
 from konik.sdk.compiler.constructs.python.classes import class_code
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import NONE, Closure, Computed, Known, Operand, maker_of, type_of
-from konik.sdk.compiler.translation.translator import Translator, expression
+from konik.sdk.compiler.translation.translator import Consumer, Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import Annotation, class_of, common, element_of, generic, is_immutable
 from konik.sdk.values.annotations import may_be_none
@@ -85,15 +86,15 @@ def _(node: ast.List | ast.Tuple | ast.Set, to: Translator) -> Operand:
     return Computed(ir.DISPLAYS[kind.__name__](codes), annotation, None if any(stars) else maker_of(items, kind))
 
 
-def unpacking(kinds: Sequence[type | None]) -> Callable[[list[Operand], bool], list[Operand] | None]:
+def unpacking(kinds: Sequence[type | None]) -> Consumer:
     """A `consume` for `Translator.operands`. `kinds` has `list` for an operand after `*`, and `dict` after `**`."""
     pending = {index: kind for index, kind in enumerate(kinds) if kind is not None}
 
-    def consume(operands: list[Operand], may_change: bool) -> list[Operand] | None:
+    def consume(operands: list[Operand], may_change: Callable[[], bool]) -> list[Operand] | None:
         found, count = list(operands), len(pending)
         for index, each in enumerate(operands):
             if index in pending and isinstance(each, Computed):
-                if may_change or class_of(each.type) is None or may_be_none(each.type):  # The latter two can raise.
+                if class_of(each.type) is None or may_be_none(each.type) or may_change():  # The first two can raise.
                     kind, star = pending.pop(index), tree.Star(each.code)
                     hint = each.type if kind is dict else generic(list, element_of(each.type))
                     copied = tree.DictDisplay([tree.Pair(star, None)]) if kind is dict else tree.ListDisplay([star])
@@ -110,7 +111,7 @@ def _(node: ast.Dict, to: Translator) -> Operand:
     operands = to.operands(parts, consume=unpacking(kinds))
     known = [each.value for each in operands if isinstance(each, Known)]
     if len(known) == len(operands) and all(node.keys) and not all(map(to.module.is_data, known[1::2])):
-        to.module.require_extension()
+        to.target.require(Feature.EXTENSIONS)
         with to.inspecting(node):
             return Known(dict(zip(known[::2], known[1::2], strict=True)))  # a table of functions
     make = maker_of(operands, lambda each: dict(zip(each[::2], each[1::2], strict=True))) if all(node.keys) else None
@@ -141,13 +142,13 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
         conversion = None if of.conversion == -1 else chr(of.conversion)
         return tree.FormatField(_printable(value, of, to), conversion, to.code(spec, of))
 
-    def consume(operands: list[Operand], may_change: bool) -> list[Operand] | None:
+    def consume(operands: list[Operand], may_change: Callable[[], bool]) -> list[Operand] | None:
         found, count = list(operands), len(formatted)
         for each, (start, stop) in zip(fields, pairwise(starts), strict=True):
             if each not in formatted and stop <= len(found):
                 # Python formats each field before it evaluates the next. That shows if the object changes, or if
                 # formatting raises.
-                if may_change and not is_immutable(type_of(found[start])) or not _fits(found[start], each):
+                if not _fits(found[start], each) or not is_immutable(type_of(found[start])) and may_change():
                     text = Computed(tree.FString([field(each, *found[start:stop])]), str)
                     parts: list[Operand] = [text, NONE]
                     found[start:stop] = parts[: stop - start]

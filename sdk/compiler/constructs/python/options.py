@@ -18,6 +18,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks import class_options
 from konik.sdk.compiler.checks.class_options import COPYING, DUMPING, Difference, owner_of
 from konik.sdk.compiler.ir import Variable
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.module import NotData, is_same, own_members, unique
 from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import NeedsInlining, Translator
@@ -290,7 +291,7 @@ def _field_text(kind: type, name: str, custom: Any, instance: Variable, to: Tran
 
 def _add_resets(kind: Any, to: Translator) -> Iterator[Difference]:
     """`replace` calls the constructor, which gives the fields that it does not take their defaults."""
-    for entry in _entry(kind, to).get("fields", ()) if to.module.is_corrected else ():
+    for entry in _entry(kind, to).get("fields", ()) if to.target.has(Feature.CORRECTIONS) else ():
         field = record_of(kind).fields[entry["name"]]
         # `replace` keeps a field that the constructor takes. One without a default has nothing to be reset to.
         if field.is_given or (field.default is MISSING and field.factory is None):
@@ -330,7 +331,10 @@ def _add_validation(kind: Any, to: Translator) -> list[Difference]:
     built = [
         use.types for use in to.uses if use.operation is Operation.CONSTRUCTION and use.reach(kind) is Reach.DECLARED
     ]
-    entry, is_nested = _entry(kind, to), to.module.is_corrected and any(kind not in types for types in built)
+    entry, is_nested = (
+        _entry(kind, to),
+        to.target.has(Feature.CORRECTIONS) and any(kind not in types for types in built),
+    )
     if is_nested and (setting := class_options.config_of(kind).get("revalidate_instances", "never")) != "never":
         entry["revalidate"] = setting
     for name, info in class_options.pydantic_fields(kind).items() if is_nested else ():

@@ -12,14 +12,16 @@ from dataclasses import dataclass, field, replace
 
 from konik.api.programs import tree
 from konik.api.programs.tree import Expression
-from konik.sdk.compiler import effects, ir
+from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.constructs.common import fuel, names, tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.source import bindings_of, parameters_of
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.fixed_names import is_fixed
-from konik.sdk.compiler.translation.operands import Closure, Computed, Operand, Scope, type_of
+from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
+from konik.sdk.compiler.types import class_of, is_logger
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
@@ -86,19 +88,29 @@ class Binder:
     def coroutine(self, node: ast.expr) -> ast.expr:
         """Binds an argument that an asyncio function awaits."""
         if is_direct(node, self.to):
-            return self.call(node)
+            return self.direct(node)
         if isinstance(node, ast.Starred):
             return ast.copy_location(ast.Starred(self._value(listed([node])), ast.Load()), node)
         return self._value(node)
 
-    def call(self, node: ast.expr) -> ast.expr:
+    def direct(self, node: ast.expr) -> ast.expr:
+        """Binds an argument that `is_direct`. If its function turns out not to be async, the call is made now."""
+        if not isinstance(node, ast.Call):
+            return self.call(node)
+        count, function = len(self._values), self.function(node.func)
+        if not returns_awaitable(calling(function, node), self.to):
+            return self.call(node, function)
+        del self._values[count:]
+        return self._value(calling(function, node))
+
+    def call(self, node: ast.expr, function: ast.expr | None = None) -> ast.expr:
         """Binds a call. Other syntax is left to the construct, which refuses it."""
         if isinstance(node, ast.Starred) and isinstance(node.value, ast.ListComp | ast.GeneratorExp):
             return self._calls(node.value)
         if not isinstance(node, ast.Call):
             return node
         node = with_one_star(node, self.to)
-        to, function, keywords = self.to, self.function(node.func), keywords_of(node, self.to)
+        to, function, keywords = self.to, function or self.function(node.func), keywords_of(node, self.to)
         given, inner = (*node.args, *keywords.values()), _coroutines_in(node, to)
         with to.within(task_arguments=given if self._is_task(function) else ()):
             bound = {each: self.coroutine(each) if each in inner else self._argument(each) for each in given}
@@ -174,7 +186,7 @@ class Binder:
             target = names.loop_target(clause.target, iterable, items, to)
             start = len(to.accesses)
             with to.within(block=(kept := conditional_block(clause.ifs, to))):
-                calls.call = calls.binder.call(node.elt)
+                calls.call = calls.binder.direct(node.elt)
         has_steps, is_changing = to.steps > steps, any(each.is_change for each in to.accesses[start:])
         is_changing |= effects.has_effects([*body, items if ir.is_lazy(items) else None], to.module.functions)
         columns = {to.temporary(): each.code for each in calls.binder.values}
@@ -291,19 +303,47 @@ def named_function(node: ast.expr, to: Translator) -> object:
 
 
 def is_direct(node: ast.expr, to: Translator) -> bool:
-    """Whether an awaited expression names the function that runs, so that its coroutines need not be values."""
-    if not to.module.has_awaitables:
+    """Whether an awaited expression calls the function that runs, so that its coroutines need not be values.
+
+    A method, or a function of a table, counts as async until its object is evaluated and `returns_awaitable` can tell.
+    """
+    if not to.has_awaitables:
         return True
     match node:
         case ast.Starred(value=ast.ListComp(generators=[clause]) | ast.GeneratorExp(generators=[clause]) as each):
             outer = to.context.scope
             with to.within(scope=Scope(outer.source, bindings_of([clause.target]), outer)):
                 return is_direct(each.elt, to)
-        case ast.Call():
-            called = named_function(node.func, to)
+        case ast.Call(func=ast.Attribute(value=Name())) if to.target.has(Feature.DIRECT_AWAITS):
+            return not returns_awaitable(node, to)
+        case ast.Call(func=function):
+            if (called := named_function(function, to)) is None and to.target.has(Feature.DIRECT_AWAITS):
+                # `calls.pop()` and `calls.get(key)` can give one call twice, which gather() checks only for values.
+                return not (to.call_flows.sites and getattr(function, "attr", None) in catalog.METHODS)
             return is_async(called) or isinstance(called, Task | Callee)  # The call refuses one that is not async.
         case _:
             return isinstance(node, Calls)
+
+
+def returns_awaitable(call: ast.Call, to: Translator) -> bool:
+    """Whether the evaluated function of an awaited call is not async, such as `lambda x: fetch(x)` from a table."""
+    match call.func:
+        case ast.Attribute(Name(operand=Computed(type=annotation)), name) if not is_logger(annotation):
+            choices = [inspect.getattr_static(class_of(annotation), name, None)]
+        case Name(operand=Computed(type=annotation)):
+            choices = list(tables.functions_of(annotation).values())
+        case ast.Attribute(Name(operand=Known(owner)), name):
+            choices = [getattr(owner, name, None)]
+        case Name(operand=Known(function)):
+            choices = [function]
+        case _:
+            return False
+    return to.has_awaitables and not any(is_async(each) or isinstance(each, Task | Callee) for each in choices)
+
+
+def calling(function: ast.expr, node: ast.Call) -> ast.Call:
+    """Returns the call with another function."""
+    return ast.copy_location(ast.Call(ast.copy_location(function, node.func), node.args, node.keywords), node)
 
 
 def with_one_star(call: ast.Call, to: Translator) -> ast.Call:

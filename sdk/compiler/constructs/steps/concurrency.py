@@ -8,9 +8,8 @@ import ast
 from collections import Counter
 from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
 from functools import partial
-from inspect import Parameter, Signature, iscoroutinefunction
+from inspect import Parameter, Signature
 
 from konik.api.pb.wf_spec_pb2 import ExitNode, Node
 from konik.api.programs import tree, walker
@@ -21,9 +20,9 @@ from konik.sdk.compiler.constructs.common.arguments import bind_syntax, keywords
 from konik.sdk.compiler.constructs.steps import bound_calls, compensation
 from konik.sdk.compiler.constructs.steps.asyncio_waits import after_waiters
 from konik.sdk.compiler.constructs.steps.deadlines import awaited
+from konik.sdk.compiler.earlier.call_lists import CallList
 from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.source import bindings_of
-from konik.sdk.compiler.translation.module import Module
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.types import class_of, common, generic
@@ -129,8 +128,10 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     match node.args:
         case []:
             return Computed(tree.ListDisplay([]), list)
-        case [ast.Starred(value=ast.Name() as name)] if isinstance(stored := to.object_at(name), Coroutines):
-            return _gather_stored(stored, outcome, to)
+        case [ast.Starred(value=ast.Name() as name)] if isinstance(stored := to.object_at(name), CallList):
+            with stored.as_comprehension(to) as each:
+                items = each.generators[0].iter
+                return _collect(each, items, None, lambda: [outcome(each.elt)], "list", to, is_asyncio=True)
         case [ast.Starred(value=ast.ListComp() | ast.GeneratorExp() as each)]:
             if not bound_calls.active_parts_of_item(each, to):
                 items = each.generators[0].iter
@@ -147,7 +148,7 @@ def gather(node: ast.Call, to: Translator) -> Operand:
             pass
     to.require_thread()
     binder = bound_calls.Binder(to)
-    calls = [binder.call(each) for each in node.args]
+    calls = [binder.direct(each) for each in node.args]
     start = len(to.accesses)
     if isinstance(calls[0], bound_calls.Calls):
         found = _gather_items(calls[0], outcome, to)
@@ -190,63 +191,6 @@ def _gather_items(calls: bound_calls.Calls, outcome: Callable[[ast.expr], Operan
     end = next(index for index, each in enumerate(block) if walker.contains(each, ir.Step))
     to.emit(*fuel.resumed(block[:end], 0, to), *block[end:])  # The arguments may have left little fuel.
     return results
-
-
-@dataclass(frozen=True)
-class Coroutines:
-    """The result of `[fetch(url) for url in urls]`: calls that have their arguments, and have not started.
-
-    A workflow that does more with the list than gather it is translated again, with `awaitables.py`.
-    """
-
-    call: ast.Call
-    arguments: Variable
-    """A list with one tuple for each call."""
-    module: Module
-
-    def __bool__(self) -> bool:
-        if self.module.may_improve():
-            raise TypeError("only a run knows whether this list is empty")
-        return True
-
-
-def coroutines(node: ast.expr, to: Translator) -> Known | None:
-    """Translates a list comprehension that calls an async function without awaiting it. None for other syntax."""
-    if not isinstance(node, ast.ListComp) or not isinstance(call := node.elt, ast.Call):
-        return None
-    root = call.func
-    while isinstance(root, ast.Attribute | ast.Subscript | ast.Call):
-        root = root.func if isinstance(root, ast.Call) else root.value
-    if isinstance(root, ast.Name) and root.id in bindings_of(each.target for each in node.generators):
-        return None  # the comprehension's own variables have no value at compile time
-    called = to.object_at(call.func)
-    if not iscoroutinefunction(getattr(called, "function", called)):
-        return None
-    if any(isinstance(each, ast.Starred) for each in call.args):
-        return None
-    if to.module.has_awaitables:
-        to.module.may_improve()  # A test of the list's truth may be all that has needed them.
-        return None
-    given = ast.copy_location(ast.Tuple([*call.args, *keywords_of(call, to).values()], ast.Load()), call)
-    arguments = to.temporary(is_lasting=True)
-    to.assign(arguments, to.value(ast.copy_location(ast.ListComp(given, node.generators), node)))
-    return Known(Coroutines(call, arguments, to.module))
-
-
-def _gather_stored(stored: Coroutines, outcome: Callable[[ast.expr], Operand], to: Translator) -> Operand:
-    """Gathers `function(*given) for given in calls`, with the arguments spelled out."""
-    prefixes = [""] * len(stored.call.args) + [f"{each}=" for each in keywords_of(stored.call, to)]
-    arguments = [f"{prefix}_given[{index}]" for index, prefix in enumerate(prefixes)]
-    text = f"[{ast.unparse(stored.call.func)}({', '.join(arguments)}) for _given in _calls]"
-    comprehension = ast.parse(text, mode="eval").body
-    assert isinstance(comprehension, ast.ListComp)
-    for each in ast.walk(comprehension):
-        ast.copy_location(each, stored.call)
-    outer = to.context.scope
-    scope = Scope(outer.source, Counter(["_calls"]), outer, prefix="%", names={"_calls": stored.arguments})
-    with to.within(scope=scope):
-        items, call = comprehension.generators[0].iter, comprehension.elt
-        return _collect(comprehension, items, None, lambda: [outcome(call)], "list", to, is_asyncio=True)
 
 
 # A branch for each item

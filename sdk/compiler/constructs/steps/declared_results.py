@@ -12,6 +12,7 @@ from typing import Any
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.source import Source
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Operand
 from konik.sdk.compiler.translation.translator import Activation, Translator
 from konik.sdk.compiler.types import named
@@ -22,7 +23,9 @@ from konik.sdk.values.annotations import may_be_none
 
 def checked(result: Operand, child: Callee, call: ast.Call, to: Translator) -> Operand:
     """Returns the result of a call, after a check if it may be the None of an empty body."""
-    if not isinstance(result, Computed) or not (to.module.has_declarations and declares_workflow(child.function)):
+    if not isinstance(result, Computed) or not (
+        to.target.has(Feature.DECLARATIONS) and declares_workflow(child.function)
+    ):
         return result
     if result.type in (None, Any, object) or may_be_none(result.type):
         return result

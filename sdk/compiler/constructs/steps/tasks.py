@@ -21,6 +21,7 @@ from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_
 from konik.sdk.compiler.constructs.common.refusals import ONLY_FOR_STARTS
 from konik.sdk.compiler.constructs.steps import permits
 from konik.sdk.compiler.source import signature_of
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, hints_of, named
@@ -275,7 +276,7 @@ def _child_id(id: Operand, node: ast.Call, to: Translator) -> Expression:
     code = tree.Choose(tree.Compare("is", to.let(given, id.code), None), generated, text)
     saved = to.code(to.save(Computed(code, str), is_lasting=True), node)
     # The step itself would raise a TypeError, which `except Exception` takes for a failure of the child.
-    if class_of(id.type) not in (str, UUID) and to.module.may_improve():
+    if class_of(id.type) not in (str, UUID) and to.target.has(Feature.CHECKED_CHILD_IDS):
         error = tree.NewException(to.class_id(InvalidChildId, node), [_ID_TYPES])
         to.emit(ir.If(tree.IsInstance(saved, _NEVER_IDS), [tree.RaiseError(error)]))
     return saved
@@ -338,7 +339,11 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     hints: Mapping[str, Annotation] = hints_of(workflow.function)
     bound = bind(signature_of(workflow.function), for_step(arguments, to), node, to)
     start = Node()
-    if declares_workflow(workflow.function) and to.module.has_declarations and to.module.is_corrected:
+    if (
+        declares_workflow(workflow.function)
+        and to.target.has(Feature.DECLARATIONS)
+        and to.target.has(Feature.CORRECTIONS)
+    ):
         prefers_current = True  # Its owner decides which code is current.
     if prefers_current:  # The other parameters get the defaults of the version that starts.
         bound, start.run_child_wf.prefers_current = passed(bound, workflow.function, arguments), True

@@ -55,7 +55,7 @@ def asyncio_sleep(node: ast.Call, to: Translator) -> Operand:
     result = to.save(given["result"])
     # Giving the other branches a turn can be observed only in a branch, and only if branches share objects.
     is_branch = to.require_thread().parent is not None or Future in to.module.class_ids
-    is_yield = given["delay"] == Known(0) and to.has_shared_objects and is_branch
+    is_yield = given["delay"] == Known(0) and is_branch and to.shares_objects()
     _sleep(Known(_YIELD_S) if is_yield else given["delay"], node, to).is_asyncio_sleep = True
     return result
 

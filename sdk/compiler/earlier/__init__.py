@@ -1,0 +1,1 @@
+"""What only the targets of earlier releases need. Its output must never change."""
