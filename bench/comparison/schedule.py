@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import math
 import sys
 from asyncio.subprocess import PIPE
 from collections.abc import Awaitable, Callable, Collection, Sequence
@@ -23,7 +24,7 @@ from konik.bench.comparison.sampling import Sample, Window
 from konik.bench.comparison.servers import NODES, Launch, Security, Servers, Subject, in_turn, new_cluster
 from konik.bench.comparison.sizes import Series
 from konik.bench.report import Report
-from konik.bench.scenarios import failover, instructions
+from konik.bench.scenarios import changes, failover, instructions, limits
 from konik.bench.workers import Protocol
 from konik.bench.workloads import Style, Workload
 from konik.sdk.errors import KonikError
@@ -43,8 +44,17 @@ VERSIONS = (Subject.RELEASE, Subject.CHECKOUT)
 LONG_ROUNDS_MAX = 3
 COUNTED_RUNS_PER_S = 5
 """The runs of each partition whose instructions are counted, for each of `Settings.seconds`."""
+FEATURE_RUNS_PER_S = 16
+"""The runs of a sample with a subscription or a limit, for each of `Settings.seconds`."""
 SAGAS_PER_S = 40
 """The sagas of a sample, for each of `Settings.seconds`."""
+
+FAN_OUTS = (
+    ("Semaphore:1500", "Semaphore:30", 1.2),
+    ("create_task:300", "create_task:30", 1.2),
+    *((f"{form}:300", "parallel:300", 2.0) for form in ("Semaphore", "create_task", "as_completed")),
+)
+"""A form of fan-out with its number of items, its baseline, and the target for the ratio of their costs per item."""
 
 
 class Part(StrEnum):
@@ -56,10 +66,13 @@ class Part(StrEnum):
     STEPS = "steps"
     TLS = "tls"
     SAGA = "saga"
+    FEED = "feed"
+    LIMITS = "limits"
     JOBS = "jobs"
     WORKERS = "workers"
     INSTRUCTIONS = "instructions"
     GENERAL_PATH = "general-path"
+    FAN_OUTS = "fan-outs"
     PARTITIONS = "partitions"
     FAILOVER = "failover"
 
@@ -88,7 +101,7 @@ class Settings:
 
     @property
     def long_rounds(self) -> int:
-        """The rounds of every part but `STEPS`."""
+        """The rounds of every part but `STEPS`, `FEED` and `LIMITS`."""
         return min(self.rounds, LONG_ROUNDS_MAX)
 
 
@@ -103,6 +116,8 @@ class Results:
     """By `Way`."""
     worker_cpu_ms: dict[Subject, list[dict[str, float]]] = field(default_factory=dict)
     """By `Mode`."""
+    features: dict[str, list[float]] = field(default_factory=dict)
+    """Server CPU per task in ms, by the variant of `changes` or `limits`."""
     sizes: list[Series] = field(default_factory=list)
     warm_up: list[Window] = field(default_factory=list)
     key_writes: dict[Subject, list[float]] = field(default_factory=dict)
@@ -111,6 +126,8 @@ class Results:
     """Millions of instructions for one command, by its description."""
     partitions: dict[int, list[float]] = field(default_factory=dict)
     """Millions of instructions per task, by the number of partitions."""
+    fan_outs: dict[str, dict[str, float]] = field(default_factory=dict)
+    """The costs of one item, by the case in `FAN_OUTS` and by their unit."""
     failover: Report | None = None
 
 
@@ -135,6 +152,8 @@ async def compare(settings: Settings, progress: Progress) -> Results:
     found.samples.update(await run(Part.STEPS, VERSIONS, settings.rounds, _sample))
     found.tls.update(await run(Part.TLS, (Subject.CHECKOUT, *SECURITY), rounds, _sample))
     found.sagas.update(await run(Part.SAGA, VERSIONS, rounds, _saga))
+    if parts & {Part.FEED, Part.LIMITS}:
+        found.features.update(await _features(settings, progress))
     found.job_cpu_ms.update(await run(Part.JOBS, VERSIONS, rounds, _jobs))
     found.worker_cpu_ms.update(await run(Part.WORKERS, VERSIONS, rounds, _workers))
     found.key_writes.update(await run(Part.INSTRUCTIONS, VERSIONS, 1, _key_writes))
@@ -142,6 +161,8 @@ async def compare(settings: Settings, progress: Progress) -> Results:
         await _count_instructions(settings, found, progress)
     found.general_path.update(await run(Part.GENERAL_PATH, VERSIONS, 1, _general_path))
     found.partitions.update(await run(Part.PARTITIONS, (FEW, MANY), 1, _partitions))
+    if Part.FAN_OUTS in parts:
+        found.fan_outs.update(await _fan_outs(settings))
     if Part.FAILOVER not in parts:
         return found
     async with started(len(NODES), settings.directory) as cluster:
@@ -276,6 +297,12 @@ async def _general_path(settings: Settings, subject: Subject) -> dict[str, float
     return found
 
 
+async def _fan_outs(settings: Settings) -> dict[str, dict[str, float]]:
+    cases = sorted({each for case, baseline, _ in FAN_OUTS for each in (case, baseline)})
+    costs = json.loads(await _output(sys.executable, settings.programs / "fan_out_costs.py", *cases))
+    return dict(zip(cases, costs, strict=True))
+
+
 async def _partitions(settings: Settings, partitions: int) -> float:
     runs = round(COUNTED_RUNS_PER_S * settings.seconds)
     return await partition_instructions.millions_per_task(settings.directory, runs, partitions)
@@ -287,6 +314,16 @@ async def _saga(settings: Settings, subject: Subject) -> Report:
     options = ("--runs", runs, "--data-dir", settings.directory, "--json", file)
     await _output(_python(subject, settings), "-m", "konik.sdk.cli", "bench", "saga", *options)
     return Report(**json.loads(file.read_text()))
+
+
+async def _features(settings: Settings, progress: Progress) -> dict[str, list[float]]:
+    runs, found = math.ceil(FEATURE_RUNS_PER_S * settings.seconds), dict[str, list[float]]()
+    async with started(len(NODES), settings.directory) as cluster:
+        if Part.FEED in settings.parts:
+            found |= await changes.cpu_ms_by_round(cluster, changes.Settings(runs, settings.rounds), progress)
+        if Part.LIMITS in settings.parts:
+            found |= await limits.cpu_ms_by_round(cluster, limits.uncontended(), runs, settings.rounds, progress)
+    return found
 
 
 async def _jobs(settings: Settings, subject: Subject) -> dict[str, float]:

@@ -12,12 +12,13 @@ from konik.bench import machine
 from konik.bench.comparison import sampling
 from konik.bench.comparison.jobs import Way
 from konik.bench.comparison.partition_instructions import FEW, MANY
-from konik.bench.comparison.schedule import SIZES, Results, Settings
+from konik.bench.comparison.schedule import FAN_OUTS, SIZES, Results, Settings
 from konik.bench.comparison.servers import Subject
 from konik.bench.comparison.sizes import IN_FLIGHT
 from konik.bench.comparison.worker_cpu import Mode
 from konik.bench.report import Report
 from konik.bench.scaling import results as scaling
+from konik.bench.scenarios import changes, limits
 from konik.bench.workloads import Style, Workload
 from konik.sdk.errors import KonikError
 
@@ -30,6 +31,13 @@ WORKER_RATIO_MAX = 1.05
 
 SECURITY_RATIO_MAX = 1.15
 PARTITIONS_RATIO_MAX = 1.3
+FEATURES = (
+    ("a subscription to everything", changes.READ, changes.BASELINE, 1.2),
+    ("a subscription to deletions", changes.DELETIONS, changes.BASELINE, 1.03),
+    ("a subscription to another workflow", changes.OTHER, changes.BASELINE, 1.03),
+    ("an uncontended limit with a computed key", limits.KEYED, limits.BASELINE, 1.4),
+)
+"""The name of a row, its variant, its baseline and its target."""
 
 LITTLEHORSE_CPU_RATIOS_MAX = {0: 0.5, 5: 0.5, 100: 0.47, 1000: 0.31}
 """For a `@workflow`, by the lines of its order."""
@@ -231,8 +239,18 @@ def _tables(results: Results) -> dict[tuple[str, str], list[Row]]:
     found = {("This checkout", "the release"): _release_rows(results)}
     if results.tls:
         found["With TLS", "plain"] = _security_rows(results)
+    found["With the feature", "without"] = [
+        Row(f"{CPU.name}, {name}", CPU.format, results.features[variant], results.features[baseline], most)
+        for name, variant, baseline, most in FEATURES
+        if variant in results.features
+    ]
     if results.partitions:
         found.update([_partition_table(results)])
+    found["One item of a fan-out", "its baseline"] = [
+        Row(f"{unit}, {case} against {baseline}", "{:,.0f}", [cost], [results.fan_outs[baseline][unit]], most)
+        for case, baseline, most in FAN_OUTS
+        for unit, cost in results.fan_outs.get(case, {}).items()
+    ]
     for style, name in ((Style.PYTHON, "`@workflow`"), (Style.BUILDER, "Builder")):
         rows = _size_rows(results, style, Subject.RELEASE)
         found[name, "the release"] = [replace(row, ratio_max=TIME_RATIO_MAX) for row in rows]

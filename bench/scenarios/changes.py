@@ -1,7 +1,7 @@
 """Measures what a subscription to the change feed adds to the servers' CPU time per task.
 
-The same workflow of ten tasks runs without a subscription, with one that is read and acknowledged, and with one that
-wants only deletions. These variants take turns in each round.
+The same workflow of ten tasks runs without a subscription, with one that is read and acknowledged, and with two that
+select nothing of it. These variants take turns in each round.
 """
 
 import asyncio
@@ -27,7 +27,7 @@ from konik.sdk.worker.worker import Worker
 
 LINES, IN_FLIGHT = 5, 32
 SUBSCRIPTION: Final = "bench"
-BASELINE: Final = "no subscription"
+BASELINE, READ, DELETIONS, OTHER = "no subscription", "all kinds, read", "deletions only", "another workflow only"
 
 
 @task(name="bench-watched-step")
@@ -51,9 +51,23 @@ class Settings:
 
 async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
     """Runs the benchmark. The ratio is the median of the rounds' ratios, for the subscription that is read."""
+    before, found = await cluster.figures(), await cpu_ms_by_round(cluster, settings, progress)
+    pairs = zip(found[READ], found[BASELINE], strict=True)
+    return Report(
+        "changes",
+        vars(settings),
+        server_cpu_ms_per_task_by_subscription={name: median(each) for name, each in found.items()},
+        subscription_cpu_ratio=median(subscribed / baseline for subscribed, baseline in pairs),
+        file_system=cluster.file_system,
+        **node_figures(before, await cluster.figures()),
+    )
+
+
+async def cpu_ms_by_round(cluster: Cluster, settings: Settings, progress: Progress) -> dict[str, list[float]]:
+    """Returns the servers' CPU time per task for each variant."""
     client, before = cluster.client, await cluster.figures()
     await watched.register(client)
-    variants = {BASELINE: _unsubscribed, "all kinds, read": _read, "deletions only": _deletions}
+    variants = {BASELINE: _unsubscribed, READ: _read, DELETIONS: _deletions, OTHER: _other_workflow}
     found, bar = defaultdict[str, list[float]](list), progress.add_task("changes", total=settings.rounds, now="")
     async with Worker(client, [step], concurrency=IN_FLIGHT):
         await _run_all(client, IN_FLIGHT)  # Warms up the nodes.
@@ -66,15 +80,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
                 spent_s = sum(machine.cpu_s(node.pid) for node in before.values()) - started_s
                 found[name].append(spent_s * 1000 / (settings.runs * STEPS))
             progress.advance(bar)
-    pairs = zip(found["all kinds, read"], found[BASELINE], strict=True)
-    return Report(
-        "changes",
-        vars(settings),
-        server_cpu_ms_per_task_by_subscription={name: median(each) for name, each in found.items()},
-        subscription_cpu_ratio=median(subscribed / baseline for subscribed, baseline in pairs),
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
-    )
+    return found
 
 
 async def _run_all(client: Client, runs: int) -> None:
@@ -94,6 +100,13 @@ async def _unsubscribed(client: Client, runs: int) -> AsyncIterator[None]:
 @asynccontextmanager
 async def _deletions(client: Client, runs: int) -> AsyncIterator[None]:
     await client.subscribe(SUBSCRIPTION, ["deleted"])
+    yield
+    await client.unsubscribe(SUBSCRIPTION)
+
+
+@asynccontextmanager
+async def _other_workflow(client: Client, runs: int) -> AsyncIterator[None]:
+    await client.subscribe(SUBSCRIPTION, workflows=["bench-idle"])
     yield
     await client.unsubscribe(SUBSCRIPTION)
 

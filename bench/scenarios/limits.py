@@ -33,8 +33,11 @@ FEW_WAITERS, FEW_KEYS = 100, 10
 BRANCHES = 500
 RATE, SATURATED_S = 100, 10
 POLL_S = 0.05
+BASELINE, KEYED = "no limit", "uncontended, computed key"
 
 Flow = WorkflowFunction[..., Any]
+Variants = dict[str, tuple[Flow, int]]
+"""By name, a workflow and the number of keys over which its runs are spread."""
 
 
 @task(name="bench-limited-step")
@@ -64,6 +67,10 @@ def _limited(limit: Limit) -> Flow:
             placed = await step.options(limit=limit(key, priority=1))(placed)
 
     return limited
+
+
+def uncontended() -> Variants:
+    return {BASELINE: (unlimited, 1), "uncontended": (without_key, 1), KEYED: (_limited(_UNCONTENDED), 1)}
 
 
 class _Crowd:
@@ -118,28 +125,12 @@ class Settings:
 async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
     """Runs the benchmark. It leaves its waiters in the cluster."""
     client, before = cluster.client, await cluster.figures()
-    variants: dict[str, tuple[Flow, int]] = {
-        "no limit": (unlimited, 1),
-        "uncontended": (without_key, 1),
-        "uncontended, computed key": (_limited(_UNCONTENDED), 1),
-    }
+    variants = uncontended()
     reached = await _rate_reached(client)
     for crowd in (_Crowd("few", FEW_WAITERS, FEW_KEYS), _Crowd("many", settings.many, settings.many)):
         await crowd.gather(client, progress)
         variants |= crowd.variants
-    for flow, _ in variants.values():
-        await flow.register(client)
-    found, bar = defaultdict[str, list[float]](list), progress.add_task("limits", total=settings.rounds, now="")
-    async with Worker(client, [step], concurrency=IN_FLIGHT):
-        for _ in range(settings.rounds):
-            for name, (flow, keys) in variants.items():
-                progress.update(bar, now=name)
-                started_s = sum(machine.cpu_s(node.pid) for node in before.values())
-                spread = (number * max(keys // settings.runs, 1) % keys for number in range(settings.runs))
-                await asyncio.gather(*(_run_in_turn(client, flow, spread) for _ in range(IN_FLIGHT)))
-                spent_s = sum(machine.cpu_s(node.pid) for node in before.values()) - started_s
-                found[name].append(spent_s * 1000 / (settings.runs * STEPS))
-            progress.advance(bar)
+    found = await cpu_ms_by_round(cluster, variants, settings.runs, settings.rounds, progress)
     return Report(
         "limits",
         vars(settings),
@@ -148,6 +139,27 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         file_system=cluster.file_system,
         **node_figures(before, await cluster.figures()),
     )
+
+
+async def cpu_ms_by_round(
+    cluster: Cluster, variants: Variants, runs: int, rounds: int, progress: Progress
+) -> dict[str, list[float]]:
+    """Returns the servers' CPU time per task for each variant."""
+    client, before = cluster.client, await cluster.figures()
+    for flow, _ in variants.values():
+        await flow.register(client)
+    found, bar = defaultdict[str, list[float]](list), progress.add_task("limits", total=rounds, now="")
+    async with Worker(client, [step], concurrency=IN_FLIGHT):
+        for _ in range(rounds):
+            for name, (flow, keys) in variants.items():
+                progress.update(bar, now=name)
+                started_s = sum(machine.cpu_s(node.pid) for node in before.values())
+                spread = (number * max(keys // runs, 1) % keys for number in range(runs))
+                await asyncio.gather(*(_run_in_turn(client, flow, spread) for _ in range(IN_FLIGHT)))
+                spent_s = sum(machine.cpu_s(node.pid) for node in before.values()) - started_s
+                found[name].append(spent_s * 1000 / (runs * STEPS))
+            progress.advance(bar)
+    return found
 
 
 async def _run_in_turn(client: Client, flow: Flow, keys: Iterator[int]) -> None:

@@ -7,9 +7,10 @@ of its new changes.
 
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
-from typing import Final, NamedTuple
+from dataclasses import dataclass
+from typing import Final
 
-from konik.api.pb.changes_pb2 import ChangeKind, FeedCursor, Subscription
+from konik.api.pb.changes_pb2 import ChangeKind, FeedCursor
 from konik.api.pb.feed_pb2 import FeedQueue, FeedRow, FeedTrim
 from konik.statemachine import limits, messages, meta
 from konik.statemachine.context import Context, Reader
@@ -25,7 +26,8 @@ _TERM_SHIFT: Final = 32
 _POSITION_BYTES: Final = len(keys.long(0))
 
 
-class Recorded(NamedTuple):
+@dataclass(slots=True)
+class Recorded:
     """One change: its kind, its serialised object, the name of its workflow, and the status if it is a WfRun."""
 
     kind: ChangeKind
@@ -157,19 +159,16 @@ def require_covered(reader: Reader, cursor: FeedCursor) -> range:
     return own
 
 
-def append(context: Context, subscription: Subscription, changes: Sequence[Recorded]) -> None:
+def append(context: Context, id: str, max_bytes: int, changes: Sequence[Recorded]) -> None:
     """Stores the changes of the current entry, and wakes the readers."""
-    queue, origin, slot_count = (
-        Queue(context, subscription.id),
-        routing.own_number(context.txn),
-        len(own_slots(context)),
-    )
+    queue, origin, slot_count = Queue(context, id), routing.own_number(context.txn), len(own_slots(context))
     for portion in _portions(changes):
-        kinds, objects, workflows, _ = zip(*portion, strict=True)
-        row = FeedRow(origin=origin, slots=slot_count, time_ms=context.now_ms, kinds=kinds, objects=objects)
-        if any(workflows):
+        row = FeedRow(origin=origin, slots=slot_count, time_ms=context.now_ms)
+        row.kinds.extend([each.kind for each in portion])
+        row.objects.extend([each.raw for each in portion])
+        if any(workflows := [each.workflow for each in portion]):
             row.workflows.extend(workflows)
-        queue.append(row, subscription.max_bytes)
+        queue.append(row, max_bytes)
     context.effects.append(KeyChanged(queue.key))
 
 

@@ -9,9 +9,8 @@ object is applied here, because that object may be deleted before the change is 
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import chain
-from operator import itemgetter
 from typing import Any, Final
 
 from konik.api.pb import changes_pb2 as pb
@@ -22,9 +21,9 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR
 from konik.statemachine import version
 from konik.statemachine.context import Context, Written
-from konik.statemachine.feed import queues, subscriptions
+from konik.statemachine.feed import queues
 from konik.statemachine.feed.queues import Recorded
-from konik.statemachine.feed.selection import Workflows, selected
+from konik.statemachine.feed.selection import Selection, Workflows
 from konik.statemachine.storage import tables
 from konik.statemachine.storage.encoding import canonical
 from konik.statemachine.storage.tables import WF_RUNS, Table
@@ -58,9 +57,6 @@ _KEPT_OF_DELETED: Final = frozenset(
     ("id", "wf_spec_id", "status", "start_time", "end_time", "parent_trigger", "generation", "incarnation")
 )
 
-_FIRST, _BETWEEN, _LAST = range(3)
-"""The order within one cause: a WfRun that is RUNNING comes first, and one with another status last."""
-
 
 class EntryWrites:
     """The committed writes of one log entry, by tenant and cause."""
@@ -82,49 +78,66 @@ def record(context: Context, writes: EntryWrites) -> None:
     """Appends the entry's changes to the subscriptions that want them."""
     for tenant, causes in writes.by_tenant.items():
         context.enter(tenant)
-        subscribed = subscriptions.of(context)
-        if wanted := {kind for each in subscribed for kind in each.kinds[:]}:
-            workflows = Workflows(context, chain.from_iterable(causes.values()))
-            changes = [each for written in causes.values() for each in _changes(context, written, wanted, workflows)]
-            for subscription in subscribed:
-                if own := selected(context, subscription, changes):
-                    queues.append(context, subscription, own)
+        selection = Selection.of(context)
+        if relevant := [written for written in causes.values() if _may_matter(context, written, selection)]:
+            workflows, changes = Workflows(context, chain.from_iterable(relevant)), []
+            for written in relevant:
+                changes += _changes(context, written, selection.kinds, workflows)
+            for subscription in selection.filters:
+                if own := subscription.select(context, changes):
+                    queues.append(context, subscription.id, subscription.max_bytes, own)
+
+
+def _may_matter(context: Context, written: Iterable[Written], selection: Selection) -> bool:
+    """Returns False for most causes that no subscription selects."""
+    for each in written:
+        if each.after is None:
+            if each.table is WF_RUNS and selection.filters:  # `Workflows` needs every deleted run.
+                return True
+        elif each.table is not WF_RUNS or each.status_before != each.status_after:
+            if _KINDS[each.table] in selection.kinds and selection.may_cover(context, each):
+                return True
+    return False
 
 
 def _changes(
     context: Context, written: Sequence[Written], wanted: set[pb.ChangeKind], workflows: Workflows
-) -> Iterator[Recorded]:
-    """Yields the changes of one cause. A deletion divides it, so a replaced run's changes precede its successor's."""
+) -> list[Recorded]:
+    """Returns the changes of one cause. A deletion divides it, so a replaced run's changes precede its successor's."""
+    changes = []
     spans: dict[bytes, tuple[Written, Written]] = {}
     for each in written:
         if each.after is not None:
             if _KINDS[each.table] in wanted:
                 spans[each.key] = (spans[each.key][0] if each.key in spans else each), each
         elif each.table is WF_RUNS and each.before is not None:
-            yield from _in_order(context, spans.values(), workflows)
-            yield Recorded(pb.CHANGE_DELETED, _identity(each.before), workflows.of(WF_RUNS, each.before))
+            changes += _in_order(context, spans.values(), workflows)
+            if pb.CHANGE_DELETED in wanted:
+                changes.append(Recorded(pb.CHANGE_DELETED, _identity(each.before), workflows.of(WF_RUNS, each.before)))
             workflows.on_deleted(each.key)
             spans = {}
-    yield from _in_order(context, spans.values(), workflows)
+    return changes + _in_order(context, spans.values(), workflows)
 
 
 def _in_order(context: Context, spans: Iterable[tuple[Written, Written]], workflows: Workflows) -> list[Recorded]:
-    """Returns a change for each object that qualifies, given its first and its last write."""
-    ranked = []
+    """Returns a change for each object that qualifies, given its first and its last write.
+
+    A WfRun that is RUNNING comes first, and one with another status last.
+    """
+    started: list[Recorded] = []
+    between: list[Recorded] = []
+    ended: list[Recorded] = []
     for first, last in spans:
-        table, raw, rank = last.table, last.after, _BETWEEN
+        table, raw, place = last.table, last.after, between
         if raw is None or raw == first.before:
             continue
-        workflow = workflows.of(table, raw)
         if table is WF_RUNS:
             if _status_before(first) == last.status_after:
                 continue
-            rank = _FIRST if last.status_after == RUNNING else _LAST
-        elif table in _PREPARE and (raw := _PREPARE[table](context, table, raw)) is None:
-            continue
-        ranked.append((rank, Recorded(_KINDS[table], raw, workflow, last.status_after)))
-    ranked.sort(key=itemgetter(0))
-    return [change for _, change in ranked]
+            place = started if last.status_after == RUNNING else ended
+        if (stored := _PREPARE[table](context, table, raw) if table in _PREPARE else raw) is not None:
+            place.append(Recorded(_KINDS[table], stored, last.workflow or workflows.of(table, raw), last.status_after))
+    return started + between + ended
 
 
 def _status_before(write: Written) -> Any:

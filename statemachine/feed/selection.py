@@ -2,13 +2,13 @@
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
-from functools import partial
 from operator import attrgetter
 from typing import Any, Final
 
 from konik.api.pb import changes_pb2 as pb
 from konik.statemachine import version
 from konik.statemachine.context import Context, Written
+from konik.statemachine.feed import subscriptions
 from konik.statemachine.feed.queues import Recorded
 from konik.statemachine.security import carriers
 from konik.statemachine.storage import tables
@@ -61,14 +61,50 @@ class Workflows:
         self._known.pop(key, None)
 
 
-def selected(context: Context, subscription: pb.Subscription, changes: Iterable[Recorded]) -> list[Recorded]:
-    kinds, workflows, statuses = subscription.kinds[:], subscription.workflows[:], subscription.statuses[:]
-    carrier_of = partial(carriers.of_wf_spec, context.txn, context.tenant)
-    # Only WfRuns have these statuses, so the filter lets changes of other kinds pass.
-    return [
-        each
-        for each in changes
-        if each.kind in kinds
-        and (not workflows or each.workflow in workflows or carrier_of(each.workflow) in workflows)
-        and (not statuses or each.kind != pb.CHANGE_WF_RUN or each.status in statuses)
-    ]
+class Filter:
+    """The fields of a subscription, in a form that is quick to read."""
+
+    def __init__(self, subscription: pb.Subscription) -> None:
+        self.id, self.max_bytes = subscription.id, subscription.max_bytes
+        self.kinds, self._statuses = frozenset(subscription.kinds), frozenset(subscription.statuses)
+        self.workflows = frozenset(subscription.workflows)
+
+    def covers(self, context: Context, workflow: str) -> bool:
+        names = self.workflows
+        return not names or workflow in names or carriers.of_wf_spec(context.txn, context.tenant, workflow) in names
+
+    def select(self, context: Context, changes: Iterable[Recorded]) -> list[Recorded]:
+        # Only WfRuns have these statuses, so the filter lets changes of other kinds pass.
+        return [
+            each
+            for each in changes
+            if each.kind in self.kinds
+            and (not self.workflows or self.covers(context, each.workflow))
+            and (not self._statuses or each.kind != pb.CHANGE_WF_RUN or each.status in self._statuses)
+        ]
+
+
+class Selection:
+    """The filters of one tenant. It is cached until any definition changes."""
+
+    def __init__(self, context: Context) -> None:
+        self.filters = [Filter(each) for each in subscriptions.of(context)]
+        self.kinds = {kind for each in self.filters for kind in each.kinds}
+        self._covers_all = any(not each.workflows for each in self.filters)
+        self._is_covered: dict[str, bool] = {}
+
+    @classmethod
+    def of(cls, context: Context) -> "Selection":
+        known: Selection | None = context.plans.links.get(key := (cls, context.tenant))
+        if known is None:
+            known = context.plans.links[key] = cls(context)
+        return known
+
+    def may_cover(self, context: Context, write: Written) -> bool:
+        """Returns False if the object names a workflow that no filter covers."""
+        if self._covers_all or write.table not in _NAMES:
+            return True
+        workflow = write.workflow = write.workflow or _NAMES[write.table](write.table.parse(write.after or b""))
+        if workflow not in self._is_covered:
+            self._is_covered[workflow] = any(each.covers(context, workflow) for each in self.filters)
+        return self._is_covered[workflow]

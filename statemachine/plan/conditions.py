@@ -80,7 +80,7 @@ class Conditions:
     def gates(self) -> frozenset[Place]:
         """The waits with which a thread begins, before it has anything of its own: `if not shared[0]: wait`."""
         found = set[Place]()
-        for name, first in (each for name in self._spec.thread_specs for each in self._successors(self._entry(name))):
+        for name, first in (each for spec in self._spec.thread_specs for each in self._successors(self._entry(spec))):
             match code_of(program := self._node((name, first))):
                 case [tree.SetPlace(), tree.If(tree.UnaryOp("not", tree.Item(tree.Var(), 0)), [tree.Exit(0)], []), _]:
                     found |= {(name, each.sink_node_name) for each in program.outgoing_edges[:1]}

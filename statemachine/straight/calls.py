@@ -1,8 +1,9 @@
 """Schedules a call, assigns it to a worker, and ends it with a success. `runs/tasks/` is the specification."""
 
-from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SUCCESS
+from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.internal_pb2 import Ticket, Timer, WaitingTicket
+from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
@@ -11,8 +12,10 @@ from konik.statemachine.commands.tasks import reported_end_ms
 from konik.statemachine.context import Context, Written
 from konik.statemachine.entry import Delivery, Process
 from konik.statemachine.indexing import call_lists
-from konik.statemachine.runs.tasks import queue
+from konik.statemachine.runs.permits import claims
+from konik.statemachine.runs.tasks import attempts, holds, queue
 from konik.statemachine.runs.tasks.revisions import Pair
+from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.tasks.task_sets import POSITION
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp, timestamp
@@ -44,14 +47,47 @@ class FirstAttempt:
         """Ends the keys of its index entries."""
 
     def schedule(self) -> None:
-        """Stores a new call that has its inputs, and assigns it to a waiting worker or queues it."""
-        context, route, task_run = self.context, self.route, self.task_run
-        txn, now = context.txn, timestamp(context.now_ms)
-        task_run.scheduled_at.CopyFrom(now)
+        """Stores a new call that has its inputs, and offers it to the workers or asks for its permits."""
+        context, task_run = self.context, self.task_run
+        task_run.scheduled_at.CopyFrom(timestamp(context.now_ms))
         size = task_run.ByteSize()
         if size + limits.TASK_RUN_MARGIN_BYTES > context.bytes_max:
             raise Declined("large value")
         context.spend(work.PER_OBJECT + size // work.STORED_BYTES_PER_UNIT)
+        if not self.route.permits:
+            self._offer()
+            return
+        if context.written is not None:
+            self._to_write()  # Its change keeps this place, even if `on_grant` takes the TaskRun back.
+        context.save(TASK_RUNS, self.key, task_run)
+        attempts.schedule(Task(context, self.key, task_run))
+        context.derived[self.key] = self
+
+    def on_grant(self, granted: Permit) -> None:
+        """Replaces `runs/grants.py` for a call that this transaction has made."""
+        context, task_run, count = self.context, self.task_run, self.route.limited_count
+        claim = claims.find(context, id := task_run.id)
+        assert claim is not None, "a call waits without a claim"
+        [permit] = [each for each in claim.permits[:] if each.id == granted.id]
+        claims.on_granted(context, id, claim, permit, granted)
+        if context.txn.get(count) is not None:  # On the general path, this call's wait can leave a reading there.
+            call_lists.add_to_count(context, count, 1)
+            call_lists.add_to_count(context, count, -1)
+        task = Task(context, self.key, task_run)
+        if holds.hold(task) or (self.route.permits > 1 and not task.require_permits()):
+            return
+        if context.take_back(self.key):
+            self.attempt.awaits_permit = False
+            task.set_status(TASK_SCHEDULED)
+            self._offer()
+        else:
+            attempts.schedule(task)
+            task.save()
+
+    def _offer(self) -> None:
+        """Assigns a new call to a waiting worker, or queues it."""
+        context, route, task_run = self.context, self.route, self.task_run
+        txn, now = context.txn, timestamp(context.now_ms)
         context.counted.append((route.subject, "taskattempt_pending_to_scheduled", 0))
         self.attempt.schedule_time.CopyFrom(now)
         timer = Timer()
@@ -109,6 +145,8 @@ class FirstAttempt:
             call_lists.put(context, pointer, route.running_calls, task_run.id, self.created_ms)
         timer.subject_created_ms = self.created_ms
         timers.start(context, now_ms + task_run.timeout_seconds * 1000, key + _FIRST_ATTEMPT, timer)
+        if route.permits:
+            claims.set_started(context, task_run.id)
         holder = keys.of_process(keys.ASSIGNED, node, nonce) + queue.TICKET_ID.pack(stream, number)
         writes[holder] = offered
         writes[route.running + self.suffix] = self.id
@@ -116,7 +154,8 @@ class FirstAttempt:
         context.counted.append((route.subject, "taskattempt_scheduled_to_running", now_ms - self.created_ms))
         secret = signatures.secret(context.txn)
         classes = route.plan.programs.class_names if task_run.non_retryable or task_run.retry_on else None
-        context.effects.append(Delivery(node, nonce, stream, number, 0, task_run, key, secret, True, 0, True, classes))
+        delivery = Delivery(node, nonce, stream, number, 0, task_run, key, secret, True, route.permits, True, classes)
+        context.effects.append(delivery)
         return holder
 
     def succeed(self, report: ReportTaskRun) -> VariableValue:
@@ -139,6 +178,8 @@ class FirstAttempt:
         timers.stop(
             context, started_ms + timeout_ms, key + _FIRST_ATTEMPT, may_be_far=timeout_ms >= limits.TIMER_FAR_MS
         )
+        if route.permits:
+            claims.release(context, task_run.id)
         writes = {route.running + self.suffix: None, route.succeeded + self.suffix: self.id}
         if route.supervised is not None and (worker := attempt.worker):
             writes[route.supervised + worker + key], attempt.worker = None, b""

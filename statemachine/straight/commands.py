@@ -18,7 +18,7 @@ from konik.statemachine.registry import StoredAnswer
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS
-from konik.statemachine.straight import calls, guards, runs, sequences, starts, workflows
+from konik.statemachine.straight import calls, guards, permits, runs, sequences, starts, workflows
 from konik.statemachine.straight.guards import Declined, Shape
 
 
@@ -32,8 +32,9 @@ def _run_wf(progress: EntryProgress, context: Context, request: RunWfRequest) ->
         raise Declined("converted input")
     prefix, wf_run = start.store(context, request)
     if not plan.is_task:
-        _begin_wakeup(progress, context)
+        _account(progress, context, 1)
         (workflows.begin if plan.semantics is PYTHON else advance.advance)(Run(context, prefix, wf_run, plan))
+    _deliver_permits(progress, context)
     if request.answer_with_id:
         return WfRun(id=wf_run.id).SerializeToString()
     raw = wf_run.SerializeToString(deterministic=True)
@@ -55,7 +56,8 @@ def _report_task(progress: EntryProgress, context: Context, request: ReportTaskR
         raise Declined("state of the run")
     assert wf_run.wf_spec_id == plan.spec.id, "a run that was not migrated has a call of another version"
     output = call.succeed(request)
-    _begin_wakeup(progress, context)
+    releases = permits.deliver_releases(context) if context.sent else 0
+    _account(progress, context, releases + 1)
     if plan.is_task:
         runs.end_job(call, wf_run, output)
         return b""
@@ -67,6 +69,7 @@ def _report_task(progress: EntryProgress, context: Context, request: ReportTaskR
         workflows.on_success(run, call.task_run.source.task_node.node_run_id.thread_run_number, output)
     else:
         workflows.on_success(run, 0, output)
+    _deliver_permits(progress, context)
     return b""
 
 
@@ -75,13 +78,18 @@ def _offer_tickets(progress: EntryProgress, context: Context, request: OfferTick
     return b""
 
 
-def _begin_wakeup(progress: EntryProgress, context: Context) -> None:
-    """Accounts for the second transaction in which the general path moves the run, and for its message."""
+def _deliver_permits(progress: EntryProgress, context: Context) -> None:
+    if context.sent and (delivered := permits.deliver_first(context, progress.messages_left)):
+        _account(progress, context, delivered)
+
+
+def _account(progress: EntryProgress, context: Context, messages: int) -> None:
+    """Accounts for the transactions in which the general path delivers messages, such as the one that moves the run."""
     progress.work += context.work
-    if progress.messages_left <= 0 or progress.work > limits.WORK_PER_PHASE_MAX:
+    if progress.messages_left < messages or progress.work > limits.WORK_PER_PHASE_MAX:
         raise Declined("full entry")
-    progress.messages_left -= 1
-    progress.transactions += 1
+    progress.messages_left -= messages
+    progress.transactions += messages
     context.work = 0
 
 

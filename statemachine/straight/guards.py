@@ -74,7 +74,7 @@ START: Final = Shape(
     "wf_spec_name major_version revision task_signature variables id if_exists trace_parent headers answer_with_id "
     "if_version",
 )
-OPTIONS: Final = Shape(TaskOptions, "fields masked defaulted", task=f"queue retries {_POLICY}")
+OPTIONS: Final = Shape(TaskOptions, "fields masked defaulted", task=f"queue permits retries {_POLICY}")
 REPORT: Final = Shape(ReportTaskRun, "task_run_id time status output log_output total_checkpoints")
 TICKETS: Final = Shape(
     OfferTickets,
@@ -92,8 +92,8 @@ WORKFLOW: Final = Shape(
 TASK_NODE: Final = Shape(
     Node,
     """outgoing_edges failure_edges failure_handlers places source defaults timeout deadline shielded shielded_if
-    compensates""",
-    task=f"task_def_id task_def_revision variables queue retries {_POLICY}",
+    compensates blocks""",
+    task=f"task_def_id task_def_revision variables queue permits retries {_POLICY}",
 )
 PROGRAM: Final = Shape(VariableAssignment, "program masked")
 
@@ -119,8 +119,8 @@ TASK_STEP: Final = Shape(NodeRun, "id wf_spec_id thread_spec_name node_name stat
 FIRST_ATTEMPT: Final = Shape(
     TaskRun,
     f"""id task_def_id task_def_revision input_variables masked queue status is_fresh scheduled_at total_attempts
-    {_POLICY}""",
+    permits {_POLICY}""",
     source="task_node wf_spec_id trace_parent headers",
     attempts="status schedule_time start_time task_worker_id task_worker_version worker",
 )
-"""A call whose first attempt is queued or running. It has no limit and no checkpoint."""
+"""A call whose first attempt is queued or running. It has no checkpoint, and its body no permits."""

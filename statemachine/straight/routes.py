@@ -19,8 +19,8 @@ from konik.statemachine.straight.links import linked
 
 
 class CallRoute:
-    def __init__(self, context: Context, wf_spec_id: bytes, task: str, revision: int, queue: str) -> None:
-        """The arguments are as a TaskRun stores them."""
+    def __init__(self, context: Context, wf_spec_id: bytes, task: str, revision: int, permits: int, queue: str) -> None:
+        """The arguments are as a TaskRun stores them, except that `permits` is their number."""
         tenant = context.tenant
         plan = context.plan(wf_spec_key(tenant, WfSpecId.FromString(wf_spec_id)))
         signatures = revisions.signatures(context, task)
@@ -37,8 +37,10 @@ class CallRoute:
         self.running = indexes.task_runs(tenant, task, TASK_RUNNING)
         self.succeeded = indexes.task_runs(tenant, task, TASK_SUCCESS)
         names = tenant, task, queue or call_lists.DEFAULT_QUEUE, plan.name
-        self.fresh_calls = call_lists.group(*names, OpenCall.QUEUED, revision, False, True)
-        self.running_calls = call_lists.group(*names, OpenCall.RUNNING, revision, False, False)
+        self.fresh_calls = call_lists.group(*names, OpenCall.QUEUED, revision, bool(permits), True)
+        self.running_calls = call_lists.group(*names, OpenCall.RUNNING, revision, bool(permits), False)
+        self.permits = permits
+        self.limited_count = keys.COUNT + call_lists.group(*names, OpenCall.LIMITED, revision, True, False)
 
         name, lane = task_sets.queue_name(task, queue), revisions.Lane(revision or revisions.FIRST, plan.is_task)
         self.changed = QueueChanged(task_sets.queue_prefix(keys.TASK_QUEUE, tenant, name))
@@ -68,5 +70,5 @@ class CallRoute:
 
 
 def of(context: Context, task_run: TaskRun) -> CallRoute:
-    spec = task_run.source.wf_spec_id.SerializeToString()
-    return linked(context, CallRoute, spec, task_run.task_def_id.name, task_run.task_def_revision, task_run.queue)
+    spec, task = task_run.source.wf_spec_id.SerializeToString(), task_run.task_def_id.name
+    return linked(context, CallRoute, spec, task, task_run.task_def_revision, len(task_run.permits), task_run.queue)

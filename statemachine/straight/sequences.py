@@ -54,5 +54,5 @@ def _following(context: Context, plan: Plan, name: str) -> tuple[NodePlan, EdgeP
     if edge.condition is not None or plan.has_conditions:
         raise Declined("condition")
     step = steps.of_node(context, plan, plan.entrypoint.name, edge.sink)
-    assert step.queue is None, "only a WfSpec with a module can name a queue"
+    assert not step.has_route, "only a WfSpec with a module can name a queue or a limit"
     return left, edge, step

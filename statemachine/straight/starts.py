@@ -1,11 +1,12 @@
 """Stores a new run or job with its inputs. `commands/wf_runs.py` and `runs/starts.py` are the specification."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from copy import deepcopy
 from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import RUNNING
 from konik.api.pb.internal_pb2 import RunInputs
+from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.api.pb.values_pb2 import VariableValue
@@ -21,9 +22,7 @@ from konik.statemachine.names import TASK_OPTIONS
 from konik.statemachine.plan.standalone import options_in, with_options
 from konik.statemachine.runs import ids, starts, variables
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.permits import requests
 from konik.statemachine.runs.standalone import newer_call
-from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import timestamp
@@ -105,6 +104,7 @@ class RunTemplate:
         node, newer = deepcopy(plan.task_node.node), newer_call(context, plan)
         options = options_in(given[TASK_OPTIONS].bytes) if TASK_OPTIONS in given else TaskOptions()
         node.task.CopyFrom(with_options(newer or node.task, options))
+        self._has_own_permits = "permits" in options.fields
         self._parameters = [each.variable_name for each in node.task.variables]
         omitted = [position for position, name in enumerate(self._parameters) if name not in given]
         self._step = TaskStep(context, plan, plan.task_node, node, [*omitted, *options.defaulted])
@@ -153,13 +153,13 @@ class RunTemplate:
         suffix, entry = keys.long(context.now_ms) + keys.rare_text(name), id.SerializeToString()
         for group in groups:
             writes[group + suffix] = entry
+        context.txn.write(writes)
 
         if plan.is_task:
             self._start_call(context, prefix, wf_run, values)
         else:
             context.store(NODE_RUNS, prefix + node_run_part(0, 0), steps.new(context, self._entrypoint, wf_run, 0, 0))
             counts.add(context, runs.node_runs, 1)
-        context.txn.write(writes)
         return prefix, wf_run
 
     def _new_variables(
@@ -198,11 +198,12 @@ class RunTemplate:
     def _start_call(self, context: Context, prefix: bytes, wf_run: WfRun, values: Mapping[str, VariableValue]) -> None:
         step, arguments = self._step, [values[name] for name in self._parameters]
         context.spend(work.PER_PART * len(arguments) + sum(map(work.of_passing, arguments)))
-        queue = ""
-        if step.queue is not None:
+        route: tuple[Sequence[Permit], str] = (), ""
+        if step.has_route:
             run = Run(context, prefix, wf_run, self.plan)
-            queue = requests.text(step.queue, Scope(run, run.threads[0]), "the queue")
-        step.start(context, prefix, wf_run, steps.new(context, step.node_run, wf_run, 0, 0), arguments, queue)
+            own = options_in(values[TASK_OPTIONS].bytes).task.permits[:] if self._has_own_permits else ()
+            route = step.evaluate_route(run, run.threads[0], own)
+        step.start(context, prefix, wf_run, steps.new(context, step.node_run, wf_run, 0, 0), arguments, *route)
 
 
 def of(context: Context, request: RunWfRequest) -> RunTemplate:
@@ -214,4 +215,15 @@ def of(context: Context, request: RunWfRequest) -> RunTemplate:
         raise Declined("large value")
     if options is not None and not guards.OPTIONS.fits(options):
         raise Declined("option of the call")
+    options = options and _without_terms(options)
     return linked(context, RunTemplate, request.wf_spec_name, major, revision, signature, given, options)
+
+
+def _without_terms(raw: bytes) -> bytes:
+    """Removes the values from a job's requests for permits, so that all keys of a limit share one template."""
+    options = TaskOptions.FromString(raw)
+    for request in options.task.permits[:]:
+        for term in request.key, request.cost, request.priority, request.share, request.weight:
+            if term.HasField("literal_value"):
+                term.literal_value.Clear()
+    return options.SerializeToString()

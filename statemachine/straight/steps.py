@@ -5,16 +5,21 @@ from collections.abc import Sequence
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.enums_pb2 import COMPLETED
+from konik.api.pb.expressions_pb2 import PermitRequest
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine.context import Context
 from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE
 from konik.statemachine.plan.compiled import NodePlan, Plan, fresh_task_run
 from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.permits import requests
 from konik.statemachine.runs.tasks import revisions
+from konik.statemachine.runs.variables import Scope
+from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import timestamp
 from konik.statemachine.storage.tables import NODE_RUNS, node_run_part
@@ -56,13 +61,28 @@ class TaskStep:
 
         self.arguments = call.variables[:]
         self.are_programs = all(guards.PROGRAM.fits(each.SerializeToString()) for each in self.arguments)
-        self.queue = call.queue if call.HasField("queue") else None
+        self._permits, self._queue = call.permits[:], call.queue if call.HasField("queue") else None
+        self.has_route = bool(self._permits) or self._queue is not None
         self.node_run = step.fresh.SerializeToString()
         self._task_run, self._types = task_run.SerializeToString(), [declared for _, declared, _ in inputs]
         self._count = counts.node_runs(context.tenant, spec.name, spec.major_version, spec.revision)
         self._is_declared = plan.semantics.has_incarnations and plan.declares(call)
         self._called = spec.SerializeToString(), signatures.id.name, task_run.task_def_revision
-        self._default_route = linked(context, CallRoute, *self._called, "")
+        self._default_route = linked(context, CallRoute, *self._called, 0, "")
+
+    def evaluate_route(
+        self, run: Run, thread: ThreadRun, own: Sequence[PermitRequest] = ()
+    ) -> tuple[list[Permit], str]:
+        """Returns the last arguments of `start`, for a step with `has_route`. The default queue has no name.
+
+        A job's `own` requests replace the first ones of the template, which lack their values.
+        """
+        scope, permits = Scope(run, thread), []
+        if wanted := [*own, *self._permits[len(own) :]]:
+            requests.require_limits(run, wanted, scope)
+            permits = requests.permits(run, wanted, scope)
+        queue = "" if self._queue is None else requests.text(self._queue, scope, "the queue")
+        return permits, "" if queue == DEFAULT_QUEUE else queue
 
     def start(
         self,
@@ -71,6 +91,7 @@ class TaskStep:
         wf_run: WfRun,
         node_run: NodeRun,
         arguments: Sequence[VariableValue],
+        permits: Sequence[Permit] = (),
         queue: str = "",
     ) -> None:
         """Schedules the call of a `new` NodeRun, and stores that."""
@@ -89,8 +110,9 @@ class TaskStep:
             source.headers.extend(headers)
         for number, value in enumerate(arguments):
             inputs[number].value.CopyFrom(conform(value, self._types[number], context))
-        if queue and queue != DEFAULT_QUEUE:
-            task_run.queue, route = queue, linked(context, CallRoute, *self._called, queue)
+        if permits or queue:
+            task_run.permits.extend(permits)
+            task_run.queue, route = queue, linked(context, CallRoute, *self._called, len(permits), queue)
         FirstAttempt(context, route, task_run, prefix, keys.wf_run_text(run), guid, context.now_ms).schedule()
         node_run.task.task_run_id.CopyFrom(id)
         context.store(NODE_RUNS, prefix + node_run_part(thread, position), node_run)

@@ -12,6 +12,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python import scheduler
 from konik.statemachine.engines.python.live import timeouts, transitions
+from konik.statemachine.engines.python.live.control import blocks
 from konik.statemachine.engines.python.live.history import pruning
 from konik.statemachine.engines.python.live.scheduling import threads
 from konik.statemachine.engines.python.live.sessions import recording
@@ -19,7 +20,6 @@ from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.permits import requests
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import timestamp
@@ -63,7 +63,7 @@ def _leave_task(output: VariableValue, run: Run, number: int) -> list[int]:
 def _start_task(run: Run, thread: ThreadRun, node: NodePlan, programs: Evaluator) -> bool:
     """Replaces `transitions.arrive`, unless it returns False."""
     try:
-        if thread.HasField("pending_failure") or thread.is_unwinding or run.may_have_blocks:
+        if thread.HasField("pending_failure") or thread.is_unwinding:
             raise Declined("state of the thread")
         step = linked(run.context, steps.of_node, run.plan, thread.thread_spec_name, node.name)
     except Declined:
@@ -77,6 +77,8 @@ def _start_task(run: Run, thread: ThreadRun, node: NodePlan, programs: Evaluator
 
 def _arrive(run: Run, thread: ThreadRun, node: NodePlan, programs: Evaluator, step: TaskStep) -> None:
     context, wf_run, number = run.context, run.wf_run, thread.number
+    if run.may_have_blocks and not blocks.may_start(run, thread, node):
+        raise Declined("missing permit")
     context.fuel += limits.FUEL_PER_NODE
     thread.current_node_position = position = thread.current_node_position + 1
     threads.save(run, thread)
@@ -93,6 +95,6 @@ def _arrive(run: Run, thread: ThreadRun, node: NodePlan, programs: Evaluator, st
         context.spend(work.PER_PART * len(arguments) + sum(map(work.of_passing, arguments)))
     else:
         arguments = [evaluate(each, Scope(run, thread)) for each in step.arguments]
-    queue = "" if step.queue is None else requests.text(step.queue, Scope(run, thread), "the queue")
+    route = step.evaluate_route(run, thread) if step.has_route else ()
     programs.move_logs_to(node_run)
-    step.start(context, run.prefix, wf_run, node_run, arguments, queue)
+    step.start(context, run.prefix, wf_run, node_run, arguments, *route)

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_FAILURE
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
-from konik.bench.workloads import Order, execute, next_order, order
+from konik.bench.workloads import Order, next_order, order
 from konik.sdk import Limit, workflow
 from konik.sdk.language.attempts import run_blocking
 from konik.statemachine.rejection import Code
@@ -28,8 +28,7 @@ async def retried(value: Order) -> None:
 
 @workflow
 async def limited(value: Order) -> None:
-    for _ in range(2):
-        value = await next_order.options(limit=UNCONTENDED)(value)
+    await next_order.options(retries=3, limit=UNCONTENDED)(value)
 
 
 def failure(task: ScheduledTask) -> ReportTaskRun:
@@ -38,7 +37,7 @@ def failure(task: ScheduledTask) -> ReportTaskRun:
     return report
 
 
-CASES = {"a failed attempt": (retried, failure), "a task under a limit": (limited, execute)}
+CASES = {"a failed attempt": (retried, failure), "a failed attempt under a limit": (limited, failure)}
 
 
 def prepared(case: str, count: int) -> Callable[[], None]:

@@ -25,6 +25,7 @@ UNREGISTERED, UNSTARTED, QUEUED, RUNNING, FINISHED = When
 JOB, PYTHON, BUILT = ["job"], ["sequence"], ["built-sequence"]
 BASIC = JOB + PYTHON + BUILT
 CONCURRENT = ["branches", "race", "race-won-at-once", "failing-branch"]
+LIMITED = ["pooled-job", "keyed-calls", "several-limits", "limited-branches"]
 
 CASES: list[Case] = []
 
@@ -61,7 +62,7 @@ def principal(site):
     site.engine.principal = "app"
 
 
-@at(UNSTARTED, of=[*BASIC, "waiting", "parent"])
+@at(UNSTARTED, of=[*BASIC, "waiting", "parent", *LIMITED])
 def partitions(site):
     site.call("konik.InitialisePartition", partition=0, table=routing.even([[], [NODE]]))
     is_own = partial(routing.owns, site.engine.view)
@@ -88,7 +89,7 @@ def upgrade(site):
     site.call("konik.RaiseVersion", version=version.KNOWN)
 
 
-@at(UNSTARTED, of=programs.PROGRAMS)
+@at(UNSTARTED, of=[*BASIC, "built-values", "condition", "oversized-argument", "limited-branches", "limited-family"])
 def change_feed(site):
     site.call("PutSubscription", name="all")
 
@@ -119,6 +120,7 @@ def lowered(limit, value, *points, of=BASIC):
 
 
 lowered("SENT_PER_ENTRY_MAX", 0, UNSTARTED, RUNNING)
+lowered("SENT_PER_ENTRY_MAX", 3, RUNNING, of=["keyed-calls", "several-limits"])
 lowered("WORK_PER_PHASE_MAX", 50, UNSTARTED, RUNNING, of=[*BASIC, "built-condition"])
 lowered("FUEL_PER_PHASE_MAX", 0, UNSTARTED, RUNNING, of=JOB + PYTHON)
 lowered("DELETED_PER_TRANSACTION_MAX", 2, FINISHED)
@@ -232,7 +234,7 @@ def schedule(site):
 # Workers
 
 
-@at(UNSTARTED, of=BASIC + CONCURRENT + ["named-queues"])
+@at(UNSTARTED, of=BASIC + CONCURRENT + LIMITED + ["named-queues"])
 def slow_backlog(site):
     """The count of a queue records a reading if the last one is old, so the order of its changes matters."""
     site.is_waiting, site.task_seconds = False, 20
@@ -304,7 +306,16 @@ def lost_worker(site):
     fleet.pass_time(site.cluster, 25)
 
 
-@at(QUEUED, RUNNING)
+@at(RUNNING, of=["keyed-calls"])
+def waiter_at_another_key(site):
+    """A call that gets its permit at once still leaves a reading in the count of the waiting ones."""
+    site.start()
+    site.engine.wait(20)
+    site.text = "bob"
+    site.start()
+
+
+@at(QUEUED, RUNNING, of=[*BASIC, "keyed-calls"])
 def paused_queue(site):
     site.cluster.pause_queue("echo")
     yield

@@ -13,6 +13,7 @@ from konik.sdk import (
     Event,
     Failure,
     Limit,
+    Rate,
     Var,
     Workflow,
     WorkflowEvent,
@@ -37,6 +38,9 @@ cancelled = Event("cancelled", str, queue=10, before_run=False)
 moved = Event("moved", str)
 shipped = WorkflowEvent("shipped", str)
 lock = Limit("lock", concurrent=1)
+pool = Limit("pool", concurrent=5)
+bucket = Limit("bucket", rate=Rate(2, per=SECOND))
+window = Limit("window", rate=Rate(2, per=SECOND, strict=True))
 kept = workflow(retention=DAY)
 
 
@@ -73,6 +77,11 @@ def load(text: str) -> Order:
 @task
 def bill(order: Order) -> Decimal:
     return sum(order.prices, Decimal(0))
+
+
+@task(limit=pool)
+def pooled(text: str) -> str:
+    return text
 
 
 @task
@@ -190,10 +199,45 @@ def limited_call(text: str) -> None:
 
 
 @kept
+def keyed_calls(text: str) -> None:
+    for _ in range(2):
+        echo.options(limit=lock(text, priority=1))(text)
+
+
+@kept
+def several_limits(text: Secret) -> None:
+    for _ in range(3):
+        echo.options(limit=[pool(text), pool("ada"), bucket(cost=2), window], queue="urgent")(text)
+
+
+@kept
+def limited_branches(text: str) -> None:
+    for each in parallel(["a", "a", "b"]):
+        echo.options(limit=lock(each))(text)
+        shipped.throw(each)
+    first(lambda: echo.options(limit=pool)(text), lambda: text)
+
+
+@workflow(retention=DAY, keep_steps=10)
+def limited_family(text: str) -> None:
+    for _ in range(7):
+        text = pooled(text + "!")
+    keyed_calls(text)
+
+
+@kept
 def locked_block(text: str) -> None:
     with lock:
         echo(echo(text))
     echo(text)
+
+
+@kept
+def locked_compensations(text: str) -> None:
+    with lock:
+        undo(note, echo(text))
+    undo(note, "again")
+    refuse(text)
 
 
 @workflow(retention=DAY, deadline=DAY)
@@ -358,7 +402,8 @@ def built_no_steps(wf, text):
 @built
 def built_values(wf, text):
     document, secret = wf.declare_json_obj("document", {"a": "b"}), wf.declare_str("secret", "s").masked()
-    text.searchable()
+    text.searchable().as_public()
+    document.as_public()
     document.with_json_path("$.a").assign(wf.execute("echo", secret))
     text.assign(wf.execute("echo", document.with_json_path("$.a")))
     wf.execute("echo", secret)
@@ -436,11 +481,13 @@ PROGRAMS = {
     "failing-job": refuse,
     "declared-job": declared,
     "limited-job": echo.options(limit=lock),
+    "pooled-job": pooled.options(limit=lock("ada", priority=2)),
     "delayed-job": echo.options(delay=SECOND),
     "expiring-job": echo.options(expires=HOUR),
     "job-unless-waiting": echo.options(unless_waiting="key"),
     **_named(masked_queue, computed_options, limited_call, locked_block, time_limits, elapsed_timeout, compensated),
     **_named(abort_during_cleanup, ignored_abort, built_no_steps, declared_call),
+    **_named(keyed_calls, several_limits, limited_branches, limited_family, locked_compensations),
     **_named(failing_code, oversized_argument, race, race_won_at_once, failing_branch, parent),
     **_named(interruptible, condition, later_events, sending, restarting, dropped_history, long_computation),
     **_named(built_branches, built_condition, built_threads, built_dynamic_task, built_failure, built_interruptible),

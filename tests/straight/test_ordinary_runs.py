@@ -4,7 +4,9 @@ import pytest
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.sdk import Workflow
+from konik.statemachine.machine import Machine
 from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.straight import starts
 from tests.samples import sample
 from tests.straight import programs
 from tests.straight.circumstances import BASIC, CASES
@@ -77,8 +79,43 @@ def test_a_start_with_large_options_is_not_cached():
 def test_the_keys_of_a_limit_do_not_fill_the_cache():
     site = Site(programs.echo)
     site.register()
-    site.cluster.start(programs.echo.options(limit=programs.lock("ada")), "ada")
-    assert not site.engine.machine._transactions.plans.links
+    machine, sizes = site.engine.machine, []
+    for number in range(2, 5):
+        site.cluster.start(programs.echo.options(limit=programs.lock(number, cost=number)), "ada")
+        sizes.append(len(machine._transactions.plans.links))
+    assert len(set(sizes)) == 1 and machine.paths["RunWf", ""] == 3
+
+
+@pytest.mark.parametrize("name", ["keyed-calls", "pooled-job"])
+def test_a_call_that_gets_its_permits_at_once_needs_no_further_transaction(name, monkeypatch):
+    site = Site(programs.PROGRAMS[name])
+    site.register()
+    site.poll()
+    deliveries, kinds = site.engine.machine._deliveries, []
+    deliver = deliveries.deliver
+
+    def record(progress, context):
+        kinds.extend(each.kind for each in context.sent)
+        return deliver(progress, context)
+
+    monkeypatch.setattr(deliveries, "deliver", record)
+    site.start()
+    site.work()
+    assert site.wf_run.status == COMPLETED and not [each for each in kinds if each.endswith("Permit")]
+
+
+def test_an_exception_is_reported_once_and_the_general_path_takes_over(monkeypatch):
+    site, reported = Site(programs.echo), []
+    site.register()
+    machine = site.engine.machine = Machine(site.engine.view, None, on_straight_error=lambda *x: reported.append(x))
+    del machine.oracle
+    del machine._deliveries.deliver_deferred  # The oracle's hook.
+    monkeypatch.setattr(starts, "of", lambda *_: 1 / 0)
+    site.start()
+    site.start()
+    site.work()
+    assert site.wf_run.status == COMPLETED and machine.paths["RunWf", "error"] == 2
+    assert [(method, type(error)) for _, method, error in reported] == [("RunWf", ZeroDivisionError)]
 
 
 def test_nothing_takes_the_path_if_it_is_off():

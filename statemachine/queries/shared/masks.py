@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Any, Final, TypeVar
 
-from google.protobuf.descriptor import Descriptor, FieldDescriptor
+from google.protobuf.descriptor import Descriptor
 from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import TASK_TIMEOUT
@@ -32,20 +32,18 @@ M = TypeVar("M", bound=Message)
 
 def visible(answer: M) -> M:
     """Masks the answer in place and returns it. The message must not be shared."""
-    hide = _HIDE.get(type(answer))
+    hide, singles, lists, maps = _layout(type(answer))
     if hide is not None:
         hide(answer)
-    for field in _fields_with_values(answer.DESCRIPTOR):
-        content = getattr(answer, field.name)
-        if not field.is_repeated:
-            if answer.HasField(field.name):
-                visible(content)
-        elif _is_map(field):
-            for key in content:
-                visible(content[key])
-        else:
-            for part in content:
-                visible(part)
+    for name in singles:
+        if answer.HasField(name):
+            visible(getattr(answer, name))
+    for name in lists:
+        for part in getattr(answer, name)[:]:  # A list is faster to iterate.
+            visible(part)
+    for name in maps:
+        for part in getattr(answer, name).values():
+            visible(part)
     return answer
 
 
@@ -85,12 +83,12 @@ def _hide_in_task_run(task_run: TaskRun) -> None:
     task_run.ClearField("next_attempt")
     task_run.ClearField("late_failure")
     task_run.is_fresh = False
-    for variable in task_run.input_variables:
+    for variable in task_run.input_variables[:]:  # A list is faster to iterate.
         if variable.masked:
             variable.value.CopyFrom(MASK)
     if task_run.is_queue_masked:
         task_run.queue = MASK.str
-    for attempt in task_run.attempts:
+    for attempt in task_run.attempts[:]:
         if task_run.masked and attempt.HasField("start_time"):  # Otherwise no worker has written to it.
             _hide_report(attempt)
         if attempt.masked_value and attempt.HasField("output"):
@@ -179,17 +177,15 @@ _SENSITIVE: Final = frozenset(each.DESCRIPTOR.full_name for each in (VariableVal
 
 
 @cache
-def _fields_with_values(of: Descriptor) -> tuple[FieldDescriptor, ...]:
-    """Returns the fields of a message that can contain a run's data, at any depth."""
-    return tuple(field for field in of.fields if field.message_type is not None and _holds_values(field.message_type))
+def _layout(kind: Any) -> tuple[Callable[[Any], None] | None, list[str], list[str], list[str]]:
+    """Returns a message's own mask, and its single, repeated and map fields that can contain a run's data."""
+    fields = [each for each in kind.DESCRIPTOR.fields if each.message_type and _holds_values(each.message_type)]
+    maps = [each.name for each in fields if each.message_type.GetOptions().map_entry]
+    lists = [each.name for each in fields if each.is_repeated and each.name not in maps]
+    return _HIDE.get(kind), [each.name for each in fields if not each.is_repeated], lists, maps
 
 
 @cache
 def _holds_values(of: Descriptor) -> bool:
     inside = closure([of], lambda message: [each.message_type for each in message.fields if each.message_type])
     return any(each.full_name in _SENSITIVE for each in inside)
-
-
-@cache
-def _is_map(field: FieldDescriptor) -> bool:
-    return field.message_type is not None and field.message_type.GetOptions().map_entry
