@@ -6,7 +6,7 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.programs.exchanges import UNKNOWN
 from konik.api.programs.json_schema import has_keyword
-from konik.api.programs.notes import NOTES
+from konik.api.programs.notes import NOTES, Notes
 from konik.statemachine.context import Reader
 from konik.statemachine.plan import mask_tables
 from konik.statemachine.queries import schemas
@@ -64,7 +64,8 @@ def _unmasked_fields(reader: Reader, task: UserTaskRun, step: NodeRun) -> set[st
     except Rejection:
         return set()
     fields = {name for name, each in schema["properties"].items() if not has_keyword(schema, each, "x-masked")}
-    is_noted = NOTES in plan.programs.document or language >= _NOTES_SINCE
+    # Notes that were too large to store or to read are present, but empty.
+    is_noted = plan.programs.notes != Notes() if NOTES in plan.programs.document else language >= _NOTES_SINCE
     if table is None:  # No value that the code reads is masked.
         is_read = plan.programs.output_type(step.thread_spec_name, step.node_name) != UNKNOWN
         return fields if is_noted or is_read else set()

@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from typing import Annotated
 
 import pytest
+from pydantic import SecretStr
 
 from konik.api.pb.changes_pb2 import AwaitChangesRequest, PutSubscriptionRequest
 from konik.api.pb.forms_pb2 import GetFormRequest, ListAnswersRequest
@@ -13,6 +14,7 @@ from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, SaveUserTaskRunProgressRequest
 from konik.sdk import Var, ask, workflow
 from konik.sdk.admin.roles import ROLES
+from konik.sdk.compiler.codegen import notes
 from konik.statemachine.rejection import Code
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster
@@ -80,6 +82,52 @@ def test_a_caller_that_only_views_a_form_gets_no_masked_value():
     assert b"secret" not in read(cluster, "support", "AwaitChanges", requests["AwaitChanges"])
 
 
+@dataclass
+class Remark:
+    note: str
+
+
+@pytest.mark.filterwarnings("ignore:.*too large to store")
+@pytest.mark.parametrize(("form", "fits", "note"), [(Remark, True, "a"), (Reset, True, "a"), (Reset, False, "*****")])
+def test_an_ignored_answer_is_listed_only_if_its_masks_are_known(monkeypatch, form, fits, note):
+    if not fits:
+        monkeypatch.setattr(notes, "_CHARACTERS_MAX", 0)
+
+    @workflow
+    def ignores() -> None:
+        ask(form, group="credit")
+
+    cluster = Cluster(ignores)
+    assert cluster.forms(cluster.start(ignores.options(**RUN)))
+    (task,) = cluster.engine.get("ListUserTaskRuns", ListUserTaskRunRequest(wf_run_id=RUN), UserTaskRunList).results
+    results = {"note": {"str": "a"}} | ({"pin": {"str": "secret"}} if form is Reset else {})
+    request = CompleteUserTaskRunRequest(user_task_run_id=task.id, user_id="ada", results=results)
+    cluster.engine.call("CompleteUserTaskRun", request)
+    (found,) = cluster.answers().forms
+    assert found.values["note"] == note and "secret" not in found.values.values()
+
+
 def test_an_omitted_field_is_listed_with_its_default():
     (found,) = answered()[0].answers().forms
     assert found.values == {"note": "public", "pin": "*****", "delta": -5, "tags": []}
+
+
+@dataclass
+class Unlock:
+    note: str
+    tries: Annotated[int, Var(masked=True)] = 3
+    key: SecretStr = SecretStr("hunter2")
+
+
+def test_an_answer_can_leave_out_a_masked_field_with_a_plain_default():
+    @workflow
+    def unlock() -> int:
+        return ask(Unlock, group="credit").tries
+
+    run = (cluster := Cluster(unlock)).start(unlock.options(**RUN))
+    assert cluster.forms(run)
+    (form,) = cluster.engine.get("ListUserTaskRuns", ListUserTaskRunRequest(wf_run_id=RUN), UserTaskRunList).results
+    given = {"user_task_run_id": form.id, "user_id": "ada", "results": {"note": {"str": "a"}, "key": {"str": "b"}}}
+    cluster.engine.call("CompleteUserTaskRun", CompleteUserTaskRunRequest(**given))
+    assert run.result == 3
+    assert not any(each in unlock.compile().module for each in ("hunter2", b"hunter2".hex()))

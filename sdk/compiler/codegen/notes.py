@@ -2,7 +2,7 @@
 
 import json
 import warnings
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -10,9 +10,10 @@ import msgspec
 
 from konik.api.programs.exchanges import Key
 from konik.api.programs.notes import BLANK, NOTES, Note, Notes
+from konik.sdk.compiler.constructs.python.members import read_contents
 from konik.sdk.compiler.translation.module import Module
+from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.errors import TaskSignatureError, WorkflowError
-from konik.sdk.language.tasks import Task
 from konik.sdk.registration import declared_tasks
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values import schema
@@ -23,29 +24,21 @@ _CHARACTERS_MAX = 900_000
 """Notes never take a module beyond the cluster's limit."""
 
 
-def with_notes(
-    workflow: str,
-    text: str,
-    module: Module,
-    exchanged: Mapping[Key, Any],
-    tasks: Collection[Task[Any]],
-    read_contents: list[str],
-) -> str:
+def with_notes(workflow: str, text: str, exchanged: Mapping[Key, Any], to: Translator) -> str:
     """Adds the notes to the module's text, if there are any."""
-    if not (notes := msgspec.to_builtins(_notes(module, exchanged, tasks, read_contents))):
+    if not (notes := msgspec.to_builtins(_notes(exchanged, to))):
         return text
     extended = json.dumps(json.loads(text) | {NOTES: json.dumps(notes, separators=(",", ":"))})
     if len(extended) > _CHARACTERS_MAX:
-        if any(each.is_strict for each in tasks):
+        if any(each.is_strict for each in to.definitions.tasks.values()):
             raise WorkflowError(f"{workflow} is too large to store the types of its strict tasks. Split the workflow")
         warnings.warn(f"{workflow} is too large to store the descriptions and constraints of its types", stacklevel=1)
-        return text
+        return json.dumps(json.loads(text) | {NOTES: "{}"})  # Absent notes would say that no field is masked.
     return extended
 
 
-def _notes(
-    module: Module, exchanged: Mapping[Key, Any], tasks: Collection[Task[Any]], read_contents: list[str]
-) -> Notes:
+def _notes(exchanged: Mapping[Key, Any], to: Translator) -> Notes:
+    module, tasks = to.module, to.definitions.tasks.values()
     contents = Module()  # A further class in the workflow's own module would change its fingerprint.
     contents.class_ids |= module.class_ids
     reader, notes = NoteReader(contents.class_id), Notes(classes=contents.classes)
@@ -61,6 +54,6 @@ def _notes(
         with suppress(KeyError, TaskSignatureError, UnreadableAnnotation):
             result = schema.describe(task.returns, module.class_ids.__getitem__)
         notes.declarations[task.name] = declared_tasks.described(task, result, reader)
-    notes.read_contents = read_contents if notes.declarations else []
+    notes.read_contents = read_contents(to) if notes.declarations else []
     notes.records = without_blanks({id: reader.records.get(each, BLANK) for each, id in contents.class_ids.items()})
     return notes
