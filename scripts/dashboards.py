@@ -148,6 +148,16 @@ OVERVIEW = [
         "They fail unless they are rescued before their hold ends.",
     ),
     Panel(
+        "Workflows near a limit",
+        "percentunit",
+        {
+            "{{tenant}}/{{wf_spec}} {{resource}}": (
+                'max by (tenant, wf_spec, resource) (konik_workflow_usage_ratio{job=~"$job"})'
+            )
+        },
+        "Runs that have used more than half of their fuel, or of a value's size.",
+    ),
+    Panel(
         "Open forms",
         "none",
         {"{{tenant}}/{{form}}": f"topk(10, {backlog('sum', 'tenant, form', 'open_forms')})"},

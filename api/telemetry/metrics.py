@@ -93,6 +93,7 @@ FIGURES: Final[dict[str, str]] = {
     "oldest_open_form_timestamp_seconds": "When the oldest of those forms opened.",
     "backlogs_counted_timestamp_seconds": "When queues, limits, subscriptions and incidents were last counted, or 0.",
     "failing_task_attempts_total": "Attempts of the 100 tasks with the latest errors, since the first error of each.",
+    "workflow_usage_ratio": "The peak share of the fuel or value size limit, for an hour after a run used over half.",
     "status_changes_total": "WfRuns, TaskRuns and attempts that have changed their status, as applied here.",
     "certificate_expires_timestamp_seconds": "When a certificate that this node presents or trusts expires.",
     "machine_version": "The active state machine version.",

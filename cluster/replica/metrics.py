@@ -123,12 +123,14 @@ class ReplicaMetrics:
             for task, outcomes in self.services.machine.failing_tasks.outcomes.items()
             for outcome, count in outcomes.items()
         }
+        near_limits = self.services.machine.near_limits.shares(round(time.time() * 1000))
         labels = "purpose", "phase", "peer"
         running = {(each.purpose, each.phase, each.peer): each for each in self.store.copies.running}
         return {
             "apply_paths_total": Labelled(("method", "path", "reason"), paths),
             "status_changes_total": Labelled(("change",), {(change,): count for change, count in changes}),
             "failing_task_attempts_total": Labelled(("tenant", "task_def", "outcome"), attempts),
+            "workflow_usage_ratio": Labelled(("tenant", "wf_spec", "resource"), near_limits),
             "transfer_done_bytes": Labelled(labels, {key: each.done_bytes for key, each in running.items()}),
             "transfer_size_bytes": Labelled(labels, {key: each.total_bytes for key, each in running.items()}),
             "transfers_total": Labelled(("purpose", "phase", "outcome"), dict(self.store.copies.finished)),

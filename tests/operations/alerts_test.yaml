@@ -439,6 +439,16 @@ tests:
     promql_expr_test:
       - {expr: ALERTS, eval_time: 10m, exp_samples: []}
 
+  - name: a workflow near a limit raises one alert for all replicas
+    interval: 1m
+    input_series:
+      - {series: 'konik_workflow_usage_ratio{job="konik", node="n1", tenant="t", wf_spec="report", resource="fuel"}', values: '0.75x2'}
+      - {series: 'konik_workflow_usage_ratio{job="konik", node="n2", tenant="t", wf_spec="report", resource="fuel"}', values: '0.6x2'}
+    alert_rule_test:
+      - {alertname: KonikWorkflowNearLimit, eval_time: 1m, exp_alerts: [{exp_labels: {job: konik, severity: warning, tenant: t, wf_spec: report, resource: fuel}, exp_annotations: {
+          summary: "A run of report of tenant t has used 75% of the fuel limit.",
+          description: "Its runs will fail if their data keeps growing.", runbook: workflow-near-limit}}]}
+
   - name: alerts name the failing task, the refused method, the caller and the partition
     interval: 1m
     input_series:

@@ -137,6 +137,11 @@ def asks() -> None:
     ask(Vote, group="credit")
 
 
+@workflow
+def pads(width: int) -> str:
+    return " " * width
+
+
 @workflow(hold_failures=timedelta(hours=1))
 def divides(by: int) -> int:
     return 1 // by
@@ -149,7 +154,8 @@ def test_every_panel_shows_something_of_a_cluster_that_works(prometheus: tuple[C
     subprocess.run([konik, "backup", tmp_path / "backup", "--server", cluster.nodes[0].client], check=True)
     with SyncClient(cluster.addresses) as own:
         own.subscribe("unread")
-        own.deploy(queues_up, divides, asks)
+        own.deploy(queues_up, divides, asks, pads)
+        own.start(pads, 600_000)
         own.start(asks)
         own.start(divides, 0)
         for _ in range(2):

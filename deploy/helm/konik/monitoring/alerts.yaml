@@ -209,6 +209,13 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the attempts {{ with $labels.task_def }}of {{ . }} of tenant {{ $labels.tenant }}{{ else }}in cluster {{ $labels.job }}{{ end }} fail."
           description: They raise errors or time out. `konik incidents list` shows the errors.
           runbook: failing-tasks
+      - alert: KonikWorkflowNearLimit
+        expr: max by (namespace, job, tenant, wf_spec, resource) (konik_workflow_usage_ratio) > 0.5
+        labels: {severity: warning}
+        annotations:
+          summary: "A run of {{ $labels.wf_spec }} of tenant {{ $labels.tenant }} has used {{ $value | humanizePercentage }} of the {{ $labels.resource }} limit."
+          description: Its runs will fail if their data keeps growing.
+          runbook: workflow-near-limit
       - alert: KonikLimitBacklog
         expr: >-
           time() - min by (namespace, job, tenant, limit)

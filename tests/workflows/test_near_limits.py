@@ -1,0 +1,91 @@
+"""Ordinary code over thousands of records fits the fuel limit, and a metric shows the workflows that near a limit."""
+
+from dataclasses import dataclass
+from datetime import date
+from decimal import Decimal
+
+import pytest
+
+from konik.sdk import task, workflow
+from konik.statemachine.near_limits import KEPT_MS, SERIES_MAX, NearLimits
+from konik.testing import Cluster
+
+
+@dataclass
+class Row:
+    id: int
+    customer: str
+    amount: Decimal
+    due: date
+
+
+@task
+def load(n: int) -> list[Row]:
+    return [Row(i, f"c{i % 101}", Decimal(i * 31 % 997), date(2030, 1, 1 + i % 28)) for i in range(n)]
+
+
+@task
+def resize(text: str, size: int) -> str:
+    return "a" * size
+
+
+@workflow
+def ordered(n: int) -> int:
+    return len(sorted(load(n), key=lambda r: (r.due, r.amount)))
+
+
+@workflow
+def report(n: int) -> int:
+    return "".join(f"{r.id},{r.customer},{r.amount:.2f},{r.due.isoformat()}\n" for r in load(n)).count("\n")
+
+
+@workflow
+def skipping(n: int) -> int:
+    for row in load(n):
+        if row.id == n - 1:
+            resize(row.customer, 0)
+    return n
+
+
+@workflow
+def distinct(n: int) -> int:
+    seen = []
+    for row in load(n):
+        if row.id not in seen:
+            seen.append(row.id)
+    return len(seen)
+
+
+@workflow
+def passes(given: str, argument: int, result: int) -> None:
+    resize("a" * argument, result)
+
+
+def shares(cluster):
+    return cluster.engine.machine.near_limits.shares(cluster.engine.now_ms)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("flow", [ordered, report, skipping, distinct], ids=lambda flow: flow.name)
+def test_8000_records_fit_and_show_in_the_metric(flow):
+    cluster = Cluster(flow)
+    assert cluster.start(flow, 8000).result == 8000
+    assert 0.5 < shares(cluster)["default", flow.name, "fuel"] < 1
+
+
+@pytest.mark.parametrize("sizes", [(780_000, 0, 0), (0, 780_000, 0), (0, 0, 780_000), (500_000,) * 3])
+def test_a_value_of_more_than_half_the_limit_shows_in_the_metric(sizes):
+    cluster = Cluster(passes)
+    assert cluster.start(passes, "a" * sizes[0], *sizes[1:]).result is None
+    expected = {("default", "passes", "value_size"): 0.75} if 0 in sizes else {}
+    assert shares(cluster) == pytest.approx(expected, abs=0.01)
+
+
+def test_the_metric_keeps_the_peaks_of_the_latest_workflows_for_an_hour():
+    near = NearLimits()
+    near.note("t", "w", "fuel", 900_000, 0)
+    near.note("t", "w", "fuel", 600_000, 1)
+    assert (near.shares(KEPT_MS), near.shares(KEPT_MS + 1)) == ({("t", "w", "fuel"): 0.9}, {})
+    for number in range(SERIES_MAX):
+        near.note("t", str(number), "fuel", 600_000, 2)
+    assert list(near.shares(2).values()) == [0.6] * SERIES_MAX
