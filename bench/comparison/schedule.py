@@ -70,6 +70,7 @@ class Part(StrEnum):
     LIMITS = "limits"
     JOBS = "jobs"
     WORKERS = "workers"
+    PAUSES = "pauses"
     INSTRUCTIONS = "instructions"
     GENERAL_PATH = "general-path"
     FAN_OUTS = "fan-outs"
@@ -118,6 +119,8 @@ class Results:
     """By `Mode`."""
     features: dict[str, list[float]] = field(default_factory=dict)
     """Server CPU per task in ms, by the variant of `changes` or `limits`."""
+    pauses_ms: dict[Subject, list[dict[str, float]]] = field(default_factory=dict)
+    """The longest entry of a workflow that uses all its fuel, by what it computes."""
     sizes: list[Series] = field(default_factory=list)
     warm_up: list[Window] = field(default_factory=list)
     key_writes: dict[Subject, list[float]] = field(default_factory=dict)
@@ -156,6 +159,7 @@ async def compare(settings: Settings, progress: Progress) -> Results:
         found.features.update(await _features(settings, progress))
     found.job_cpu_ms.update(await run(Part.JOBS, VERSIONS, rounds, _jobs))
     found.worker_cpu_ms.update(await run(Part.WORKERS, VERSIONS, rounds, _workers))
+    found.pauses_ms.update(await run(Part.PAUSES, VERSIONS, rounds, _pauses))
     found.key_writes.update(await run(Part.INSTRUCTIONS, VERSIONS, 1, _key_writes))
     if Part.INSTRUCTIONS in parts:
         await _count_instructions(settings, found, progress)
@@ -261,6 +265,10 @@ async def _count_instructions(settings: Settings, found: Results, progress: Prog
     except ExceptionGroup as errors:
         raise errors.exceptions[0] from None
     progress.update(bar, completed=settings.long_rounds)
+
+
+async def _pauses(settings: Settings, subject: Subject) -> dict[str, float]:
+    return dict(json.loads(await _output(_python(subject, settings), settings.programs / "longest_pauses.py")))
 
 
 async def _key_writes(settings: Settings, subject: Subject) -> float:

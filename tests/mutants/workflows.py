@@ -54,4 +54,18 @@ MUTANTS = (
         "if text.lines:",
         "workflows/test_loaded_source.py::test_each_workflow_keeps_its_code_across_a_reload",
     ),
+    Mutant(
+        "a search gives Python's result after an item was removed",
+        "konik.statemachine.programs.operations.containers",
+        "meter.drop_index(target)",
+        "pass",
+        "unit/statemachine/programs/test_fuel.py::test_a_search_sees_every_change_of_its_list",
+    ),
+    Mutant(
+        "masked stays masked: in a workflow that is too large for its notes",
+        "konik.statemachine.queries.form_masks",
+        "plan.programs.notes != Notes()",
+        "True",
+        "workflows/test_form_masks.py::test_an_ignored_answer_is_listed_only_if_its_masks_are_known",
+    ),
 )

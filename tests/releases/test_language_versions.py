@@ -7,7 +7,7 @@ import pytest
 
 from konik.sdk import InvalidArgument, SyncClient, WorkflowError, workflow
 from konik.sdk.registration.specs import latest_version
-from konik.sdk.resources.machine_version import USUAL_LANGUAGE, language_of
+from konik.sdk.resources.machine_version import LANGUAGE, language_of
 from konik.statemachine.version import KNOWN
 from tests.polling import eventually
 from tests.processes.callers import assert_states_agree
@@ -92,10 +92,10 @@ def test_a_language_version_is_refused_until_the_last_node_is_upgraded(tmp_path)
         with SyncClient(cluster.addresses) as client:
             client.register(summary)
             spec = current(client, "summary")
-            assert (spec.id.revision, language_of(spec.module)) == (0, USUAL_LANGUAGE)
+            assert (spec.id.revision, language_of(spec.module)) == (0, LANGUAGE)
             assert client.start(summary, ["b", "a", "b"], "beef").result(timeout=SECONDS_MAX) == (["b", "a"], 2)
         assert shown() == (0, "refused")
-        assert f"Its language version changes from 2 to {USUAL_LANGUAGE}" in konik(new, "deploy", program.__file__)
+        assert f"Its language version changes from 2 to {LANGUAGE}" in konik(new, "deploy", program.__file__)
         assert shown() == (1, "None")
         konik(new, "rollback", "shows")
         assert shown() == (2, "refused")

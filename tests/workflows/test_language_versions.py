@@ -13,7 +13,7 @@ from konik.sdk import InvalidArgument, WorkflowError, sleep, task, workflow
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import fingerprints
 from konik.sdk.resources import machine_version
-from konik.sdk.resources.machine_version import USUAL_LANGUAGE, language_of, with_language
+from konik.sdk.resources.machine_version import LANGUAGE, language_of, with_language
 from konik.sdk.workflow_function import with_children
 from konik.statemachine import version
 from konik.statemachine.programs.language import FIRST
@@ -107,14 +107,14 @@ def test_a_deploy_of_unchanged_code_moves_new_runs_to_the_newest_language_versio
     assert (outcome(upgraded), outcome(upgraded, live)) == (IN_3, IN_2)
 
 
-@pytest.mark.parametrize("earlier", range(FIRST, USUAL_LANGUAGE))
+@pytest.mark.parametrize("earlier", range(FIRST, LANGUAGE))
 def test_an_older_cluster_gets_its_own_language_version_until_a_deploy_after_its_upgrade(earlier):
     cluster = cluster_of_version(earlier)
     cluster.deploy(reads)
     activate(cluster, version.KNOWN)
     assert (restart(cluster), current(cluster)) == (0, (0, earlier))
     cluster.deploy(reads)
-    assert current(cluster) == (1, USUAL_LANGUAGE)
+    assert current(cluster) == (1, LANGUAGE)
 
 
 def test_a_rollback_restores_the_language_version_and_a_restart_keeps_it(upgraded):

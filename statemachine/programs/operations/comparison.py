@@ -310,13 +310,13 @@ def find_indexed(meter: Meter, sequence: Sequence, item: Value, item_cost: int =
 
     It indexes only the items that a plain search would compare, so it never loads more pages or costs more fuel.
     """
-    items, kind = sequence.items, type(item)
+    items, kind, wanted = sequence.items, type(item), _token(item)
     index = meter.search_indexes.get(sequence)
     if index is None or index.kind is not kind:
         index = meter.search_indexes[sequence] = SearchIndex(kind)
     elif index.size:
         meter.spend(3 + item_cost)
-        if (found := index.positions.get(_token(item))) is not None:
+        if (found := index.positions.get(wanted)) is not None:
             return found
     for position in range(index.size, len(items)):
         candidate = items[position]
@@ -324,7 +324,7 @@ def find_indexed(meter: Meter, sequence: Sequence, item: Value, item_cost: int =
             meter.spend(3 + item_cost)
             index.positions.setdefault(token, position)
             index.size += 1
-            if candidate == item:
+            if token == wanted:
                 return position
         else:
             meter.spend(item_cost)

@@ -1,0 +1,157 @@
+"""Measures the longest log entry of workflows that use all their fuel on the slowest operands of one operation.
+
+`make benchmark` also runs this file with the last release's interpreter, so it may use only what that release has.
+Add a case for each charge that you lower.
+"""
+
+import gc
+import json
+import sys
+import time
+from dataclasses import dataclass, make_dataclass
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+from enum import Enum
+from uuid import UUID
+
+from konik.sdk import RunFailed, task, workflow
+from konik.testing import Cluster
+
+CASES = {}
+
+
+def case(function):
+    CASES[function.__name__.replace("_", " ")] = workflow(function)
+
+
+def sorting(name, kind, make):
+    @task
+    def load() -> list[kind]:
+        return [make(i * 7919 % 8009) for i in range(8000)]
+
+    @workflow
+    def flow() -> None:
+        items = list(load())
+        while True:
+            sorted(items)
+
+    CASES[f"sorting {name}"] = flow
+
+
+def changing(name, kind, value):
+    """The commit stores each field of a changed record. Four results are about as much as stays packed."""
+
+    wide = make_dataclass("Wide", [("n", int), *((letter, kind) for letter in "abcdefghijklm")])
+
+    @task
+    def load() -> list[wide]:
+        return [wide(0, *[value] * 13)] * min(3500, 70_000 // (len(str(value)) + 9))
+
+    @workflow
+    def flow() -> None:
+        results = [load() for _ in range(4)]
+        while True:
+            for rows in results:
+                for row in rows:
+                    row.n = 1
+
+    CASES[f"changing records of {name}"] = flow
+
+
+def formatting(name, value):
+    @workflow
+    def flow() -> None:
+        x = value
+        while True:
+            _ = f"{x:.9}{x:.9}{x:.9}{x:.9}{x:,}{x:,}{x:,}{x:,}"
+
+    CASES[f"formatting {name}"] = flow
+
+
+class Colour(Enum):
+    RED = "r"
+
+
+@dataclass
+class Box:
+    n: int
+
+
+sorting("Decimals", Decimal, lambda i: Decimal(f"{'9' * 40}.{i:030}{'0' * (i % 10)}"))
+sorting("dates", date, lambda i: date.fromordinal(1 + i))
+changing("ints", int, 1)
+changing("Decimals", Decimal, Decimal("1.5"))
+changing("dates", date, date(2030, 1, 1))
+changing("datetimes", datetime, datetime(2030, 1, 1, tzinfo=timezone(timedelta(hours=1))))
+changing("UUIDs", UUID, UUID(int=2**127))
+changing("enums", Colour, Colour.RED)
+formatting("floats", 1.2345678901234567e-29)
+formatting("Decimals", Decimal("1.5"))
+
+
+@case
+def formatting_ints() -> None:
+    x = 1
+    while True:
+        _ = f"{x}{x}{x}{x}{x}{x}{x}{x}"
+
+
+@case
+def formatting_strings() -> None:
+    x = ""
+    while True:
+        _ = f"{x}{x}{x}{x}{x}{x}{x}{x}"
+
+
+@case
+def reading_fields() -> None:
+    x = Box(1)
+    while True:
+        _ = (x.n, x.n, x.n, x.n, x.n, x.n, x.n, x.n)[-1]
+
+
+@case
+def sorting_by_tuples() -> None:
+    items = [i * 7919 % 3001 for i in range(3000)]
+    while True:
+        sorted(items, key=lambda i: (i,))
+
+
+@case
+def searching_an_unchanged_list() -> None:
+    items, x = [UUID(int=2**127 + i) for i in range(999)], UUID(int=2**126)
+    while True:
+        _ = x in items or x in items or x in items or x in items
+
+
+@case
+def searching_a_changing_list() -> None:
+    items = [UUID(int=2**127 + i) for i in range(999)]
+    while True:
+        items[0] = items[0]
+        items.index(items[-1])
+
+
+def longest_ms(flow):
+    cluster, longest = Cluster(flow), 0.0
+    apply = cluster.engine.apply
+
+    def timed(*commands, **options):
+        nonlocal longest
+        start = time.thread_time()
+        results = apply(*commands, **options)
+        longest = max(longest, time.thread_time() - start)
+        return results
+
+    cluster.engine.apply = timed
+    gc.collect()
+    try:
+        _ = cluster.start(flow).result
+    except RunFailed as error:
+        assert "fuel limit" in str(error), error
+    return 1000 * longest
+
+
+if __name__ == "__main__":
+    gc.freeze()
+    print(json.dumps({name: longest_ms(CASES[name]) for name in sys.argv[1:] or CASES}))
