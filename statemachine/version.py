@@ -407,6 +407,8 @@ RANKED_FORMS: Final = Change(6)
 """Open forms are indexed by their due time, and answered forms by their time, workflow and person."""
 FORM_OPTIONS: Final = Change(6)
 """The forms of a `@workflow` run record their due times. Programs can read who started and answered."""
+ATTRIBUTE_TESTS: Final = Change(6)
+"""Programs can test whether a value has an attribute."""
 PEOPLE: Final = Change(6)
 """Commands carry groups, which can have ACLs. ANSWER, REASSIGN and VIEW can be granted. Forms record their callers."""
 UNREAD_OUTPUTS: Final = Change(6)

@@ -43,7 +43,7 @@ FUNCTIONS = _table("""
     math.isclose(abs_tol,rel_tol) math.isfinite math.isinf math.isnan math.isqrt math.lcm math.log math.log10 math.log2
     math.pow math.prod(start) math.sqrt math.trunc random.choice random.randint random.random random.randrange
     random.sample(k) random.shuffle random.uniform time.time uuid.UUID(hex,int) uuid.uuid4
-    konik.answered konik.started_by
+    konik.answered konik.has_own konik.started_by
 """)
 
 METHODS = _table("""
@@ -103,6 +103,7 @@ SINCE = {
     "dict.fromkeys()": 3,
     ".tzname()": 3,
     "konik.answered()": 6,
+    "konik.has_own()": 6,
     "konik.started_by()": 6,
     **{f"{name}()": 3 for name in EXTENSIONS},
     NAMESAKES: 3,

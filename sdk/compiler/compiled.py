@@ -25,7 +25,7 @@ from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef, Work
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import dump
 from konik.sdk.compiler import catalog, ir
-from konik.sdk.compiler.checks import sent_values
+from konik.sdk.compiler.checks import doubtful_operations, sent_values
 from konik.sdk.compiler.checks.identity import Identities
 from konik.sdk.compiler.checks.shared_state.write_guards import add_guards
 from konik.sdk.compiler.codegen import decimals, graph
@@ -46,7 +46,7 @@ from konik.sdk.compiler.ir import Place, Thread, Variable
 from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
 from konik.sdk.compiler.target import CURRENT, Feature, Target
 from konik.sdk.compiler.translation import zones
-from konik.sdk.compiler.translation.children import Traits, compiling, descendants, is_for_parent
+from konik.sdk.compiler.translation.children import Traits, compiling, descendants, is_for_parent, refusals_below
 from konik.sdk.compiler.translation.libraries import refusing_at_users_line
 from konik.sdk.compiler.translation.masking import holds_mask
 from konik.sdk.compiler.translation.module import Module, content_type, unique
@@ -106,6 +106,8 @@ class Compiled:
     """Whether its body is empty, so that it stands for a workflow that another codebase deploys."""
     declared_children: frozenset[str]
     """The names of the children that are declarations."""
+    warnings: list[tuple[str, int, str]]
+    """Each after its file and line."""
     target: Target
     compile_for: "Callable[[Target], Compiled | None]" = lambda _: None
     """Compiles the same source for another target, once. It returns None if that target refuses the workflow."""
@@ -149,15 +151,19 @@ def compiled(
         return None
 
     try:
-        return compile_with(CURRENT, omissions := Omissions())
+        result = compile_with(CURRENT, omissions := Omissions())
     except WorkflowSyntaxError as refusal:
-        if (released := compile_for(Target(attempts.LAST_RELEASE))) is not None:
-            message = f"{name} is compiled as in Konik 0.5.0, without later corrections: {refusal.msg}"
-            warnings.warn_explicit(message, UserWarning, refusal.filename or source.file, refusal.lineno or 1)
-            return released
-        if not is_for_parent():
-            add_refusals(refusal, further_refusals(refusal, omissions, partial(compile_with, CURRENT, omissions)))
-        raise
+        if (released := compile_for(Target(attempts.LAST_RELEASE))) is None:
+            if not is_for_parent():
+                add_refusals(refusal, further_refusals(refusal, omissions, partial(compile_with, CURRENT, omissions)))
+                add_refusals(refusal, refusals_below(function, omissions.children))
+            raise
+        result, message = released, f"{refusal.msg}. Until then it is compiled as in Konik 0.5.0"
+        result.warnings.append((refusal.filename or source.file, refusal.lineno or 1, message))
+    with _refusing_crashes(source):
+        for file, line, message in result.warnings:
+            warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
+    return result
 
 
 @contextmanager
@@ -166,17 +172,11 @@ def _refusing_crashes(source: Source) -> Generator[None]:
         yield
     except WorkflowError:
         raise
-    except Crash as crash:
-        raise crash.source.error(crash.node, _crashed(crash.__cause__)) from crash.__cause__
     except Exception as error:
-        raise source.error(source.tree, _crashed(error)) from error
-
-
-def _crashed(error: BaseException | None) -> str:
-    return (
-        f"compiling this raised {''.join(traceback.format_exception_only(error)).strip()}. Move the code into a @task. "
-        "If none of your objects has raised that, please report it as a bug of the compiler"
-    )
+        crash, cause = (error, error.__cause__) if isinstance(error, Crash) else (Crash(source, source.tree), error)
+        problem = f"compiling this raised {''.join(traceback.format_exception_only(cause)).strip()}"
+        advice = "If none of your objects has raised that, please report it as a bug of the compiler"
+        raise crash.source.error(crash.node, f"{problem}. Move the code into a @task. {advice}") from cause
 
 
 def compile_source(
@@ -192,9 +192,8 @@ def compile_source(
     to = _translate(source, deadline, omissions, target)
     inputs, has_declarations = to.inputs, target.has(Feature.DECLARATIONS)
     add_guards(to)
-    has_masked_content = any(
-        map(holds_mask, [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)])
-    )
+    errors = [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)]
+    has_masked_content = any(map(holds_mask, errors))
 
     def fails_masked(step: ir.Step) -> bool:
         task = to.definitions.tasks.get(step.node.task.task_def_id.name)
@@ -206,28 +205,24 @@ def compile_source(
         return has_masked_content or any(x.can_fail_masked or (x.is_declaration and has_declarations) for x in below)
 
     to.masking.solve(to.threads, to.module, fails_masked)
-    sent_values.check(source, to, inputs)
-    for file, line, message in sorted(to.warnings) if target == CURRENT and not omissions else ():
-        warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
-    assembler = Assembler(to, inputs)
+    sent_values.check(source, to)
+    doubtful_operations.check(to)
+    assembler = Assembler(to)
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
     found = to.definitions
     constants = constant_lines([source, *found.sources], request, found)
     request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))
     # Last, so that the number and the paths disclose no constant.
-    module = zones.with_zones(_with_locals(_with_exceptions(request.module, to), to, inputs), assembler.zones)
-    if assembler.has_masks or to.masking.declared:
-        module = json.dumps(json.loads(module) | {MASKS: mask_table(to, inputs, assembler.programs)})
-    if factories := factory_digests(to.module):
-        module = json.dumps(json.loads(module) | factories)
+    module = _with(request.module, {EXCEPTIONS: _exceptions(to), LOCALS: _locals(to)})
+    module = zones.with_zones(module, assembler.zones)
+    masks = mask_table(to, assembler.programs) if assembler.has_masks or to.masking.declared else None
+    module = _with(module, {MASKS: masks, **factory_digests(to.module)})
     exchanged = _exchanged(_annotations(source, omissions), to)
-    module = with_notes(name, module, to.module, exchanged, found.tasks.values(), members.read_contents(to))
+    module = with_notes(name, module, exchanged, to)
     if any(each.is_strict for each in found.tasks.values()):
         assembler.needs["strict=True"] = DECLARED_RESULTS
-    if to.restarts:
-        module = json.dumps(json.loads(module) | {RESTARTS: restart_digests(to, inputs, request)})
-    request.module = with_language(module, LANGUAGE)
+    request.module = with_language(_with(module, {RESTARTS: to.restarts and restart_digests(to, request)}), LANGUAGE)
     is_declaration = declares_workflow(source.function)
     return Compiled(
         request,
@@ -240,15 +235,12 @@ def compile_source(
         children=list(found.children.values()),
         exchanged=exchanged,
         places=assembler.places,
-        traits=Traits(
-            frozenset(to.module.exception_names),
-            has_masked_content or assembler.has_masks,
-            is_declaration,
-        ),
+        traits=Traits(frozenset(to.module.exception_names), has_masked_content or assembler.has_masks, is_declaration),
         needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if to.module.qualified else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
         is_declaration=is_declaration,
         target=target,
+        warnings=sorted(to.warnings),
         declared_children=frozenset(name for name, each in found.children.items() if declares_workflow(each.function)),
     )
 
@@ -358,32 +350,32 @@ def _translate_workflow(source: Source, deadline: timedelta | None, hints: Mappi
     members.resolve(to)
 
 
-def _with_exceptions(module: str, to: Translator) -> str:
-    """Adds the paths of the exception classes. They are no part of the fingerprint, because a class may move."""
+def _with(module: str, tables: Mapping[str, object]) -> str:
+    """Adds the tables that are not empty."""
+    return json.dumps(json.loads(module) | {key: table for key, table in tables.items() if table})
+
+
+def _exceptions(to: Translator) -> Mapping[str, object]:
+    """The paths of the exception classes. They are no part of the fingerprint, because a class may move."""
     own = to.module.exception_names
-    if not own:
-        return module
     plain = {path.rpartition(".")[2] for path in own if not path.startswith(STANDARD)}
     children = descendants(to.definitions.children.values(), to.target.release) if plain else ()
     below = {path for each in children for path in each.exception_paths if path not in own}
-    table = {
-        "paths": {name: path for path, name in own.items()},
-        "others": sorted(path for path in below if path.rpartition(".")[2] in plain),
-    }
-    return json.dumps(json.loads(module) | {EXCEPTIONS: table})
+    others = sorted(path for path in below if path.rpartition(".")[2] in plain)
+    return {"paths": {name: path for path, name in own.items()}, "others": others} if own else {}
 
 
-def _with_locals(module: str, to: Translator, inputs: Container[Variable]) -> str:
-    """Adds the types as which the cluster reads an operator's values. They are no part of the fingerprint.
+def _locals(to: Translator) -> dict[str, Any]:
+    """The types as which the cluster reads an operator's values. They are no part of the fingerprint.
 
     A type that names a class outside the module is left out, because adding the class would change the fingerprint.
     """
     types: dict[str, Any] = {}
     for variable in to.threads[0].variables:
-        if variable.type is not None and variable not in inputs:
+        if variable.type is not None and variable not in to.inputs:
             with suppress(TaskSignatureError, KeyError):
                 types[variable.name] = schema.describe(variable.type, to.module.class_ids.__getitem__)
-    return json.dumps(json.loads(module) | {LOCALS: types}) if types else module
+    return types
 
 
 def _annotations(source: Source, omissions: Omissions) -> dict[str, Any]:
@@ -414,7 +406,7 @@ STATEMENT_CHARACTERS_MAX = 300
 
 
 class Assembler:
-    def __init__(self, to: Translator, inputs: dict[Variable, inspect.Parameter]) -> None:
+    def __init__(self, to: Translator) -> None:
         self.places: dict[str, str] = {}
         self.needs: dict[str, int] = {}
         self.has_masks = False
@@ -423,7 +415,7 @@ class Assembler:
         """The code of each graph node, by the names of its thread and the node."""
         self.zones: set[str] = set()
         """The keys of the time zones whose rules the programs need."""
-        self._to, self._inputs = to, inputs
+        self._to, self._inputs = to, to.inputs
         self._tree = to.context.calls[0].tree
         self._has_decimals = False
         self._used = defaultdict[Thread, set[str]](set)
@@ -440,38 +432,20 @@ class Assembler:
             hidden = (self._used[thread] | thread.forgotten) - {each.name for each in thread.variables}
             spec.temporaries.extend(sorted(hidden))
         request.thread_specs[threads[0].name].interrupt_defs.extend(self._to.interrupts)
-        self.needs |= dict.fromkeys(sorted(self._to.needs), 3)
-        if self._to.has_wide_child_ids:
-            self.needs["a child's id with punctuation"] = 5
-        if self._to.definitions.limits:
-            self.needs["a Limit"] = 3
-        if any(each.concurrent for each in self._to.interrupts):
-            self.needs["@interrupt(pauses=False)"] = 3
-        if any(each.drops_earlier for each in self._to.interrupts):
-            self.needs["before_run=False"] = 4
+        self.needs |= sorted(self._to.needs.items())
         types = {each.name: self._to.describe(each.type, parameter_at(self._tree, each.name)) for each in self._inputs}
-        module = self._to.module
-        parts: dict[str, walker.Code] = {
-            "classes": module.classes,
-            "functions": module.functions,
-            "variables": types,
-            "inputs": list(types),
-        }
-        request.module = self._module_json(parts)
-        if module.target.has(Feature.CORRECTIONS) and (context := self._decimal_context()):
-            request.module = self._module_json(parts | context)
+        module, context = self._to.module, decimal.getcontext()
+        parts: dict[str, walker.Code] = {"classes": module.classes, "functions": module.functions, "variables": types}
+        parts["inputs"] = list(types)
+        request.module = self._json(parts, [])
+        if self._has_decimals and module.target.has(Feature.CORRECTIONS):
+            if not context.capitals:
+                problem = "the decimal context has capitals=0, but a workflow always writes exponents as `E`"
+                raise self._to.refuse(self._tree, f"{problem}. Leave capitals at 1")
+            if described := decimals.described(context):
+                request.module = self._json(parts := parts | {"decimal": described}, [])
+        self.needs |= {each: catalog.SINCE[each] for each in catalog.features_of_module(parts)}
         return request
-
-    def _decimal_context(self) -> dict[str, Any]:
-        context = decimal.getcontext()
-        if self._has_decimals and not context.capitals:
-            raise self._to.refuse(
-                self._tree,
-                "the decimal context has capitals=0, but a workflow always writes exponents as `E`. Leave "
-                "capitals at 1",
-            )
-        described = decimals.described(context) if self._has_decimals else None
-        return {} if described is None else {"decimal": described}
 
     def _name_variables(self) -> None:
         """A WfSpec declares each name once, so a name that two threads use gets a number in the later one."""
@@ -507,6 +481,9 @@ class Assembler:
         is_masked = self._to.masking.is_masked
         if thread.deadline is not None:
             spec.deadline.program = self._json(tree.Encode(thread.deadline, "datetime"), [])
+        if thread.awaited is not None:
+            spec.awaited.program = self._json(tree.Encode(thread.awaited, "bool"), [])
+            self.needs["a rescuable asyncio task"] = 6
         for name, each in graph.nodes_of(thread).items():
             node, places = each.node, [each.place] if each.place else []
             self.programs[f"{thread.name}/{name}"] = each.program or [argument.code for argument in each.arguments]
@@ -539,10 +516,6 @@ class Assembler:
             self.has_masks |= node.nop.masked or any(argument.field.masked for argument in each.arguments)
             node.places.extend(f"{PurePath(place.file).name}:{place.line}" for place in places)
             spec.nodes[name].CopyFrom(node)
-
-    def _module_json(self, module: Mapping[str, walker.Code]) -> str:
-        self.needs |= {each: catalog.SINCE[each] for each in catalog.features_of_module(module)}
-        return self._json(module, [])
 
     def _json(self, code: walker.Code, places: list[Place]) -> str:
         """A program names places by their index in `places`, so that its text does not change when lines move."""

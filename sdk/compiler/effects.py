@@ -70,19 +70,17 @@ def _stores(target: tree.Node) -> list[Mutation]:
             return []
 
 
-def may_mutate(code: walker.Code, functions: Functions) -> bool:
-    """Whether the code can change an object in place. `functions` are those of the module."""
+def _nodes_with_calls(code: walker.Code, functions: Functions) -> Iterator[tree.Node]:
     for node in walker.walk(code):
-        match node:
-            case tree.FunctionCall(id) if id in functions:
-                if may_mutate(functions[id].body, functions):
-                    return True
-            case tree.MethodCall(_, name) if name not in catalog.METHODS:
-                return True  # The class of the value selects the method.
-            case _:
-                if mutations_of(node):
-                    return True
-    return False
+        yield node
+        if isinstance(node, tree.FunctionCall) and node.function_id in functions:
+            yield from _nodes_with_calls(functions[node.function_id].body, functions)
+
+
+def may_mutate(code: walker.Code, functions: Functions) -> bool:
+    """Whether the code can change an object in place. Any method of the user's can: the value's class selects it."""
+    nodes = _nodes_with_calls(code, functions)
+    return any(mutations_of(x) or (isinstance(x, tree.MethodCall) and x.name not in catalog.METHODS) for x in nodes)
 
 
 def has_effects(code: walker.Code, functions: Functions) -> bool:
@@ -94,12 +92,5 @@ def has_effects(code: walker.Code, functions: Functions) -> bool:
 
 def draws(code: walker.Code, functions: Functions) -> bool:
     """Whether the code can draw a random value."""
-    for node in walker.walk(code):
-        match node:
-            case tree.BuiltInCall(name) if name.startswith(("random.", "uuid.uuid4")):
-                return True
-            case tree.FunctionCall(id) if id in functions and draws(functions[id].body, functions):
-                return True
-            case _:
-                pass
-    return False
+    calls = (each for each in _nodes_with_calls(code, functions) if isinstance(each, tree.BuiltInCall))
+    return any(each.name.startswith(("random.", "uuid.uuid4")) for each in calls)

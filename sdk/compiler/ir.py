@@ -32,6 +32,8 @@ class Thread:
     has_steps: bool = False
     deadline: "Variable | None" = None
     """The variable with the workflow's `deadline=`."""
+    awaited: Expression = None
+    """For an asyncio task: the condition until which it stays at a failed step."""
     undo_stack: "Variable | None" = None
     """The list of the compensations that are due if the thread fails. None if it can have none."""
     compensations: dict[str, Any] = field(default_factory=dict)
@@ -287,6 +289,15 @@ def is_lazy(code: Expression) -> bool:
             return True
         case tree.BuiltInCall("enumerate" | "zip" | "iter", arguments):
             return any(map(is_lazy, arguments))
+        case _:
+            return False
+
+
+def is_class(code: walker.Code) -> bool:
+    """Whether the expression is `type(x)` or `x.__class__`."""
+    match code:
+        case tree.BuiltInCall("type") | tree.Attribute(_, "__class__"):
+            return True
         case _:
             return False
 

@@ -20,6 +20,7 @@ from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import SourceText
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
+from konik.sdk.lazy_imports import globals_of
 from konik.sdk.source_files import Definition, definitions_of
 
 
@@ -67,7 +68,8 @@ def source_of(function: FunctionType) -> Source:
     lines, found = definitions_of(function)
     if len(found) != 1:
         raise WorkflowError(f"{name} has no source that can be read. Define it with `def`, in a file")
-    outside = {**vars(builtins), **function.__globals__}
+    used = (each.id for each in ast.walk(found[0]) if isinstance(each, ast.Name))
+    outside = {**vars(builtins), **globals_of(function, used)}
     for free, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
         with suppress(ValueError):  # the enclosing function has not assigned it yet
             outside[free] = cell.cell_contents
@@ -140,6 +142,13 @@ def bindings_of(nodes: Iterable[ast.AST]) -> Counter[str]:
                 pass
         pending += reversed(children)
     return Counter({name: count for name, count in bound.items() if name not in outer})
+
+
+def reads(node: ast.AST, name: str) -> bool:
+    """Whether the node itself reads the name. `name += …` does, although its syntax node is only a target."""
+    if isinstance(node, ast.AugAssign):
+        return isinstance(node.target, ast.Name) and node.target.id == name
+    return isinstance(node, ast.Name) and node.id == name and isinstance(node.ctx, ast.Load)
 
 
 def heading_of(statement: ast.stmt) -> str:

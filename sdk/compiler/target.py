@@ -24,7 +24,13 @@ class Feature(enum.Enum):
     CHECKED_CHILD_IDS = 5, "a child's id of the wrong type raises InvalidChildId"
     ASYNCIO_WRITES = 5, "an update that asyncio would lose too has no guard"
     EMPTY_CALL_LISTS = 5, "an empty list of calls is false"
+    LONG_CALL_LISTS = 6, "a list of calls is made and gathered in portions, each with new fuel"
     DIRECT_AWAITS = 6, "`await order.ship()` makes no coroutine object, even if the workflow has others"
+    DEFERRED_FAILURES = 6, "a failed asyncio task stays at its step until it is awaited"
+    LATE_TASK_SCOPES = 6, "the steps before create_task() stay in their thread, also inside `if` and `try`"
+    REFLECTION = 6, "getattr() and hasattr() with a constant name"
+    LOGGED_CLASSES = 6, "a log line can show `type(value)`"
+    MASKED_FORM_DEFAULTS = 6, "an answer can leave out a masked field that has a default"
 
 
 class Target(NamedTuple):

@@ -7,6 +7,7 @@ from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
 from konik.sdk.language.limits import Limit, Permit, permits_of
+from konik.sdk.lazy_imports import globals_of
 from konik.sdk.released_bytecode import all_names_in, has_with_statement
 from konik.sdk.source_files import is_library
 
@@ -48,7 +49,8 @@ def _class_of(value: object) -> Any:
 
 
 def _variables(function: FunctionType, names: tuple[str, ...]) -> Iterator[object]:
-    yield from (function.__globals__[name] for name in names if name in function.__globals__)
+    outside = globals_of(function, names)
+    yield from (outside[name] for name in names if name in outside)
     yield from function.__defaults__ or ()
     for cell in function.__closure__ or ():
         with suppress(ValueError):  # The variable has no value yet.

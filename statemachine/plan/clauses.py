@@ -18,6 +18,8 @@ class Clauses:
 
     def __init__(self, thread: ThreadSpec) -> None:
         self._nodes = thread.nodes
+        self.defers_failures = thread.HasField("awaited")
+        """Whether the thread is an asyncio task whose failure waits for its `await`."""
         self._around: dict[str, list[FailureEdge]] = {}
         self._has_undo: dict[str, bool] = {}
 
@@ -63,6 +65,8 @@ class Clauses:
     @cached_property
     def unwinding(self) -> list[FailureEdge]:
         """The edge to the thread's compensations, if it has any. Its `only_if` is their stack."""
+        if self.defers_failures:
+            return []
         nodes = [self._nodes[name] for name in sorted(self._nodes)]
         exits = [node for node in nodes if node.HasField("exit")]  # Code that never returns has none.
         return [edge for node in (*exits, *nodes) for edge in node.failure_edges if edge.only_if][:1]

@@ -55,6 +55,10 @@ def _accepted(names: str) -> dict[str, Rule]:
     return dict.fromkeys(names.split(), Rule(NONE))
 
 
+def _special(names: str) -> frozenset[str]:
+    return frozenset(f"__{name}__" for name in names.split())
+
+
 def _with_field_of(*classes: type) -> Callable[[Setting], bool]:
     return lambda setting: bool(setting.value) and any(issubclass(each, classes) for each in _inside(setting.kind))
 
@@ -96,14 +100,6 @@ def _revalidates_dataclass(setting: Setting) -> bool:
     return setting.value != "never" and any(plain)
 
 
-def _beside_eq(setting: Setting) -> bool:
-    return bool(setting.value) and record_of(setting.kind).has_eq
-
-
-def _is_zero(setting: Setting) -> bool:
-    return bool(setting.value == 0)
-
-
 def _decodes_bytes(setting: Setting) -> bool:
     return setting.value != "utf8" and bytes in _inside(setting.kind)
 
@@ -122,7 +118,7 @@ OPTIONS: dict[str, dict[str, Rule]] = {
     """),
     "attrs field": {
         **_accepted("name type default repr eq init kw_only metadata inherited on_setattr alias alias_is_default"),
-        "eq_key": Rule(COMPARISON, _beside_eq),
+        "eq_key": Rule(COMPARISON, lambda setting: setting.value and record_of(setting.kind).has_eq),
         "order": Rule(Operation.ORDER, _is_not_ordered),
         "order_key": Rule(Operation.ORDER),
         "hash": Rule(Operation.HASH, _hashes_otherwise),
@@ -147,7 +143,7 @@ OPTIONS: dict[str, dict[str, Rule]] = {
             from_attributes validate_assignment validate_default coerce_numbers_to_str str_to_lower str_to_upper
             str_strip_whitespace str_min_length ser_json_inf_nan polymorphic_serialization
         """),
-        "str_max_length": Rule(Operation.CONSTRUCTION, _is_zero),
+        "str_max_length": Rule(Operation.CONSTRUCTION, lambda setting: setting.value == 0),
         "allow_inf_nan": Rule(Operation.CONSTRUCTION, _with_field_of(Decimal)),
         "use_enum_values": Rule(Operation.CONSTRUCTION, _with_field_of(enum.Flag)),
         "val_json_bytes": Rule(Operation.CONSTRUCTION, _decodes_bytes),
@@ -171,25 +167,24 @@ OPTIONS: dict[str, dict[str, Rule]] = {
     },
 }
 
-OPERATORS = frozenset(
-    f"__{name}__"
-    for name in """
+OPERATORS = _special("""
     eq ne lt le gt ge hash bool len iter reversed contains getitem setitem delitem getattr getattribute setattr format
     add sub mul truediv floordiv mod pow neg pos abs invert and or xor radd rsub rmul rtruediv iadd isub imul
     int float index round copy deepcopy
-    """.split()
-)
+""")
 """Programs do not call these. An operation that needs one fails the run with a message that names it."""
 
-FURTHER_OPERATORS = frozenset(
-    f"__{name}__"
-    for name in """
+FURTHER_OPERATORS = _special("""
     rfloordiv rmod rpow rand ror rxor lshift rshift rlshift rrshift divmod rdivmod itruediv ifloordiv imod ipow iand ior
     ixor ilshift irshift floor ceil trunc bytes buffer next
-    """.split()
-)
+""")
 """Like `OPERATORS`. A run refuses these operations for a class that lists any operator, so only others list them."""
 
+_NEVER_CALLED = _special("""
+    call delattr dir sizeof getformat alloc release_buffer matmul rmatmul imatmul complex replace length_hint
+    missing class_getitem init_subclass subclasshook pretty rich_repr get_pydantic_json_schema
+    pydantic_init_subclass pydantic_on_complete
+""")
 SPECIAL_METHODS: dict[str, Operation] = {
     **dict.fromkeys(("__new__", "__getattribute__"), BUILDING),
     **dict.fromkeys(("__reduce__", "__reduce_ex__", "__getstate__", "__setstate__"), COPYING),
@@ -199,17 +194,7 @@ SPECIAL_METHODS: dict[str, Operation] = {
     # The compiler runs these, or refuses to build the class.
     **dict.fromkeys(("__init__", "__attrs_pre_init__", "__repr__", "__str__", *POST_INIT), NONE),
     # Only the definition of a class, or an operation that workflows do not have, calls these.
-    **dict.fromkeys(
-        (
-            f"__{name}__"
-            for name in """
-            call delattr dir sizeof getformat alloc release_buffer matmul rmatmul imatmul complex replace length_hint
-            missing class_getitem init_subclass subclasshook pretty rich_repr get_pydantic_json_schema
-            pydantic_init_subclass pydantic_on_complete
-            """.split()
-        ),
-        NONE,
-    ),
+    **dict.fromkeys(_NEVER_CALLED, NONE),
 }
 """What else a class can define. No library or syntax calls a special method that is in none of the three tables."""
 
@@ -288,14 +273,10 @@ def _method_differences(kind: Any) -> Iterator[Difference]:
     if _beside_post_init(Setting(kind, None, True)):
         causes |= {name: Operation.REPLACEMENT for name in members.keys() & {"__init__", "__attrs_pre_init__"}}
         causes |= {"validation": Operation.REPLACEMENT} if hasattr(kind, "__pydantic_validator__") else {}
-    for name, operations in _BORROWED.items():
-        if _is_borrowed(kind, name):
-            causes[name] = operations
-    is_hashable = kind.__hash__ is not None
+    causes |= {name: operations for name, operations in _BORROWED.items() if _is_borrowed(kind, name)}
     # A run can hash a record that is frozen or compares by identity, and hashes its fields if it compares them.
-    if (not is_hashable and (record.is_frozen or not record.has_eq)) or (
-        record.has_eq and kind.__hash__ is object.__hash__
-    ):
+    is_hashed = record.is_frozen or not record.has_eq
+    if (is_hashed and kind.__hash__ is None) or (record.has_eq and kind.__hash__ is object.__hash__):
         causes["__hash__"] = Operation.HASH
     yield from (Difference(operations, f"the {name} of {kind.__name__}") for name, operations in causes.items())
     if inspect.isabstract(kind):
@@ -344,27 +325,25 @@ def _inherited(kind: Any) -> Iterator[Difference]:
         fields = record_of(base).fields.values() if is_record(base) else None
         return None if fields is None else [each.name for each in fields if each.is_compared]
 
-    for name, operations, is_expected in (
-        ("__eq__", COMPARISON, record.has_eq),
-        ("__lt__", Operation.ORDER, record.has_order),
-    ):
+    for name, is_expected in (("__eq__", record.has_eq), ("__lt__", record.has_order)):
         owner = owner_of(kind, name)
         # An inherited method is harmless if the class should have one and its base compares the same fields.
         if name not in members and owner is not object and not (is_expected and compared(owner) == compared(kind)):
-            yield Difference(operations, f"the {name} that {kind.__name__} inherits from {owner.__name__}")
+            yield Difference(_BORROWED[name], f"the {name} that {kind.__name__} inherits from {owner.__name__}")
     if "__init__" not in members and (owner := owner_of(kind, "__init__")) is not declaring:
         yield Difference(BUILDING, f"the __init__ that {kind.__name__} inherits from {owner.__name__}")
     for name in POST_INIT:
         if hasattr(kind, name) and not hasattr(declaring, name):
             yield Difference(BUILDING, f"the __init__ of {declaring.__name__}, which does not call {name}")
-    arguments = {each.argument for each in record.fields.values() if each.is_given}
-    if (
-        "__init__" not in members
-        and not hasattr(kind, "__pydantic_validator__")
-        and kind.__init__ is not object.__init__
-    ):
-        for name in sorted(signature_of(kind).parameters.keys() - arguments):
-            yield Difference(Operation.REPLACEMENT, f"the InitVar {kind.__name__}.{name}")
+    is_generated = "__init__" not in members and kind.__init__ is not object.__init__
+    for name in init_vars(kind) if is_generated and not hasattr(kind, "__pydantic_validator__") else ():
+        yield Difference(Operation.REPLACEMENT, f"the InitVar {kind.__name__}.{name}")
+
+
+def init_vars(kind: type) -> list[str]:
+    """Names the arguments of the constructor that are no fields."""
+    arguments = {each.argument for each in record_of(kind).fields.values() if each.is_given}
+    return sorted(signature_of(kind).parameters.keys() - arguments)
 
 
 def _annotation_differences(kind: Any) -> Iterator[Difference]:

@@ -9,7 +9,7 @@ The analysis ignores the order of statements. If it errs, a run stores objects t
 
 import hashlib
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Any
 
 from konik.api.programs import tree, walker
@@ -48,6 +48,8 @@ class Identities:
         self._constant_codes = {id(each.code) for each in self._constants}
         self._values = {id(each.value): each.value for each in self._constants}
         self._inside = {id(each.value): self._mentioned(each.code) for each in self._constants}
+        kinds = set(map(type, self._values.values()))
+        self._compared_by_id = {kind for kind in kinds if is_record(kind) and not record_of(kind).has_eq}
         self._methods = _called_through_classes(to.module.classes.values())
         self._parameters = {name for each in functions.values() for name in each.parameters}
         self._held = defaultdict[Hashable, Objects](set, {each: {_ARRIVED} for each in to.inputs})
@@ -162,15 +164,11 @@ class Identities:
                 return set() if ir.is_literal(code) else {_MADE}
 
     def _parts(self, owners: Objects) -> Objects:
-        found = self._inserted | self._of_properties()
+        properties = (id for entry in self._to.module.classes.values() for id in entry.get("properties", {}).values())
+        found = self._inserted.union(*(self._held["result", id] for id in properties))
         for owner in owners:
             found |= self._inside[owner] if isinstance(owner, int) else {_ARRIVED if owner == _ARRIVED else _CONTAINED}
         return found
-
-    def _of_properties(self) -> Objects:
-        entries = self._to.module.classes.values()
-        ids = [id for entry in entries for id in entry.get("properties", {}).values()]
-        return {each for id in ids for each in self._held["result", id]}
 
     def _of_module(self, objects: Objects) -> set[int]:
         reached = objects | self._contained if _CONTAINED in objects else objects
@@ -185,11 +183,10 @@ class Identities:
         """
         found: dict[int, object] = {}
         nodes = (node for nodes in self._nodes.values() for node in nodes) if self._constants else ()
-        for receiver, member in (mutation for node in nodes for mutation in effects.mutations_of(node)):
-            if not (isinstance(receiver, Variable) and _is_scalar(receiver)):
-                objects = self._objects(receiver) - ({_CONTAINED} if by_name else set())
-                reached = (self._values[each] for each in self._of_module(objects))
-                found |= {id(each): each for each in reached if _can_change(each, member)}
+        for receiver, member in (mutation for node in nodes for mutation in _mutations_of(node)):
+            objects = self._objects(receiver) - ({_CONTAINED} if by_name else set())
+            reached = (self._values[each] for each in self._of_module(objects))
+            found |= {id(each): each for each in reached if _can_change(each, member)}
         return found
 
     def warn_of_changes(self, source: Source) -> None:
@@ -199,9 +196,8 @@ class Identities:
             for node in nodes:
                 if isinstance(node, ir.Place):
                     file, line = node.file, node.line
-                for receiver, member in effects.mutations_of(node):
-                    is_scalar = isinstance(receiver, Variable) and _is_scalar(receiver)
-                    objects = Objects() if is_scalar else self._objects(receiver)
+                for receiver, member in _mutations_of(node):
+                    objects = self._objects(receiver)
                     reached = objects | self._placed if _CONTAINED in objects else objects
                     if any(_can_change(self._values[each], member) for each in reached if isinstance(each, int)):
                         message = (
@@ -218,15 +214,10 @@ class Identities:
                 left, right = (self._of_module(self._objects(each)) for each in use.operands)
                 is_noticed |= bool(left & right)
             elif use.operation in COMPARISON:
-                is_noticed |= any(use.reach(kind) for kind in self._compared_by_identity())
+                is_noticed |= any(use.reach(kind) for kind in self._compared_by_id)
             for one, other in (use.operands, use.operands[::-1]) if use.operands else ():
                 self._refuse_copies(use, one, other)
         return is_noticed
-
-    def _compared_by_identity(self) -> set[type]:
-        return {
-            kind for kind in set(map(type, self._values.values())) if is_record(kind) and not record_of(kind).has_eq
-        }
 
     def _refuse_copies(self, use: Use, constant: Expression, other: Expression) -> None:
         """A value that crosses a step is a copy, so whether the sender had the module's object is lost."""
@@ -235,9 +226,7 @@ class Identities:
             kinds = {kind for kind in (type(self._values[each]) for each in ids) if is_record(kind)}
         else:
             inside = ids.union(self._mentioned(constant), *(self._inside[each] for each in ids))
-            kinds = {
-                type(self._values[each]) for each in inside if isinstance(each, int)
-            } & self._compared_by_identity()
+            kinds = {type(self._values[each]) for each in inside if isinstance(each, int)} & self._compared_by_id
         if not self._objects(other) & {_ARRIVED, _CONTAINED}:
             return
         for kind in sorted(kinds, key=lambda each: each.__name__):
@@ -252,11 +241,8 @@ class Identities:
     def share(self) -> None:
         """Rewrites the constants. An object that only one other holds, once, needs no name of its own."""
         first = {id(each.value): each for each in self._constants}
-        held = [part for each in self._constants for part in _held_by(each)]
-        nested, counts = (
-            set(map(id, held)),
-            Counter(id(part.value) for each in first.values() for part in _held_by(each)),
-        )
+        nested = {id(part) for each in self._constants for part in _held_by(each)}
+        counts = Counter(id(part.value) for each in first.values() for part in _held_by(each))
         named = {id(each.value) for each in self._constants if id(each) not in nested}
         keys, equals = dict[int, str](), Counter[str]()
         for value, constant in first.items():
@@ -288,8 +274,11 @@ def _held_by(constant: Constant) -> list[Constant]:
     return [each for each in nodes if isinstance(each, Constant)]
 
 
-def _is_scalar(variable: Variable) -> bool:
-    return all(map(is_immutable, variable.assigned_types or [variable.type]))
+def _mutations_of(node: tree.Node) -> Iterator[effects.Mutation]:
+    """Leaves out `+=` and the like on a variable that only holds immutable values."""
+    for each in effects.mutations_of(node):
+        if not isinstance(it := each.receiver, Variable) or not all(map(is_immutable, it.assigned_types or [it.type])):
+            yield each
 
 
 def _can_change(value: object, member: str) -> bool:

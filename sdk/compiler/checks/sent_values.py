@@ -4,7 +4,7 @@ It reads the expression that is sent, with its parts. A variable stands for an e
 """
 
 from collections import defaultdict
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from konik.api.programs import tree, walker
@@ -24,9 +24,9 @@ from konik.sdk.values.type_tree import UNKNOWN, ArrayOf, DictOf, RecordRef, Type
 _SENDING = frozenset({"task", "run_child_wf", "send_event", "throw_event", "exit"})
 
 
-def check(source: Source, to: Translator, inputs: Container[Variable]) -> None:
+def check(source: Source, to: Translator) -> None:
     """The masks must be solved."""
-    values = _Values(to, inputs)
+    values = Values(to)
     for step in (each for each in values.steps if each.node.WhichOneof("node") in _SENDING):
         messages = [
             loss
@@ -53,9 +53,9 @@ def check(source: Source, to: Translator, inputs: Container[Variable]) -> None:
             to.warn(source.tree, f"{name} is masked, but every reader sees its value in {origin}", source)
 
 
-class _Values:
-    def __init__(self, to: Translator, inputs: Container[Variable]) -> None:
-        self._to, self._inputs = to, inputs
+class Values:
+    def __init__(self, to: Translator) -> None:
+        self._to, self._inputs = to, to.inputs
         self.types = ModuleTypes(to.module.classes)
         self.steps: list[ir.Step] = []
         self._assigned = defaultdict[Variable, list[Expression]](list)
@@ -71,7 +71,7 @@ class _Values:
                 case _:
                     pass
 
-    def _origins(self, code: walker.Code, role: object, seen: set[tuple[int, str]]) -> Iterator[walker.Code]:
+    def origins(self, code: walker.Code, role: object, seen: set[tuple[int, str]]) -> Iterator[walker.Code]:
         """The expression, and those that it takes its value from. Each is visited once in a role."""
         pending, name = [code], repr(role)
         while pending:
@@ -82,13 +82,10 @@ class _Values:
             match ir.built(each):
                 case Variable() as variable if variable not in self._inputs and len(self._assigned[variable]) == 1:
                     pending += self._assigned[variable]
-                case (
-                    ir.Sensitivity(inner)
-                    | tree.Let(_, inner)
-                    | tree.SharedConstant(_, inner)
-                    | tree.Item(tree.TupleDisplay([*_, inner]), -1)
-                ):
+                case ir.Sensitivity(inner) | tree.Let(_, inner) | tree.SharedConstant(_, inner):
                     pending.append(inner)
+                case tree.Item(tree.TupleDisplay([*_, last]), -1):
+                    pending.append(last)
                 case tree.Choose(_, then, otherwise):
                     pending += then, otherwise
                 case tree.OrOp(choices):
@@ -96,7 +93,7 @@ class _Values:
                 case _:
                     pass
 
-    def _type_of(self, code: walker.Code) -> Annotation:
+    def type_of(self, code: walker.Code) -> Annotation:
         if isinstance(code, Variable):
             return code.type
         return narrowing.class_of(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
@@ -105,10 +102,10 @@ class _Values:
         self, code: walker.Code, wanted: Type, seen: set[tuple[int, str]], kept: tuple[type, ...] = ()
     ) -> Iterator[str]:
         """`wanted` is the declared type. A scalar other than `Any` loses nothing."""
-        key, item = _parts(wanted := without_none(wanted))
-        for each in self._origins(code, wanted, seen) if wanted == "any" or not isinstance(wanted, str) else ():
-            if class_of(self._type_of(each)) not in kept:
-                yield from _losses_of_type(self._type_of(each), wanted)
+        key, item = parts_of(wanted := without_none(wanted))
+        for each in self.origins(code, wanted, seen) if wanted == "any" or not isinstance(wanted, str) else ():
+            if class_of(self.type_of(each)) not in kept:
+                yield from _losses_of_type(self.type_of(each), wanted)
             parts: list[tuple[walker.Code, Type]] = []
             match ir.built(each), wanted:
                 case _, "any" if isinstance(each, ir.Constant):
@@ -117,7 +114,7 @@ class _Values:
                     yield from losses_in(each.value, list if key == UNKNOWN else dict)
                 case tree.DictDisplay() | tree.Comprehension("dict") as display, _:
                     for pair in (x for x in walker.children(display) if isinstance(x, tree.Pair)):
-                        yield from _lost_key(self._type_of(pair.key), key)
+                        yield from _lost_key(self.type_of(pair.key), key)
                         parts.append((pair.value, item))
                 case tree.Display(elements), _:
                     parts = [(element, item) for element in elements]
@@ -135,7 +132,7 @@ class _Values:
 
     def readable_sources(self, code: walker.Code, seen: set[tuple[int, str]]) -> Iterator[str]:
         """Describes where the value has entered the run without a mask, and how to add one."""
-        for each in () if self._to.masking.is_masked(code) else self._origins(code, None, seen):
+        for each in () if self._to.masking.is_masked(code) else self.origins(code, None, seen):
             match each:
                 case Variable() if each in self._inputs:
                     yield f"the input {each.name!r}. Mask that parameter or its field"
@@ -153,7 +150,7 @@ class _Values:
         if is_masked_whole(annotation) or not is_record(kind := class_of(annotation)):
             return
         fields = record_of(kind).fields
-        for each in self._origins(code, kind, seen):
+        for each in self.origins(code, kind, seen):
             given = dict.fromkeys(fields, each.given) if isinstance(each, ir.Output) else _fields_set_by(each)
             if isinstance(each, Variable):
                 given = self._assigned_fields[each]
@@ -166,12 +163,9 @@ class _Values:
 
 def _fields_set_by(code: walker.Code) -> Mapping[str, Expression]:
     match ir.built(code):
-        case (
-            tree.New(_, fields)
-            | tree.Restore(_, fields)
-            | tree.Validate(_, fields)
-            | tree.MethodCall(_, "_replace", _, fields)
-        ):
+        case tree.New(_, fields) | tree.Restore(_, fields) | tree.Validate(_, fields):
+            return dict(fields)
+        case tree.MethodCall(_, "_replace", _, fields):
             return dict(fields)
         case tree.BuiltInCall("dataclasses.replace" | "attrs.evolve" | "msgspec.structs.replace", _, fields):
             return dict(fields)
@@ -183,7 +177,7 @@ def _fields_set_by(code: walker.Code) -> Mapping[str, Expression]:
             return {}
 
 
-def _parts(type: Type) -> tuple[Type, Type]:
+def parts_of(type: Type) -> tuple[Type, Type]:
     """The declared types of a collection's keys and items."""
     match type:
         case "any":
@@ -202,7 +196,7 @@ def _lost_key(annotation: Annotation, wanted: Type) -> Iterator[str]:
 
 
 def _losses_of_type(annotation: Annotation, wanted: Type) -> Iterator[str]:
-    kind, (key, item) = class_of(annotation), _parts(wanted := without_none(wanted))
+    kind, (key, item) = class_of(annotation), parts_of(wanted := without_none(wanted))
     if kind is None or kind in JSON_SCALARS or item == UNKNOWN:
         return
     if issubclass(kind, Mapping):

@@ -42,27 +42,19 @@ _PUBLIC: Final = (Decimal, timedelta, date, time, datetime, ZoneInfo, range, typ
 
 
 class _Masked:
-    """The value of a masked field."""
-
-    def __init__(self, value: object) -> None:
-        self.value = value
+    """Stands for the value of a masked field."""
 
 
 def constant_lines(sources: Iterable[Source], request: PutWfSpecRequest, used: Definitions) -> list[str]:
     listing, places = _Listing(request, used), dict[str, str]()
-    for source, node, value in _constants_read(sources):
-        for line in listing.lines(ast.unparse(node), value):
-            places.setdefault(line, f"{PurePath(source.file).name}:{node.lineno}")
-    lines = [f"{line}  # {place}" for line, place in places.items()]
-    return sorted([*lines, *(line for limit in used.limits.values() for line in _limit_lines(limit))])
-
-
-def _constants_read(sources: Iterable[Source]) -> Iterator[tuple[Source, ast.expr, object]]:
     for source in sources:
         local = {*bindings_of(body_of(source.tree)), *parameters_of(source.tree)}
         outside = {name: value for name, value in source.outside.items() if name not in local}
         for node, value in sorted(_reads(source.tree, outside), key=lambda read: read[0].lineno):
-            yield source, node, value
+            for line in listing.lines(ast.unparse(node), value):
+                places.setdefault(line, f"{PurePath(source.file).name}:{node.lineno}")
+    lines = [f"{line}  # {place}" for line, place in places.items()]
+    return sorted([*lines, *(line for limit in used.limits.values() for line in _limit_lines(limit))])
 
 
 def _limit_lines(limit: PutLimitRequest) -> Iterator[str]:
@@ -114,9 +106,7 @@ def _fields(value: object) -> dict[str, object]:
     with suppress(Exception):  # An annotation can be any expression, and the workflow may not need this class.
         if is_record(type(value)):
             return {
-                name: _Masked(getattr(value, name, None))
-                if schema.is_masked(field.type)
-                else getattr(value, name, _UNKNOWN)
+                name: _Masked() if schema.is_masked(field.type) else getattr(value, name, _UNKNOWN)
                 for name, field in record_of(type(value)).fields.items()
             }
     return {}
@@ -131,14 +121,10 @@ def _parts(value: Any) -> list[object]:
 
 
 def _secrets(request: PutWfSpecRequest, used: Definitions) -> set[str]:
-    """The `_masked_literals`, and the strings of masked code."""
+    """The literals that reach masked parameters, those of masked variables, and the strings of masked code."""
     programs = [parse_block(node.nop.program) for node in nodes_of(request) if node.nop.masked]
-    return _masked_literals(request, used) | {each for each in walker.scalars_in(programs) if isinstance(each, str)}
-
-
-def _masked_literals(request: PutWfSpecRequest, used: Definitions) -> set[str]:
-    """The literals that reach masked parameters, and those of masked variables."""
-    found, arguments, masked = set[str](), list[VariableAssignment](), list[str]()
+    found = {each for each in walker.scalars_in(programs) if isinstance(each, str)}
+    arguments, masked, assigned = list[VariableAssignment](), list[str](), dict[str, list[tree.Expression]]()
     for each in request.thread_specs[request.entrypoint_thread_name].variable_defs:
         if each.var_def.type_def.masked:
             found.update(str(value) for _, value in each.var_def.default_value.ListFields())
@@ -151,21 +137,17 @@ def _masked_literals(request: PutWfSpecRequest, used: Definitions) -> set[str]:
             hints, inputs = hints_of(child.function), node.run_child_wf.inputs
             names = (name for name in inputs if schema.is_masked(hints.get(name, object)))
             arguments += [inputs[name] for name in names]
-    assigned = _assignments(request) if arguments or masked else {}
+    for store in walker.find(
+        [parse_block(x.nop.program) for x in nodes_of(request) if arguments or masked], tree.Assign
+    ):
+        if isinstance(store.target, tree.Var | tree.Local):
+            assigned.setdefault(store.target.name, []).append(store.value)
     pending = [parse_argument(each.program).value for each in arguments if each.program]
     pending += (code for name in masked for code in assigned.get(name, ()) if type(code) in (str, *_NUMBERS))
     for code in pending:
         found.update(map(str, walker.scalars_in(code)))
         for part in walker.walk(code):
             pending += assigned.pop(part.name, []) if isinstance(part, tree.Var | tree.Local) else []
-    return found
-
-
-def _assignments(request: PutWfSpecRequest) -> dict[str, list[tree.Expression]]:
-    found: dict[str, list[tree.Expression]] = {}
-    for each in walker.find([parse_block(node.nop.program) for node in nodes_of(request)], tree.Assign):
-        if isinstance(each.target, tree.Var | tree.Local):
-            found.setdefault(each.target.name, []).append(each.value)
     return found
 
 

@@ -141,11 +141,7 @@ def _declared(workflow: str, inputs: Sequence[_Part], path: str) -> _Part:
 
     part: _Part | None = None
     for name in path.split("."):
-        if (
-            part is not None
-            and isinstance(shape := part.shape, Dictionary | Untyped)
-            and shape.dialect is not Dialect.STRUCT
-        ):
+        if part and isinstance(shape := part.shape, Dictionary | Untyped) and shape.dialect is not Dialect.STRUCT:
             part = part.part(name, name, shape.item if isinstance(shape, Dictionary) else shape)
             continue
         known = {each.path.rpartition(".")[2]: each for each in (inputs if part is None else part.fields())}

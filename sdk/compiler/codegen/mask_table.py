@@ -4,7 +4,7 @@
 """
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from hashlib import blake2b
 from typing import Any, get_args
 
@@ -17,17 +17,15 @@ from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, record_of
 
 
-def mask_table(to: Translator, inputs: Iterable[ir.Variable], programs: Mapping[str, walker.Code]) -> dict[str, Any]:
+def mask_table(to: Translator, programs: Mapping[str, walker.Code]) -> dict[str, Any]:
     """`statemachine/plan/mask_tables.py` describes the result. `programs` has the code of each graph node."""
-    masking, classes = to.masking, to.module.class_ids
-    declared = {
-        id: {_shape(list(_fields(kind)))} for kind, id in classes.items() if is_record(kind) and holds_mask(kind)
-    }
+    masking, records = to.masking, filter(is_record, to.module.class_ids)
+    declared = {to.module.class_ids[kind]: {_shape(list(_fields(kind)))} for kind in records if holds_mask(kind)}
     for variable, name in masking.names.items():
-        values = () if variable in inputs else masking.values_of(variable)
+        values = () if variable in to.inputs else masking.values_of(variable)
         declared.setdefault(name, set()).update(_shape(each) for each in values if _is_origin(each, masking))
     return {
-        "inputs": {each.name: _fields(each.type) for each in inputs},
+        "inputs": {each.name: _fields(each.type) for each in to.inputs},
         "outputs": {node: fields for node, code in programs.items() if (fields := _of_output(code, masking))},
         "declared": {name: sorted(shapes) for name, shapes in declared.items()},
     }

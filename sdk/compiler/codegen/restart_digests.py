@@ -6,7 +6,7 @@ Each covers a backward slice of the IR, without the names of local variables and
 
 import json
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from hashlib import blake2b
 from typing import Any
@@ -43,17 +43,16 @@ class _Line:
     """Variables, names of events, and the lines whose course this one decides."""
 
 
-def restart_digests(to: Translator, inputs: Iterable[Variable], request: PutWfSpecRequest) -> dict[str, object]:
+def restart_digests(to: Translator, request: PutWfSpecRequest) -> dict[str, object]:
     """By parameter. A digest starts with `=` if every restart passes the input on as it is.
 
     The defaults of the tasks in a slice are under "PARAMETER TASK INDEX", so that a new one changes no digest.
     The empty key has the waits and loops that decide when the run restarts.
     If the handlers affect any digest, "%body" has all digests again, for a run in which no handler has started.
     """
-    declared = {each.var_def.name: each.var_def for each in request.thread_specs[to.threads[0].name].variable_defs}
-    defaults = {
-        each: without_unset(declared[each.name].default_value).SerializeToString(deterministic=True) for each in inputs
-    }
+    definitions = (each.var_def for each in request.thread_specs[to.threads[0].name].variable_defs)
+    declared = {each.name: without_unset(each.default_value) for each in definitions}
+    defaults = {each: declared[each.name].SerializeToString(deterministic=True) for each in to.inputs}
     context, handlers = json.loads(request.module).get("decimal"), [each for each in to.threads if each.is_handler]
     of_body = _digests(to, _Slicer(to, []), defaults, context)
     found = _digests(to, _Slicer(to, handlers), defaults, context) if handlers else of_body
@@ -226,26 +225,18 @@ class _Slicer:
     def _reads(self, code: walker.Code) -> set[object]:
         found = set[object]()
         for node in walker.walk([code, self._definitions(code)]):
-            match node:
-                case Variable() | ir.Constant() if isinstance(node, Variable) or node.may_change:
-                    found.add(ir.root_of(node))
-                case tree.BuiltInCall("datetime.datetime.now" | "time.time"):
-                    found.add(_CLOCK)
-                case _:
-                    pass
+            if isinstance(node, Variable) or (isinstance(node, ir.Constant) and node.may_change):
+                found.add(ir.root_of(node))
+            elif isinstance(node, tree.BuiltInCall) and node.name in ("datetime.datetime.now", "time.time"):
+                found.add(_CLOCK)
         return found
 
     def _writes(self, code: walker.Code) -> Iterator[object]:
         for node in walker.walk(code):
-            match node:
-                case tree.Assign(target) | tree.Let(target) | tree.Delete(target):
-                    yield from _bound_by(target)
-                case tree.FunctionCall() | tree.MethodCall() | tree.Attribute() if effects.may_mutate(
-                    self._called(node), self._to.module.functions
-                ):
-                    yield from (ir.MODULE, *self._to.masking.changed_by(node))
-                case _:
-                    pass
+            if isinstance(node, tree.Assign | tree.Let | tree.Delete):
+                yield from _bound_by(node.target)
+            elif effects.may_mutate(self._called(node), self._to.module.functions):
+                yield from (ir.MODULE, *self._to.masking.changed_by(node))
             for mutation in effects.mutations_of(node):
                 yield from self._to.masking.changed_by(mutation.receiver)
 
@@ -262,17 +253,12 @@ class _Slicer:
                 id = node.class_id if isinstance(node, tree.New) else record_id(node)
                 match node:
                     case _ if id is not None and id in module.classes:
-                        used: list[walker.Code] = [
-                            [id, {key: it for key, it in module.classes[id].items() if isinstance(it, bool)}]
-                        ]
+                        options = {key: it for key, it in module.classes[id].items() if isinstance(it, bool)}
+                        used: list[walker.Code] = [[id, options]]
                     case {"factory": str(id)}:
                         used = [module.functions.get(id)]
                     case tree.Node():
-                        ids = [
-                            first
-                            for tag, first in ir.released_tags(node)
-                            if tag in _CLASS_TAGS and isinstance(first, str)
-                        ]
+                        ids = [it for tag, it in ir.released_tags(node) if tag in _CLASS_TAGS and isinstance(it, str)]
                         used = [*self._called(node), *map(module.classes.get, ids)]
                     case _:
                         used = []
@@ -344,10 +330,8 @@ def _head(statement: Statement, parents: Mapping[_Line, int]) -> walker.Code:
         case ir.For():
             return ["For", statement.target, statement.iterable]
         case ir.Try():
-            return [
-                "finally" if statement.final else "Try",
-                [["let", it.target, it.classes] for it in statement.handlers],
-            ]
+            clauses: walker.Code = [["let", it.target, it.classes] for it in statement.handlers]
+            return ["finally" if statement.final else "Try", clauses]
         case ir.Return():
             return ["Return", [each.statement is statement.function for each in parents]]
         case tree.RaiseError():

@@ -12,6 +12,9 @@ from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.translation.translator import MemberUse, Translator
 
+PORTION = 500
+"""A list gets new fuel after this many calls. The fuel of one session would pay for about 4,000."""
+
 
 class Unsupported(BaseException):
     """The exception with which a run stops at something that only Python can do."""
@@ -93,6 +96,16 @@ def check_gathered(calls: list[Any]) -> None:
         raise TypeError("An asyncio.Future, a coroutine or an awaitable is required")
     if len(set(calls)) < len(calls):
         raise Unsupported("a workflow cannot await a list that has the same call twice")
+
+
+def copy_portion(calls: list[Any], copied: list[Any], seen: set[Any]) -> bool:
+    """Like `check_gathered`, for the next portion of the calls, which it also copies. Returns whether any are left."""
+    check_gathered(portion := [calls[n] for n in range(len(copied), min(len(copied) + PORTION, len(calls)))])
+    copied.extend(portion)
+    seen.update(portion)
+    if len(seen) < len(copied):
+        raise Unsupported("a workflow cannot await a list that has the same call twice")
+    return len(copied) < len(calls)
 
 
 @dataclass(eq=False)

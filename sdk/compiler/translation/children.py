@@ -5,7 +5,7 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
-from konik.sdk.errors import WorkflowError
+from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.primitives import Callee
 
 
@@ -18,6 +18,7 @@ class Traits(NamedTuple):
 
 
 _compiling = ContextVar[tuple[object, ...]]("compiling", default=())
+_refused = ContextVar[tuple[object, ...]]("refused", default=())
 
 
 @contextmanager
@@ -45,3 +46,17 @@ def descendants(children: Iterable[Callee], release: int) -> Iterator[Traits]:
             with suppress(WorkflowError):
                 pending += child.compiled.children
                 yield child.compiled.as_of(release).traits
+
+
+def refusals_below(function: object, children: Iterable[Callee]) -> list[WorkflowSyntaxError]:
+    """Compiles the descendants of a refused workflow. A refused one does the same, and must skip its callers."""
+    found, pending, seen = list[WorkflowSyntaxError](), list[Any](children), {*_refused.get(), function}
+    token = _refused.set(tuple(seen))
+    for child in (each for each in pending if each.function not in seen):
+        seen.add(child.function)
+        try:
+            pending += child.compiled.children
+        except WorkflowError as error:
+            found += [error] if isinstance(error, WorkflowSyntaxError) else []
+    _refused.reset(token)
+    return found

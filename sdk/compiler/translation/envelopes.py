@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import NoneType
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.translation.operands import Computed, Operand, Scope, type_of
 from konik.sdk.compiler.translation.uses import COMPARISON, Operation, Use, classes_in
@@ -85,19 +84,15 @@ def _opened_by_expression(node: ast.expr) -> Iterator[ast.expr | None]:
     match node:
         case ast.BinOp():
             yield from (node.left, node.right)
-        case ast.UnaryOp():
-            yield node.operand
+        case ast.UnaryOp(operand=operand) | ast.IfExp(test=operand) | ast.Attribute(value=operand):
+            yield operand
         case ast.BoolOp():
             # `and` and `or` test the truth of every operand except the last, which they only pass on.
             yield from node.values[:-1]
-        case ast.IfExp():
-            yield node.test
         case ast.Compare(ops=[ast.Is() | ast.IsNot()], comparators=[ast.Constant(value=None)]):
             pass
         case ast.Compare():
             yield from (node.left, *node.comparators)
-        case ast.Attribute():
-            yield node.value
         case ast.Subscript():
             yield from (node.value, node.slice)
         case ast.Call():
@@ -120,28 +115,17 @@ def _opened_by_call(node: ast.expr, found: Operand) -> Iterator[ast.expr]:
         return
     for each in node.args:
         yield from _iterated(each.generators) if isinstance(each, ast.GeneratorExp) else ()
-    match found.code:
-        case tree.BuiltInCall(name) | tree.MethodCall(_, name) if not _is_users_method(found.code):
-            yield from node.args[: _KEEPS_ARGUMENTS.get(name)]
-            yield from (each.value for each in node.keywords if name not in _KEEPS_KEYWORDS)
-        case _:
-            pass
-
-
-def _is_users_method(code: Expression) -> bool:
-    return isinstance(code, tree.MethodCall) and not any(
-        hasattr(kind, code.name) for kind in (str, bytes, list, dict, set)
-    )
+    if not isinstance(code := found.code, tree.BuiltInCall | tree.MethodCall):
+        return
+    if isinstance(code, tree.BuiltInCall) or any(hasattr(kind, code.name) for kind in (str, bytes, list, dict, set)):
+        yield from node.args[: _KEEPS_ARGUMENTS.get(code.name)]
+        yield from (each.value for each in node.keywords if code.name not in _KEEPS_KEYWORDS)
 
 
 def _opened_by_statement(node: ast.stmt) -> Iterator[ast.expr]:
     match node:
-        case ast.If() | ast.While() | ast.Assert():
-            yield node.test
-        case ast.For():
-            yield node.iter
-        case ast.Match():
-            yield node.subject
+        case ast.If(read) | ast.While(read) | ast.Assert(read) | ast.For(iter=read) | ast.Match(read):
+            yield read
         case ast.AugAssign():
             yield from (node.target, node.value)
         case ast.Assign():
@@ -169,18 +153,15 @@ def mismatch(given: Annotation, wanted: Annotation) -> str | None:
     advice = "Declare both with the same type and markers"
     if not holds_envelope(given):
         advice = "A workflow has no keys and no object store, so return the value from a @task"
-    return f"must have the type {_name(wanted)}, but this value has the type {_name(given)}. {advice}"
+    needed, found = (shape_of(each, Dialect.VARIABLE).name for each in (wanted, given))
+    return f"must have the type {needed}, but this value has the type {found}. {advice}"
 
 
 def _fits(given: Annotation, wanted: Annotation) -> bool:
     """Whether the markers agree. A type that is not known, or not exactly, fits."""
     marking = marking_of(given)
-    if (
-        wanted is None
-        or isinstance(wanted, typing.TypeVar)
-        or not marking
-        and class_of(resolved(given)) in (None, NoneType)
-    ):
+    is_unknown = not marking and class_of(resolved(given)) in (None, NoneType)
+    if is_unknown or wanted is None or isinstance(wanted, typing.TypeVar):
         return True
     if marking or marking_of(wanted):
         if marking is marking_of(wanted):
@@ -216,7 +197,3 @@ def holds_envelope(annotation: Annotation) -> bool:
         return annotation is not None and schema.holds_envelope(annotation)
     except TaskSignatureError:  # Another check reports it, if the workflow needs the type.
         return False
-
-
-def _name(annotation: Annotation) -> str:
-    return shape_of(annotation, Dialect.VARIABLE).name

@@ -97,36 +97,27 @@ class Masking:
 
     def is_masked(self, code: walker.Code) -> bool:
         """Whether an expression or a step-free statement touches masked data."""
-        for each in walker.walk(code, descend=_is_unmarked):
-            match each:
-                case Variable():
-                    if each in self.declared or each in self._derived:
-                        return True
-                case ir.Constant() if each.may_change and ir.MODULE in self._derived:
-                    return True
-                case Sensitivity(is_masked=True):
-                    return True
-                case Sensitivity():  # An unmasked field is trusted only if its record has arrived as declared.
-                    owner = ir.owner_of(each)
-                    if owner in self._derived if isinstance(owner, Variable) else self._was_given_mask(owner):
-                        return True
-                    if isinstance(owner, ir.Constant) and ir.MODULE in self._derived and self.is_masked(owner):
-                        return True
-                case _ if self._was_given_mask(each) or self._makes_mask(each):
-                    return True
-                case _:
-                    pass
-        return False
+        return any(map(self._is_masked_node, walker.walk(code, descend=_is_unmarked)))
 
-    def _was_given_mask(self, code: walker.Code) -> bool:
-        return isinstance(code, Output) and self.is_masked(code.given)
-
-    def _makes_mask(self, code: tree.Node) -> bool:
-        match code:
+    def _is_masked_node(self, node: tree.Node) -> bool:
+        match node:
+            case Variable():
+                return node in self.declared or node in self._derived
+            case ir.Constant():
+                return node.may_change and ir.MODULE in self._derived
+            case Sensitivity(is_masked=True):
+                return True
+            case Sensitivity():  # An unmasked field is trusted only if its record has arrived as declared.
+                if isinstance(owner := ir.owner_of(node), ir.Constant):
+                    return ir.MODULE in self._derived and self.is_masked(owner)
+                return owner in self._derived if isinstance(owner, Variable) else self._was_given_mask(owner)
             case tree.New(id) | tree.NewModel(id) | tree.Restore(id) | tree.Validate(id) | tree.NewException(id):
                 return id in self._classes
             case _:
-                return any(self.is_masked(self.result_of(each)) for each in self.called(code))
+                return self._was_given_mask(node) or any(self.is_masked(self.result_of(x)) for x in self.called(node))
+
+    def _was_given_mask(self, code: walker.Code) -> bool:
+        return isinstance(code, Output) and self.is_masked(code.given)
 
     def called(self, code: tree.Node) -> list[str]:
         """The functions of the module that an expression itself may call."""
@@ -188,16 +179,13 @@ class Masking:
         """Reading a missing key of a defaultdict stores that key."""
         makes_one = any(isinstance(each, tree.BuiltInCall) and each.name == "collections.defaultdict" for each in parts)
         for each in parts:
-            match each:
-                case tree.Item(owner, key) if (root := root_of(owner)) is not None:
-                    kind = class_of(root.type)
-                    # `root.type` says nothing about a container inside the variable, and a plain `dict` annotation fits
-                    # a defaultdict too.
-                    may_be_one = owner is not root or kind is None or issubclass(kind, dict)
-                    if kind is defaultdict or (makes_one and may_be_one):
-                        self.on_mutation(owner, key)
-                case _:
-                    pass
+            if isinstance(each, tree.Item) and (root := root_of(each.owner)) is not None:
+                kind = class_of(root.type)
+                # `root.type` says nothing about a container inside the variable, and a plain `dict` annotation fits a
+                # defaultdict too.
+                may_be_one = each.owner is not root or kind is None or issubclass(kind, dict)
+                if kind is defaultdict or (makes_one and may_be_one):
+                    self.on_mutation(each.owner, each.index)
 
     def _add_calls(self, parts: list[tree.Form], module: Module) -> None:
         """A function that changes the object of a parameter may store any of its arguments there."""

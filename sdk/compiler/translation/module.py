@@ -8,7 +8,6 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Hashable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
-from functools import partial
 from types import MappingProxyType, ModuleType
 from typing import Any, TypeGuard, cast
 from uuid import UUID
@@ -67,8 +66,9 @@ class Module:
         """The name of each exception class in programs and failure edges, by the class's path."""
         self.class_ids: dict[type, str] = {}
         self.classes: dict[str, dict[str, Any]] = {}
-        self.function_ids: dict[Hashable, str | None] = {}
-        """By function and compile-time arguments. None for a function that has steps, and is therefore inlined."""
+        self.function_ids: dict[Hashable, tuple[str | None, object]] = {}
+        """By function and the `id` of each compile-time argument. None for a function that has steps, and is therefore
+        inlined. The arguments follow, so that no other object can get their ids."""
         self.functions: dict[str, tree.FunctionDefinition] = {}
         self.mutated: dict[str, set[str]] = {}
         """For each function, the parameters whose objects it changes."""
@@ -91,13 +91,18 @@ class Module:
                 if issubclass(kind, BaseException):
                     self.classes[id] = self._exception(kind)
                 else:
-                    self.classes[id] = schema.describe_class(
-                        kind, self.class_id, partial(self.target.has, Feature.UNSET_FIELDS)
-                    )
+                    self.classes[id] = schema.describe_class(kind, self.class_id, self.target.has(Feature.UNSET_FIELDS))
             except (TaskSignatureError, UnreadableAnnotation):
                 del self.class_ids[kind]
                 raise
         return self.class_ids[kind]
+
+    def entry(self, kind: type) -> dict[str, Any]:
+        return self.classes[self.class_ids[kind]]
+
+    def add_function(self, name: str, parameters: list[str], *body: tree.Statement) -> str:
+        self.functions[id := unique(name, self.functions)] = tree.FunctionDefinition(parameters, list(body))
+        return id
 
     def exception_name(self, kind: type[BaseException]) -> str:
         path = class_path(kind)

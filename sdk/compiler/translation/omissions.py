@@ -53,6 +53,8 @@ class Omissions:
     """The variables that may hold something of an unknown value."""
     uses: set[Span] = field(default_factory=set)
     """The expressions that have given such a value."""
+    children: list[Any] = field(default_factory=list)
+    """The child workflows that the translations have met."""
     is_final: bool = False
     """Whether all further code would be refused for the same reason."""
 

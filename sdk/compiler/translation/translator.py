@@ -182,6 +182,8 @@ class MemberUse(NamedTuple):
     """None unless it is called."""
     node: ast.AST
     source: Source
+    is_optional: bool = False
+    """Whether `hasattr` or `getattr` allows for a value without it."""
 
 
 class Restart(NamedTuple):
@@ -222,10 +224,8 @@ class Translator:
     """The class of each argument that a worker validates."""
     tested: dict[str, type] = field(default_factory=dict)
     """The exception classes that the code tests for, by path."""
-    needs: set[str] = field(default_factory=set)
-    """The constructs that need language version 3."""
-    has_wide_child_ids: bool = False
-    """Whether the id of a child certainly has more than letters, digits and inner hyphens."""
+    needs: dict[str, int] = field(default_factory=dict)
+    """The constructs that the first language version lacks, each with the version that has it."""
     has_shared_objects: bool = False
     """Whether the code so far lets concurrent branches change each other's objects. Read it with `shares_objects`."""
     assumes_no_sharing: bool = False
@@ -260,6 +260,14 @@ class Translator:
             yield
         except Exception as error:
             raise self.refuse(node, f"{type(error).__name__}: {error}" + (advice and f". {advice}")) from error
+
+    @contextmanager
+    def refusing(self, node: ast.AST, kind: type[Exception]) -> Generator[None]:
+        """Refuses the node with the message of such an error."""
+        try:
+            yield
+        except kind as error:
+            raise self.refuse(node, str(error)) from None
 
     def is_true(self, operand: Known, node: ast.AST) -> bool:
         with self.inspecting(node):
@@ -324,20 +332,20 @@ class Translator:
                 raise
             except Exception as error:
                 raise Crash(self.context.scope.source, node) from error
-            self._check_depth(node, self.context.block[start:])
+            emitted = (each for emission in self.context.block[start:] for each in ir.expressions_of(emission))
+            if any(ir.depth_of(each) > catalog.DEPTH_MAX - _WRAPPING_DEPTH for each in emitted):
+                raise self.refuse(node, _TOO_DEEP)
             # The statements of an inlined function are part of the caller's statement, which may still take slots.
             if thread is not None and len(self.context.calls) == 1:
                 thread.slots = slots
+
+    def raise_if(self, test: Expression, kind: type[BaseException], message: Expression, node: ast.AST) -> None:
+        self.emit(ir.If(test, [tree.RaiseError(tree.NewException(self.class_id(kind, node), [message]))]))
 
     def announce(self) -> None:
         """Names the current statement as the source of what is emitted next. Functions of the module have no places."""
         if self.context.thread is not None and self.context.place is not None:
             self.emit(self.context.place)
-
-    def _check_depth(self, node: ast.stmt, emitted: Block) -> None:
-        expressions = (each for emission in emitted for each in ir.expressions_of(emission))
-        if any(ir.depth_of(each) > catalog.DEPTH_MAX - _WRAPPING_DEPTH for each in expressions):
-            raise self.refuse(node, _TOO_DEEP)
 
     # Expressions
 
@@ -548,26 +556,20 @@ class Translator:
     # Types
 
     def describe(self, annotation: Annotation, node: ast.AST) -> Any:
-        try:
+        with self.refusing(node, TaskSignatureError):
             return self.module.describe(annotation)
-        except TaskSignatureError as error:
-            raise self.refuse(node, str(error)) from None
 
     def check_round_trip(self, annotation: Annotation, node: ast.AST) -> None:
         """Refuses a type whose values cannot enter or leave a run, and warns if they could change on the way."""
-        try:
+        with self.refusing(node, TaskSignatureError):
             if annotation is not None:
                 schema.require_sendable(annotation)
                 line = getattr(node, "lineno", 1)
                 schema.warn_of_problem(annotation, self.workflow.__name__, self.context.scope.source.file, line)
-        except TaskSignatureError as error:
-            raise self.refuse(node, str(error)) from None
 
     def class_id(self, kind: type, node: ast.AST) -> str:
-        try:
+        with self.refusing(node, TaskSignatureError):
             return self.module.class_id(kind)
-        except TaskSignatureError as error:
-            raise self.refuse(node, str(error)) from None
 
     def exception_name(self, kind: type[BaseException], node: ast.AST) -> str:
         """The name by which `except` and `isinstance` test for a class."""
@@ -654,6 +656,7 @@ _LAZY_BEFORE_STEP = (
     "a generator, map() or filter() before this step cannot be kept while the step runs. Wrap it in list(), or assign "
     "the step's result to a name first"
 )
+_UNKNOWN_SYNTAX = "a workflow does not support this syntax. Move it into a @task"
 _TOO_DEEP = "this code is nested too deeply. Split it into several statements or helper functions"
 
 _UNSUPPORTED: dict[type[ast.AST], str] = {
@@ -671,21 +674,15 @@ _UNSUPPORTED: dict[type[ast.AST], str] = {
 }
 
 
-def _unsupported(node: ast.AST, to: Translator) -> WorkflowSyntaxError:
-    return to.refuse(
-        node, _UNSUPPORTED.get(type(node), "a workflow does not support this syntax. Move it into a @task")
-    )
-
-
 @singledispatch
 def statement(node: ast.stmt, to: Translator) -> None:
     """Emits the IR of a statement."""
-    raise _unsupported(node, to)
+    raise to.refuse(node, _UNSUPPORTED.get(type(node), _UNKNOWN_SYNTAX))
 
 
 @singledispatch
 def _expression(node: ast.expr, to: Translator) -> Operand:
-    raise _unsupported(node, to)
+    raise to.refuse(node, _UNSUPPORTED.get(type(node), _UNKNOWN_SYNTAX))
 
 
 class _Expressions:

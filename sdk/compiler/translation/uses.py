@@ -63,18 +63,14 @@ class Use(NamedTuple):
     """Its result only goes into a log line, so a difference from Python changes nothing else."""
 
     def reach(self, kind: type) -> Reach:
-        return max((reach_of(each, kind, self.operation) for each in self.types), default=Reach.NEVER)
-
-
-def reach_of(annotation: Annotation, kind: type, operation: Operation) -> Reach:
-    """Whether the operation, applied to a value of this type, gets to an instance of the class."""
-    found = Reach.NEVER
-    for each in classes_in(annotation, operation):
-        if each is kind:
-            return Reach.DECLARED
-        if each in kind.__mro__:
-            found = Reach.POSSIBLE
-    return found
+        """Whether the operation gets to an instance of the class."""
+        found = Reach.NEVER
+        for each in (each for annotation in self.types for each in classes_in(annotation, self.operation)):
+            if each is kind:
+                return Reach.DECLARED
+            if each in kind.__mro__:
+                found = Reach.POSSIBLE
+        return found
 
 
 def classes_in(annotation: Annotation, operation: Operation) -> Iterator[type]:
@@ -110,7 +106,7 @@ def classes_in(annotation: Annotation, operation: Operation) -> Iterator[type]:
 def _parts(annotation: Annotation, kind: type, operation: Operation) -> list[Annotation]:
     if not is_record(kind):
         return [each for each in typing.get_args(annotation) if each is not ...] or [object]
-    if operation is Operation.TEXT and _has_own(kind, "__str__"):  # Only `repr` prints its fields.
+    if operation is Operation.TEXT and "__str__" in dict(own_members(kind)):  # Only `repr` prints its fields.
         return [object]
     with suppress(NameError):
         fields = record_of(kind).fields
@@ -120,9 +116,5 @@ def _parts(annotation: Annotation, kind: type, operation: Operation) -> list[Ann
 
 def _is_visited(field: Field, kind: type, operation: Operation) -> bool:
     if operation is Operation.TEXT:
-        return field.is_shown and not _has_own(kind, "__repr__")
+        return field.is_shown and "__repr__" not in dict(own_members(kind))
     return operation not in COMPARISON or (field.is_compared and record_of(kind).has_eq)
-
-
-def _has_own(kind: type, name: str) -> bool:
-    return name in dict(own_members(kind))

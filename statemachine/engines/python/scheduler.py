@@ -7,12 +7,15 @@ action, and a later wake-up resumes it from the stored run alone. Only woken thr
 
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import Final, TypeAlias
 
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
+from konik.api.pb.wf_spec_pb2 import FailureEdge
 from konik.statemachine import limits
+from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import holds, migration, states, timeouts, transitions
 from konik.statemachine.engines.python.live.control import (
     abort,
@@ -30,7 +33,7 @@ from konik.statemachine.engines.python.live.scheduling import backlog, external_
 from konik.statemachine.engines.python.live.sessions import slices
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.states import ThreadState, ThreadTurn
-from konik.statemachine.engines.python.live.steps import STEPS, group, restarts
+from konik.statemachine.engines.python.live.steps import STEPS, group, restarts, waits
 from konik.statemachine.engines.python.live.switches import attempts
 from konik.statemachine.engines.python.retrace import rewinds
 from konik.statemachine.runs import failures, node_type
@@ -204,7 +207,26 @@ def _on_rewinding(turn: ThreadTurn) -> Next:
 
 
 def _on_failed(turn: ThreadTurn) -> Next:
-    return _continue(turn) if rescue.continue_after_hold(turn.at) else _hold_or_raise(turn.at)
+    at = turn.at
+    if rescue.continue_after_hold(at):
+        return _continue(turn)
+    edge = flow.deferring_edge(at.run.plan, at.thread.thread_spec_name, at.plan, at.node_run.failures[-1])
+    if edge is None or abort.is_pending(at.thread) or at.node_run.HasField("hold"):
+        return _hold_or_raise(at)
+    return _defer_failure(at, edge)
+
+
+def _defer_failure(at: At, edge: FailureEdge) -> Next:
+    """An asyncio task raises only when it is awaited. It drops its failure, by `edge`, if its scope ends first.
+
+    Until then it runs no code, so the thread ends at the failed step, where a rescue can repeat the call.
+    """
+    with suppress(*failures.NODE_ERRORS):  # A condition that cannot be evaluated must not hide the failure.
+        if not waits.holds_or_watch(at, at.run.thread_plan(at.thread).spec.awaited):
+            return []
+    with evaluator(at.run, at.thread.number) as programs:
+        is_dropped = programs.is_true(edge.only_if)
+    return ThreadState.RAISING if is_dropped else _hold_or_raise(at)
 
 
 def _hold_or_raise(at: At) -> ThreadState:
@@ -246,7 +268,7 @@ _TABLE: Final[Mapping[ThreadState, Callable[[ThreadTurn], Next]]] = {
     ThreadState.MIGRATING:        _on_migrating,          # fuel
     ThreadState.AT_STEP:          _on_at_step,            # the step's outcome, its time limit, or a pending failure
     ThreadState.REWINDING:        _on_rewinding,          # fuel
-    ThreadState.FAILED:           _on_failed,             # fuel
+    ThreadState.FAILED:           _on_failed,             # fuel, or the `await` of its asyncio task
     ThreadState.HELD:             _on_held,               # a repair, the end of the hold, or a pending failure
     ThreadState.RAISING:          _on_raising,            # fuel
 }

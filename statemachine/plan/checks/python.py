@@ -45,6 +45,8 @@ def check_python(spec: WfSpec, definitions: Definitions, active: int) -> None:
                 if scope.name != spec.entrypoint_thread_name:
                     raise invalid("Only the entrypoint thread can have a deadline")
                 _check_assignments(Node(deadline=scope.thread.deadline), programs)
+            if scope.thread.HasField("awaited"):
+                _check_assignments(Node(shielded_if=scope.thread.awaited), programs)
             if sum(node.HasField("entrypoint") for node in scope.thread.nodes.values()) != 1:
                 raise invalid("A thread needs exactly one ENTRYPOINT node")
             for name, node in sorted(scope.thread.nodes.items()):

@@ -10,7 +10,7 @@ from konik.statemachine import version
 from konik.statemachine.programs import failures
 from konik.statemachine.programs.errors import Error, Raised, raised, unsupported
 from konik.statemachine.programs.library.builtins import type_of
-from konik.statemachine.programs.library.tables import LIBRARIES, attribute, method
+from konik.statemachine.programs.library.tables import LIBRARIES, attribute, function, method
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations import exception_attributes
 from konik.statemachine.programs.operations.exception_arguments import arguments_of
@@ -118,6 +118,24 @@ def get_attribute(runtime: Runtime, value: Value, name: str) -> Value:
     if (cls is not None and name in cls.methods) or type(plain(runtime, value)) in library.methods.get(name, ()):
         raise unsupported(f"using the method {name} without calling it")
     raise _no_attribute(runtime, value, name)
+
+
+@function("konik.has_own", since=version.ATTRIBUTE_TESTS)
+def _has_own(runtime: Runtime, value: Value, name: str, /) -> bool:
+    """The part of `hasattr` that depends on the instance. The compiler tests for the classes that have the name."""
+    runtime.spend(8 + len(name) // 8)
+    require_open(value)
+    if type(value) is Error:
+        return exception_attributes.has(runtime, value, name)
+    if type(value) is Record and name in value.fields:
+        return True
+    if type(value) is Record:
+        value.refuse_extra()
+    if isinstance(value, Record | EnumMember):
+        value.cls.refuse("__getattr__", "__getattribute__")
+    elif not any(type(value) in classes for classes in TYPES.values()):
+        raise unsupported(f"testing for an attribute of a {type_name(value)} object")
+    return False
 
 
 def _has_member_of(runtime: Runtime, error: Error, cls: ExceptionClass, name: str) -> bool:

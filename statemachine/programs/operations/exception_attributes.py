@@ -52,6 +52,17 @@ def find(meter: Meter, error: Error, name: str) -> Value:
     return value
 
 
+def has(meter: Meter, error: Error, name: str) -> bool:
+    """Whether the exception has the attribute or a reported property of that name, even if its value is lost."""
+    if find(meter, error, f"{name}()") is not GAP or (
+        error.attributes is not None and loaded(error.attributes).has(meter, name)
+    ):
+        return True
+    if error.attributes is not None and not are_known(meter, error):
+        raise unsupported(f"testing for {error.classes[0]}.{name}, whose attributes have not all arrived,")
+    return False
+
+
 def inherits(meter: Meter, error: Error, name: str, ancestry: tuple[str, ...]) -> bool:
     """Whether the worker has reported that one of these classes defines the exception's property."""
     if error.attributes is None:

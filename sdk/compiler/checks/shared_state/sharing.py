@@ -67,7 +67,7 @@ def check(branches: Sequence[Branch], to: Translator, *, is_asyncio: bool = Fals
     if shared and not is_asyncio:
         _refuse_lost_updates(branches, shared, to)
     if shared:
-        to.needs.add("changing a variable from concurrent branches")
+        to.needs["changing a variable from concurrent branches"] = 3
         to.has_shared_objects = True
     return shared
 
@@ -75,7 +75,7 @@ def check(branches: Sequence[Branch], to: Translator, *, is_asyncio: bool = Fals
 def _refuse_assignments(branches: Sequence[Branch]) -> None:
     assigners = defaultdict[Variable, set[int]](set)
     for index, branch in enumerate(branches):
-        for each in filter(_is_assignment, branch.accesses):
+        for each in (x for x in branch.accesses if x.is_change and not x.is_mutation and not x.is_augmented):
             assigners[each.variable].add(index)
             if branch.is_repeated:
                 message = f"all items would change {_name(each)!r} concurrently, so the result would depend on timing"
@@ -112,10 +112,6 @@ def _access_of(write: lost_updates.Write, branch: Branch) -> Access:
     return min([each for each in changes if each.variable is write.path[0]] or changes or branch.accesses, key=distance)
 
 
-def _is_assignment(access: Access) -> bool:
-    return access.is_change and not access.is_mutation and not access.is_augmented
-
-
 def refuse_sequences(statements: Sequence[ast.stmt], branches: Sequence[Branch], shared: set[Variable]) -> None:
     """Refuses a simple statement of `with parallel():` that reads what only the others change. It would not wait."""
     for statement, branch in zip(statements, branches, strict=True):
@@ -129,11 +125,8 @@ def refuse_sequences(statements: Sequence[ast.stmt], branches: Sequence[Branch],
 
 def _evaluated(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
     """Yields the nodes and their parts, apart from those of lambdas."""
-    pending = list(nodes)
-    while pending:
-        if not isinstance(node := pending.pop(), ast.Lambda):
-            yield node
-            pending += ast.iter_child_nodes(node)
+    for node in (each for each in nodes if not isinstance(each, ast.Lambda)):
+        yield from (node, *_evaluated(ast.iter_child_nodes(node)))
 
 
 def _depends_on_timing(access: Access) -> Exception:

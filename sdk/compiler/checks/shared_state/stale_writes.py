@@ -1,6 +1,6 @@
 """Finds the writes whose value may have been computed from the same field, item or variable before a step.
 
-`constructs/lost_updates.py` refuses such a write if its variable shows that branches share the object. Through an
+`lost_updates.py` refuses such a write if its variable shows that branches share the object. Through an
 alias, only the run can tell. So this module gives candidates, and `write_guards.py` has the run check them.
 """
 
@@ -9,6 +9,7 @@ import inspect
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import reduce
 from typing import NamedTuple
 
 from konik.api.programs import tree, walker
@@ -24,11 +25,7 @@ _PATHS_MAX = 32
 """The most aliases that one value keeps. Each `node = node.next` under a condition would double them."""
 
 
-def _as_json(node: tree.Node) -> tree.Json:
-    return stored(tree.Var(node.name) if isinstance(node, Variable) else node)
-
-
-_ENCODER = json.JSONEncoder(default=_as_json)
+_ENCODER = json.JSONEncoder(default=lambda node: stored(tree.Var(node.name) if isinstance(node, Variable) else node))
 
 
 @dataclass(frozen=True)
@@ -118,7 +115,7 @@ class Flow:
         """The fields and items that each statement can change. None stands for any item."""
         self._to, self._output = to, _Value()
         self._contested = {variable for thread in to.threads for variable in thread.assigned}
-        """The variables that handlers and asyncio tasks assign. `constructs/sharing.py` checks those of branches."""
+        """The variables that handlers and asyncio tasks assign. `sharing.py` checks those of branches."""
         self._sites: dict[int, Site] = {}
         self._values: _Values = {}
         self._exposed: set[Path] = set()
@@ -226,9 +223,7 @@ class Flow:
         return _Value(reads=frozenset(read for code in codes for read in self._used(self._value(code))))
 
     def _used(self, value: _Value) -> frozenset[Read]:
-        return (
-            value.reads | {Read(self._site, value.path, value.aliases)} if value.path and value.aliases else value.reads
-        )
+        return value.reads.union([Read(self._site, value.path, value.aliases)] if value.path and value.aliases else ())
 
     def _value(self, code: walker.Code) -> _Value:
         match code:
@@ -308,10 +303,8 @@ class Flow:
         parameters: _Values = {(name, None): each for name, each in bound}
         outer, self._values, self._results[id] = self._values, parameters, []
         self._run(list(function.body), self._site.thread)
-        self._values, (found, *others) = outer, self._results.pop(id) or [_Value()]
-        for each in others:
-            found = found.joined(each)
-        return found
+        self._values = outer
+        return reduce(_Value.joined, self._results.pop(id) or [_Value()])
 
     def _located(self, code: Expression) -> _Value:
         """Like `_value`, but a literal or a computed value has a path too, if it can be evaluated again."""

@@ -4,6 +4,10 @@ The thread notes the object and the value that it reads. Before it writes to the
 has changed, apart from its own changes. If so, a number is added to the present value, and any other write raises.
 For a plain variable it logs a warning instead, because replacing a handler's value is often intended.
 
+    total = cart.total + fee()      seen = cart.total; total = seen + fee()
+    cart.total = total              is_lost = cart.total != seen; cart.total = total
+                                    if is_lost: raise Unsupported
+
 It also only logs for coroutines across an `await` that can suspend, because Python loses that update too.
 """
 
@@ -46,7 +50,7 @@ def add_guards(to: Translator) -> None:
     """Changes the IR of the threads. Most workflows need no guard."""
     if len(to.threads) == 1:
         return
-    flow, edits = Flow(to), _Edits()
+    flow, before, after = Flow(to), defaultdict[Site, Block](list), defaultdict[Site, Block](list)
     sources = defaultdict[tuple[Site, Path], set[_Source]](set)
     protected = set[tuple[Site, Path, _Source]]()
     for write in flow.writes:
@@ -65,13 +69,18 @@ def add_guards(to: Translator) -> None:
         for source in sorted(found, key=lambda x: (x.site.number, [part.text for part in x.path], x[2:])):
             if source not in watches:
                 watches[source] = _Watch(source, to)
-            _guard(site, path, watches[source], edits, to, only_warns=(site, path, source) not in protected)
+            check, report = _guard(site, path, watches[source], to, only_warns=(site, path, source) not in protected)
+            before[site] += check
+            after[site].append(report)
     for source, watch in watches.items():
-        edits.insert(source.site, after=watch.start())
+        after[source.site] += watch.start()
         for site, parts in flow.changes.items():
             if _is_own(site.thread, source.site.thread) and any(_may_change(each, source) for each in parts):
-                edits.insert(site, before=watch.check(), after=watch.refresh())
-    edits.apply()
+                before[site] += watch.check()
+                after[site] += watch.refresh()
+    for site in after:
+        index = next(index for index, each in enumerate(site.block) if each is site.statement)
+        site.block[index : index + 1] = [*before[site], *_followed(site, after[site])]
     if watches:
         _add_functions(to)
     for source, watch in watches.items():
@@ -149,13 +158,13 @@ def _augend(site: Site, source: _Source) -> Variable | None:
 
 
 def _is_plain_read(code: Expression) -> bool:
-    match code:
-        case Variable():
-            return True
-        case ir.Sensitivity(code=tree.Attribute()) | tree.Attribute() | tree.Item() | tree.MethodCall(_, "get"):
-            return True
-        case _:
-            return False
+    if isinstance(code, ir.Sensitivity):
+        return isinstance(code.code, tree.Attribute)
+    return (
+        code.name == "get"
+        if isinstance(code, tree.MethodCall)
+        else isinstance(code, Variable | tree.Attribute | tree.Item)
+    )
 
 
 # The code of a guard
@@ -244,14 +253,13 @@ class _Watch:
         return tree.AndOp([is_owner, tree.Compare("==", key, path[-1].code)])
 
 
-def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translator, *, only_warns: bool) -> None:
+def _guard(site: Site, path: Path, watch: _Watch, to: Translator, *, only_warns: bool) -> tuple[Block, Statement]:
+    """Returns the code before the write, which detects a lost update, and the code after it, which reports that."""
     name = f"%write-{next(to.numbers)}"
     is_lost, present = (to.bind(Variable(f"{name}-{each}", site.thread), watch.seen) for each in ("lost", "present"))
     found: Block = [tree.Assign(present, watch.value()), tree.Assign(is_lost, True)]
-    before: Block = [
-        tree.Assign(is_lost, False),
-        _quietly(ir.If(tree.AndOp([watch.is_at(path), watch.has_changed()]), found)),
-    ]
+    is_overwritten = tree.AndOp([watch.is_at(path), watch.has_changed()])
+    before: Block = [tree.Assign(is_lost, False), _quietly(ir.If(is_overwritten, found))]
     if not only_warns and (augend := _augend(site, watch.source)) is not None:
         is_as_read = tree.OrOp([tree.Compare("is", watch.seen, None), tree.Compare("==", augend, watch.seen)])
         is_untouched = tree.AndOp([tree.UnaryOp("not", watch.is_changed), is_as_read])
@@ -263,7 +271,7 @@ def _guard(site: Site, path: Path, watch: _Watch, edits: "_Edits", to: Translato
     is_no_flag = tree.UnaryOp("not", tree.IsInstance(present, ["bool"]))
     accumulates = tree.AndOp([tree.IsInstance(present, [*_NUMBERS, *_COLLECTIONS]), is_no_flag])
     matters = tree.OrOp([accumulates, _differs(present, watch.value())]) if watch.source.is_indirect else True
-    edits.insert(site, before, [ir.If(tree.AndOp([is_lost, matters]), [_report(path[-1], to, only_warns=only_warns)])])
+    return before, ir.If(tree.AndOp([is_lost, matters]), [_report(path[-1], to, only_warns=only_warns)])
 
 
 def _report(written: Part, to: Translator, *, only_warns: bool) -> Statement:
@@ -273,23 +281,6 @@ def _report(written: Part, to: Translator, *, only_warns: bool) -> Statement:
     if only_warns:
         return tree.WriteLog(logging.WARNING, _LOST.format(place))
     return tree.RaiseError(tree.NewException(to.module.class_id(Unsupported), [_LOST.format(place)]))
-
-
-class _Edits:
-    """The statements to insert around each site."""
-
-    def __init__(self) -> None:
-        self._around: dict[Site, tuple[Block, Block]] = {}
-
-    def insert(self, site: Site, before: Block | None = None, after: Block | None = None) -> None:
-        earlier, later = self._around.setdefault(site, ([], []))
-        earlier += before or ()
-        later += after or ()
-
-    def apply(self) -> None:
-        for site, (before, after) in self._around.items():
-            index = next(index for index, each in enumerate(site.block) if each is site.statement)
-            site.block[index : index + 1] = [*before, *_followed(site, after)]
 
 
 def _followed(site: Site, after: Block) -> Block:

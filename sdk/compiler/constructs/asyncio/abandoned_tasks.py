@@ -4,6 +4,7 @@ An exception that leaves a scope (`task_scopes.py`) aborts all its tasks. asynci
 awaited. Each `try` around a scope therefore counts the others, and its clauses raise if there are any.
 """
 
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from konik.api.programs import tree, walker
@@ -14,11 +15,17 @@ from konik.sdk.compiler.ir import Block, Thread
 from konik.sdk.compiler.translation.asyncio_objects import Tally, Unsupported, method
 from konik.sdk.compiler.translation.translator import Translator
 
+_ADVICE = (
+    "Wait for all tasks there, with `await asyncio.gather(*tasks, return_exceptions=True)`. To cancel the other calls "
+    "instead, gather them without create_task(), or race them with first()"
+)
 _ABANDONED = (
     "this task was still running when its function, timeout or round of the loop ended, and the workflow cannot "
-    "continue without it. Wait for all tasks there, with `await asyncio.gather(*tasks, return_exceptions=True)`. To "
-    "cancel the other calls instead, gather them without create_task(), or race them with first()"
+    f"continue without it. {_ADVICE}"
 )
+
+Path = tuple[Statement, ...]
+"""A statement, after the statements and groups around it."""
 
 
 @dataclass(eq=False)
@@ -32,12 +39,73 @@ class TaskScope:
     """The variables in which its tasks are counted. The scope's code contains this list."""
     is_last: bool
     """Whether its end counts as the end of the workflow."""
+    is_closed: ir.Variable
+    """True once the rest of the scope has finished."""
+    closing: Block
+    """Runs next, before the scope looks for tasks that are still running."""
+    exits: list[Statement]
+    """The jumps after which the workflow continues outside the scope."""
 
 
 def stop(site: TaskSite, to: Translator) -> Block:
     """Returns code that fails at the line of the site."""
     error = tree.NewException(to.class_id(Unsupported, site.node), [_ABANDONED])
     return [*filter(None, [site.context.place]), tree.RaiseError(error)]
+
+
+def warn_if_abandoned(site: TaskSite, scope: TaskScope, to: Translator) -> bool:
+    """Warns, and returns True, if the scope's code shows a way to `stop`.
+
+    The site's tasks count as running from their creation to their last `await`, or to the end of a loop or a gather()
+    around that. Meanwhile the code must not jump out, skip the `await`, or raise what the workflow recovers from. An
+    `if` that tests the tasks themselves, such as `if not tasks: return`, is trusted.
+    """
+    paths = list(paths_in(scope.branches[0].body, to))
+    created = next(path for path in paths if path[-1] is site.listing)
+    waits = [path for path in paths if any(path[-1] is each.alternative for each in site.waits)]
+    if scope.is_last or not waits:
+        return False
+
+    def is_trusted(path: Path) -> bool:
+        tests = [each.test for each in path if isinstance(each, ir.If) and not _has(created, each)]
+        return site in to.call_flows.sites_in(to.call_flows.read(tests, ()))
+
+    around = [each for each in waits[-1][:-1] if not _has(created, each)]
+    loops = [each for each in around if isinstance(each, ir.For | ir.While | ir.Step)]
+    start = next(index for index, path in enumerate(paths) if path is created)
+    end = max(index for index, path in enumerate(paths) if path is waits[-1] or (loops and _has(path, loops[0])))
+    is_abandoned = len(waits) == 1 and any(isinstance(x, ir.If) for x in around) and not is_trusted(tuple(around))
+    for *outer, statement in paths[start : end + bool(loops)]:
+        if _has(scope.exits, statement) or (isinstance(statement, tree.Break) and loops and _has(outer, loops[0])):
+            is_abandoned |= not is_trusted(tuple(outer))
+        elif scope.tallies and _can_raise(statement, scope):
+            clauses = (clause for each in outer if isinstance(each, ir.Try) for clause in each.handlers)
+            is_abandoned |= not any("Exception" in each.classes for each in clauses)
+    if is_abandoned:
+        problem = "this task can still be running when its function, timeout or round of the loop ends"
+        to.warn(site.node, f"{problem}, and the run then fails. {_ADVICE}", site.source)
+    return is_abandoned
+
+
+def _can_raise(statement: Statement, scope: TaskScope) -> bool:
+    """A group raises only what its branches do, and a condition only if it stands for an `await`."""
+    if not isinstance(statement, ir.Step):
+        return False
+    is_await = any(statement is each.step for site in scope.sites for each in site.waits)
+    return is_await or statement.node.WhichOneof("node") not in ("wait_for_condition", "start_multiple_threads")
+
+
+def paths_in(block: Block, to: Translator, outer: Path = ()) -> Iterator[Path]:
+    """Yields the path to each statement of the block and of its branches, in the order of the source."""
+    for statement in block:
+        yield (path := (*outer, statement))
+        branches = effects.branches_of(statement, to.threads) if isinstance(statement, ir.Step) else []
+        for inner in (*ir.blocks_of(statement), *(each.body for each in branches)):
+            yield from paths_in(inner, to, path)
+
+
+def _has(statements: Iterable[Statement], statement: Statement) -> bool:
+    return any(each is statement for each in statements)
 
 
 def guard_clauses(block: Block, thread: Thread, scopes: list[TaskScope], to: Translator) -> list[TaskScope]:

@@ -16,19 +16,22 @@ from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.checks.shared_state import sharing
-from konik.sdk.compiler.constructs.common import functions
+from konik.sdk.compiler.constructs.common import fuel, functions
 from konik.sdk.compiler.constructs.common.arguments import Arguments, keywords_of
 from konik.sdk.compiler.constructs.steps import bound_calls, concurrency
 from konik.sdk.compiler.constructs.steps.asyncio_waits import latest_waiter, wait_unless
 from konik.sdk.compiler.constructs.steps.deadlines import awaited
 from konik.sdk.compiler.ir import Thread, Variable
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.asyncio_objects import (
+    PORTION,
     Awaitable,
     Completion,
     Future,
     Tally,
     Unsupported,
     check_gathered,
+    copy_portion,
     method,
 )
 from konik.sdk.compiler.translation.call_flows import Await, Site, loops_of, with_parts
@@ -70,6 +73,10 @@ class TaskSite(CallSite):
     thread: Thread = field(init=False)
     code: ir.Block = field(init=False)
     """The part of that thread that makes the call."""
+    task: Variable = field(init=False)
+    """The variable in which that thread has its task."""
+    clause: ir.Handler = field(init=False)
+    """Keeps the exception of `code` in the task."""
     setup: ir.Inlined = field(default_factory=ir.Inlined)
     """Runs when its scope is entered, if it is the scope's first site."""
     listing: tree.Do = field(init=False)
@@ -191,7 +198,7 @@ def _name(call: ast.expr, to: Translator) -> str:
 
 
 def _new(kind: type, site: CallSite, fields: dict[str, Expression], to: Translator) -> Variable:
-    to.needs.add("a call that is awaited later")
+    to.needs["a call that is awaited later"] = 3
     to.has_shared_objects = True  # The arguments of two calls may be one object.
     made, arguments = to.temporary(), tree.TupleDisplay([each.code for each in site.binder.values])
     fields = {"_site": tree.TableEntry(site.name), "_arguments": arguments, **fields}
@@ -217,7 +224,8 @@ def _translate_task(site: TaskSite, created: Variable, to: Translator) -> None:
             result = to.code(to.save(found := _run(site, task, to)), site.node)
             to.emit(tree.Do(ir.method(outcome, "extend", tree.TupleDisplay([result, None]))))
         failed: ir.Block = [tree.Do(ir.method(outcome, "extend", tree.TupleDisplay([None, error])))]
-        to.emit(ir.Try(site.code, [ir.Handler(["Exception"], error, failed)]))
+        site.task, site.clause = task, ir.Handler(["Exception"], error, failed)
+        to.emit(ir.Try(site.code, [site.clause]))
         to.emit(tree.Do(method(task, "_on_finished", site.node, to)))
     site.returns = type_of(found)
     to.masking.on_assignment(created, tree.TupleDisplay([result, error]))
@@ -240,11 +248,42 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     node = bound_calls.with_one_star(node, to)
     if not all(bound_calls.is_direct(each, to) for each in node.args):
         to.require_thread()
-        bound = list(map(bound_calls.Binder(to).coroutine, node.args))
-        values = expression(bound_calls.listed([each for each in bound if not isinstance(each, ast.Call)]), to)
-        _check_gathered(values, node, to)
+        if not (bound := _copy_in_portions(node, to)):
+            bound = list(map(bound_calls.Binder(to).coroutine, node.args))
+            values = expression(bound_calls.listed([each for each in bound if not isinstance(each, ast.Call)]), to)
+            _check_gathered(values, node, to)
         node = ast.copy_location(ast.Call(node.func, bound, node.keywords), node)
     return concurrency.gather(node, to)
+
+
+def _copy_in_portions(node: ast.Call, to: Translator) -> list[ast.expr]:
+    """Binds and checks the argument of `gather(*calls)`, if that names a list. Otherwise it returns nothing."""
+    match node.args:
+        case [ast.Starred(value=ast.Name() as name) as star] if _has_portions(to):
+            if class_of(type_of(calls := expression(name, to))) is not list:
+                return []
+        case _:
+            return []
+    copied, seen = to.temporary(), to.temporary()
+    to.emit(tree.Assign(copied, tree.ListDisplay([])), tree.Assign(seen, ir.call("set")))
+    given = Arguments([calls, Computed(copied), Computed(seen)], {})
+    has_more = functions.call_function(cast(FunctionType, copy_portion), given, node, to)
+    to.emit(ir.While(to.code(has_more, node), [fuel.renewal(to)]))
+    own = bound_calls.stand_in(Computed(to.bind(copied, ir.call("list", to.code(calls, node)))), star)
+    own.is_own_list = True
+    return [ast.copy_location(ast.Starred(own, ast.Load()), star)]
+
+
+def after_listing(element: ast.expr, calls: Variable, to: Translator) -> ir.Block:
+    """Returns the code that follows each element of a list comprehension: new fuel after a portion of calls."""
+    if not _has_portions(to) or all(each.node is not element for each in to.call_flows.sites):
+        return []
+    return [ir.If(tree.Compare("==", tree.BinaryOp("%", ir.call("len", calls), PORTION), 0), [fuel.renewal(to)])]
+
+
+def _has_portions(to: Translator) -> bool:
+    """The engine can pause a thread between two portions, and no asyncio task may start before its creator waits."""
+    return to.target.has(Feature.LONG_CALL_LISTS) and not any(isinstance(x, TaskSite) for x in to.call_flows.sites)
 
 
 def _check_gathered(calls: Operand, node: ast.Call, to: Translator) -> None:

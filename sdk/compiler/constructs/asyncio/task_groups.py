@@ -3,6 +3,10 @@
 asyncio starts no task until the block awaits something or ends. A block that has no step after its first `create_task`
 therefore only lists its calls, and a thread group then runs them all. Other blocks are refused.
 
+    async with TaskGroup() as group:        calls = []
+        task = group.create_task(ship(x))   calls.append((task := Task(), x))
+                                            for task, x in parallel(calls): task.outcome = await ship(x)
+
 The block itself is a thread of such a group too, because Python also wraps its exception in an ExceptionGroup.
 """
 
@@ -89,7 +93,7 @@ def block(item: ast.withitem, translate_body: Callable[[], None], to: Translator
     scope = to.context.scope.owner_of(target.id) if isinstance(target, ast.Name) else None
     if call.args or call.keywords or not isinstance(target, ast.Name) or scope is None:
         raise to.refuse(call, "write `async with asyncio.TaskGroup() as group:`, with a local name")
-    to.needs.add("asyncio.TaskGroup")
+    to.needs["asyncio.TaskGroup"] = 3
     to.has_shared_objects = True  # The arguments of its tasks may be one object.
     calls, earlier = to.temporary(), scope.names.get(target.id)
     to.assign(calls, tree.ListDisplay([]))
@@ -147,9 +151,7 @@ def _run_tasks(group: TaskGroup, node: ast.Call, to: Translator) -> None:
             branches.append(sharing.Branch(thread, sharing.accesses_since(start, thread, to), is_repeated=True))
         to.emit(selection)
     sharing.check(branches, to, is_asyncio=True)
-    start_node = Node()
-    start_node.start_multiple_threads.thread_spec_name = thread.name
-    start_node.start_multiple_threads.group.is_task_group = True
+    start_node = Node(start_multiple_threads={"thread_spec_name": thread.name, "group": {"is_task_group": True}})
     with after_waiters(node, to):
         step = to.step("task-group", start_node, node)
     to.argument(step, start_node.start_multiple_threads.group.count, ir.call("len", group.calls), "int")

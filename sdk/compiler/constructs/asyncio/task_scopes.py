@@ -4,10 +4,16 @@ A thread cannot continue while its children run. The rest of a task's *scope*, w
 or loop body with a step, therefore becomes a branch too. Beside it, one branch for each `create_task` starts its tasks.
 The variables and compensations of the moved code stay those of the original thread.
 
+    reserve()                           reserve()
+    task = create_task(ship())          with parallel():
+    charge()                                queue.append(task := Future()); charge(); wait_until(task.done)
+    await task                              for each in parallel(queue): each.outcome = ship()
+
 A task cannot outlive its scope, so a run that would continue without one stops (`abandoned_tasks.py`).
 """
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree, walker
@@ -18,7 +24,10 @@ from konik.sdk.compiler.constructs.asyncio.awaitables import GATHER_INSTEAD, OUT
 from konik.sdk.compiler.constructs.steps import concurrency
 from konik.sdk.compiler.constructs.steps.asyncio_waits import wait_unless
 from konik.sdk.compiler.constructs.steps.deadlines import DEADLINE_REACHED
+from konik.sdk.compiler.constructs.steps.waits import let_others_run
 from konik.sdk.compiler.ir import Block, Thread, Variable
+from konik.sdk.compiler.target import Feature
+from konik.sdk.compiler.translation.asyncio_objects import Future
 from konik.sdk.compiler.translation.translator import Translator
 
 _Jump = ir.Return | tree.Break | tree.Continue
@@ -26,6 +35,8 @@ _Jump = ir.Return | tree.Break | tree.Continue
 
 class WorkflowReturned(BaseException):
     """Aborts the tasks that are still running when the workflow returns, as `asyncio.run` cancels them."""
+
+    __module__ = "konik.sdk.compiler.constructs.task_scopes"  # Stored modules have this path.
 
 
 def start_tasks(to: Translator) -> None:
@@ -38,8 +49,45 @@ def start_tasks(to: Translator) -> None:
         abandoned_tasks.guard_clauses(thread.body, thread, [each for each in scopes if not each.is_last], to)
     for scope in scopes:
         _set_rivals(scope, to)
+        for site in scope.sites:
+            if not abandoned_tasks.warn_if_abandoned(site, scope, to) and _is_failure_final(site, scope, to):
+                _defer_failure(site, scope, to)
         for branch in scope.branches if scope.tallies else ():
             abandoned_tasks.count_after_failed_groups(branch.body, branch, scope, to)
+
+
+def _is_failure_final(site: TaskSite, scope: TaskScope, to: Translator) -> bool:
+    """Whether no code can react to the exception of a task before an `await` of it has ended the whole scope."""
+    if not to.target.has(Feature.DEFERRED_FAILURES) or site.kind is not Future or scope.tallies:
+        return False
+    called = {x.name for x in to.members if getattr(getattr(x.node, "func", None), "attr", None) == x.name}
+    has_finally = any(isinstance(x, ir.Try) and x.final for x in effects.nodes_with_branches(site.code, to.threads))
+    if called & {"done", "exception", "result"} or has_finally or site.thread.compensations:
+        return False
+    paths = (path for each in scope.branches for path in abandoned_tasks.paths_in(each.body, to))
+    waits = (path for path in paths if any(path[-1] is each.step for each in site.waits))
+    return not any(isinstance(each, ir.Try) for path in waits for each in path)
+
+
+def _defer_failure(site: TaskSite, scope: TaskScope, to: Translator) -> None:
+    """Lets the task's thread fail at its step, where it can be rescued, instead of passing its exception on.
+
+    The engine keeps the failed thread there until the task is awaited. It then fails the scope, as a branch of gather()
+    would. If the scope closes first, the thread catches its exception after all, and needs a turn for that.
+    """
+    site.clause.only_if = scope.is_closed
+    site.thread.awaited = tree.OrOp([scope.is_closed, tree.UnaryOp("not", tree.Attribute(site.task, "_is_unawaited"))])
+    if scope.is_last:
+        return
+    with to.collecting(thread=scope.branches[0], scope=site.context.scope) as pause:
+        let_others_run(site.node, to)
+    task = to.local()
+    unfinished = tree.Comprehension("list", True, [tree.ForClause(task, site.queue, [_is_running(task)])])
+    scope.closing.append(ir.If(unfinished, pause))
+
+
+def _is_running(task: Variable) -> tree.Expression:
+    return tree.Compare("is not", tree.Attribute(task, "_tallies"), None)
 
 
 def _set_rivals(scope: TaskScope, to: Translator) -> None:
@@ -88,6 +136,10 @@ def _has_step(block: Block) -> bool:
 
 
 def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> TaskScope:
+    if to.target.has(Feature.LATE_TASK_SCOPES):
+        with to.within(thread=sites[0].context.thread):
+            head, tail = _split(scope, sites, to)
+        scope[:] = head + tail
     first, start = sites[0], _start_of_statement(scope, sites[0])
     rest, context = ir.Inlined(scope[start:]), first.context
     _check_waits(rest.body, sites, to)
@@ -108,19 +160,60 @@ def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> TaskScope:
         _keep_order_of_starts(rest.body, first, to)
         jumps: list[_Jump] = []
         _defer_jumps(rest.body, rest, jumps, taken, in_loop=False)
+        ends, closing = _ends_of_workflow(jumps, to), ir.Block()
+        exits = [x for x in walker.find(rest.body, tree.Assign) if x.target is taken and x.value not in ends]
         rest.body.append(tree.Assign(taken, 0))  # An exception in `finally` may have replaced a jump.
         with concurrency.new_thread(concurrency.next_name(to), to) as branch:
             to.emit(rest)
             to.announce()
             to.emit(tree.Assign(is_closed, True))
-            has_returned = is_last or tree.Compare("in", taken, tree.TupleDisplay(_ends_of_workflow(jumps, to)))
+            has_returned = is_last or tree.Compare("in", taken, tree.TupleDisplay(ends))
+            if to.target.has(Feature.DEFERRED_FAILURES) and not is_last:
+                to.emit(ir.If(tree.UnaryOp("not", has_returned), closing))
             to.emit(*(_end_tasks(each, has_returned, to) for each in sites))
         threads = [branch, *(_starter(each, is_closed, to) for each in sites)]
         with to.collecting() as group:
             concurrency.group_step([each.name for each in threads], "asyncio-tasks", first.node, to)
         to.emit(statement := ir.Try(group, [ir.Handler([to.exception_name(WorkflowReturned, first.node)], None, [])]))
         to.emit(*(ir.If(tree.Compare("==", taken, number), [jump]) for number, jump in enumerate(jumps, 1)))
-    return TaskScope(sites, threads, statement, tallies, is_last)
+    return TaskScope(sites, threads, statement, tallies, is_last, is_closed, closing, [*exits])
+
+
+def _split(block: Block, sites: list[TaskSite], to: Translator) -> tuple[Block, Block]:
+    """Returns the code before the first task, and the rest. It cuts an `if` or a `try` that has earlier steps in two.
+
+    Those steps then stay in their thread, so a run that has passed them can migrate to code that adds the task.
+
+        if paid:                            took = bool(paid)
+            send()                          if took: send()
+            task = create_task(ship())      if took: task = create_task(ship())
+
+    The first half of a `try` only keeps its exception, and the second half raises it again for the clauses.
+    """
+    marks = [node for each in sites for node in (each.listing, *(wait.step for wait in each.waits))]
+    reached = (any(x is y for x in effects.nodes_with_branches(each, to.threads) for y in marks) for each in block)
+    if (index := next((index for index, is_reached in enumerate(reached) if is_reached), None)) is None:
+        return block, []
+    start = max((at for at in range(index) if isinstance(block[at], ir.Place)), default=0)
+    statement, after, took = block[index], block[index + 1 :], Variable("", to.context.thread, is_lasting=True)
+    head, tail = ir.Block(), ir.Block()
+    match statement if all(isinstance(each, ir.Place) for each in after[:1]) else None:
+        case ir.If(test, then, otherwise):
+            (then, then_rest), (otherwise, otherwise_rest) = _split(then, sites, to), _split(otherwise, sites, to)
+            head = [ir.If(test, [tree.Assign(took, True), *then], otherwise)]
+            tail = [ir.If(took, then_rest, otherwise_rest)]
+        case ir.Try(body, clauses, final=None) as whole if all(x.target and not x.catches_abort for x in clauses):
+            body, rest = _split(body, sites, to)
+            head = [ir.Try(body, [ir.Handler([name for each in clauses for name in each.classes], took, [])])]
+            again = ir.If(tree.Compare("is not", took, False), [tree.RaiseError(took)])
+            tail = [replace(whole, body=[again, *rest])]
+        case _:
+            pass
+    if not _has_step(head):
+        return block[:start], block[start:]
+    took.name = to.temporary(is_lasting=True).name
+    place = [each for each in block[start:index] if isinstance(each, ir.Place)]
+    return [*block[:index], tree.Assign(took, False), *head], [*place, *tail, *after]
 
 
 def _is_last(scope: Block, sites: list[TaskSite], to: Translator) -> bool:
@@ -144,10 +237,9 @@ def _contains(code: walker.Code, node: tree.Node) -> bool:
 def _end_tasks(site: TaskSite, has_returned: tree.Expression, to: Translator) -> ir.For:
     """Returns the code that raises at the end of the scope if a task of the site is still running."""
     task = to.local()
-    is_running = tree.Compare("is not", tree.Attribute(task, "_tallies"), None)
     error = tree.NewException(to.class_id(WorkflowReturned, site.node), ["the workflow has returned"])
     ending = ir.If(has_returned, [tree.RaiseError(error)], abandoned_tasks.stop(site, to))
-    return ir.For(task, site.queue, to.local(), [ir.If(is_running, [ending])])
+    return ir.For(task, site.queue, to.local(), [ir.If(_is_running(task), [ending])])
 
 
 def _start_of_statement(scope: Block, site: TaskSite) -> int:

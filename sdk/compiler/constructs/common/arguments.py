@@ -2,7 +2,7 @@
 
 import ast
 import inspect
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from konik.api.programs import tree
@@ -115,6 +115,10 @@ def for_step(arguments: Arguments, to: Translator, is_lasting: bool = False) -> 
     operands[:count] = [to.save(each, is_lasting) for each in operands[:count]]
     positional = len(arguments.positional)
     return Arguments(operands[:positional], dict(zip(arguments.keywords, operands[positional:], strict=True)))
+
+
+def bind_for_step(function: Callable[..., object], node: ast.Call, to: Translator) -> dict[str, Operand]:
+    return bind(inspect.signature(function), for_step(arguments_of(node, to), to), node, to)
 
 
 def _is_path(code: Expression) -> bool:

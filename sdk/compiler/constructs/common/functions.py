@@ -5,7 +5,6 @@ import inspect
 import sys
 import sysconfig
 from collections.abc import Mapping
-from dataclasses import dataclass
 from types import FunctionType
 from typing import Any
 
@@ -17,25 +16,13 @@ from konik.sdk.compiler.constructs.common.names import declare, nested_hints
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
 from konik.sdk.compiler.translation.envelopes import mismatch
 from konik.sdk.compiler.translation.masking import is_masked_whole
-from konik.sdk.compiler.translation.module import unique
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import Activation, Context, NeedsInlining, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation, hints_of, is_logger
 from konik.sdk.errors import WorkflowError
 from konik.sdk.source_files import Definition
 
-
-@dataclass(frozen=True, eq=False)
-class _Identity:
-    """Makes any object part of a dict key."""
-
-    value: object
-
-    def __hash__(self) -> int:
-        return id(self.value)
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Identity) and other.value is self.value
+_Hints = Mapping[str, Annotation]
 
 
 def is_users(function: FunctionType, to: Translator) -> bool:
@@ -44,10 +31,8 @@ def is_users(function: FunctionType, to: Translator) -> bool:
     # The workflow's own package may be installed among the libraries too.
     if package == str(to.context.scope.source.function.__module__).partition(".")[0]:
         return True
-    libraries = (sysconfig.get_path("purelib"), sysconfig.get_path("platlib"))
-    return package not in (*sys.stdlib_module_names, "konik") and not function.__code__.co_filename.startswith(
-        libraries
-    )
+    is_installed = function.__code__.co_filename.startswith(tuple(map(sysconfig.get_path, ("purelib", "platlib"))))
+    return package not in (*sys.stdlib_module_names, "konik") and not is_installed
 
 
 def new_scope(
@@ -60,10 +45,8 @@ def new_scope(
 
 def source_at(function: FunctionType, node: ast.AST, to: Translator) -> Source:
     """The source of a function that is called at `node`."""
-    try:
+    with to.refusing(node, WorkflowError):
         source = source_of(function)
-    except WorkflowError as error:
-        raise to.refuse(node, str(error)) from None
     _refuse_recursion(source.tree, node, to)
     to.definitions.sources.append(source)
     return source
@@ -91,7 +74,7 @@ def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, t
     has_logger = any(is_logger(type_of(each)) for each in bound.values())
     id = None if has_closure or has_logger or (has_unknown and to.context.thread) else function_id(source, static, to)
     if id is None:
-        return _inline(source, source.tree, None, bound, hints, node, to)
+        return _inline(source, bound, hints, node, to)
     codes = {name: to.code(each, node) for name, each in bound.items() if name not in static}
     for name in sorted(to.module.mutated[id]):
         to.mutate(codes[name], codes, node)
@@ -103,13 +86,13 @@ def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, t
 
 def function_id(source: Source, static: Mapping[str, Known], to: Translator) -> str | None:
     """Adds a step-free function to the module, specialised for its compile-time arguments. None if it has steps."""
-    key = (source.function, *((name, _Identity(each.value)) for name, each in static.items()))
+    key = (source.function, *((name, id(each.value)) for name, each in static.items()))
     if key not in to.module.function_ids:
         try:
-            to.module.function_ids[key] = _add_function(source, static, to)
+            to.module.function_ids[key] = _add_function(source, static, to), static
         except NeedsInlining:
-            to.module.function_ids[key] = None
-    return to.module.function_ids[key]
+            to.module.function_ids[key] = None, static
+    return to.module.function_ids[key][0]
 
 
 def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -> str:
@@ -126,8 +109,7 @@ def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -
         to.statements(body_of(source.tree))
     finally:
         to.context = outer
-    id = unique(source.function.__qualname__.rpartition("<locals>.")[2], to.module.functions)
-    to.module.functions[id] = tree.FunctionDefinition(list(parameters), body)
+    id = to.module.add_function(source.function.__qualname__.rpartition("<locals>.")[2], list(parameters), *body)
     if is_masked_whole(hints.get("return")):
         to.masking.declared.add(to.masking.result_of(id))
         to.masking.names[to.masking.result_of(id)] = f"{source.function.__name__}()"
@@ -137,15 +119,10 @@ def _add_function(source: Source, static: Mapping[str, Known], to: Translator) -
 
 
 def _inline(
-    source: Source,
-    syntax: Definition,
-    parent: Scope | None,
-    bound: Mapping[str, Operand],
-    hints: Mapping[str, Annotation],
-    node: ast.AST,
-    to: Translator,
+    called: Source | Closure, bound: Mapping[str, Operand], hints: _Hints, node: ast.AST, to: Translator
 ) -> Operand:
-    thread, inlined = to.require_thread(), ir.Inlined()
+    source, parent = (called.scope.source, called.scope) if isinstance(called, Closure) else (called, None)
+    syntax, thread, inlined = called.tree, to.require_thread(), ir.Inlined()
     result, function = to.temporary(hints.get("return")), getattr(syntax, "name", "")
     if is_masked_whole(result.type):
         to.masking.declared.add(result)
@@ -199,16 +176,11 @@ def call_closure(closure: Closure, arguments: Arguments, node: ast.AST, to: Tran
                 return Computed(ir.last_of(to.let(result, found.code), result), found.type)
             return found
         case _:
-            return _inline(closure.scope.source, closure.tree, closure.scope, bound, masks, node, to)
+            return _inline(closure, bound, masks, node, to)
 
 
 def _inline_expression(
-    closure: Closure,
-    value: ast.expr,
-    bound: Mapping[str, Operand],
-    masks: Mapping[str, Annotation],
-    node: ast.AST,
-    to: Translator,
+    closure: Closure, value: ast.expr, bound: Mapping[str, Operand], masks: _Hints, node: ast.AST, to: Translator
 ) -> Operand:
     """A function that only returns an expression stays an expression, so it can be a sort key."""
     scope = new_scope(closure.scope.source, closure.tree, closure.scope, None, prefix=f"%{next(to.numbers)}.")

@@ -102,9 +102,8 @@ _BY_NAME = {
     "random.Random": "is not supported. Call the functions of the module, such as random.randint()",
     "builtins.print": "writes to a terminal, and a run has none. Use logging.info(), which shows in the run's history",
     "builtins.input": "reads from a terminal, and a run has none. Use ask() with a form",
-    **dict.fromkeys(("builtins.getattr", "builtins.setattr", "builtins.vars"), _REFLECTION),
+    **dict.fromkeys(("builtins.setattr", "builtins.vars"), _REFLECTION),
     **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib in a @task"),
-    "builtins.hasattr": "is not supported. Test the class with isinstance(), or give the field a default of None",
     "builtins.super": "is not supported. Name the base class: `Base.method(self)`",
     "time.sleep": "would block a process. Write sleep(timedelta(seconds=…)), with sleep from konik.sdk",
     **_named(

@@ -51,8 +51,7 @@ def _with(items: Sequence[ast.withitem], node: ast.With | ast.AsyncWith, to: Tra
             _with(items[len(limited) :], node, to)
         return
     call = items[0].context_expr
-    found = to.constant_at(call.func) if isinstance(call, ast.Call) else None
-    manager = found and found.value
+    manager = to.object_at(call.func) if isinstance(call, ast.Call) else None
     if manager is asyncio.TaskGroup:
         task_groups.block(items[0], lambda: _with(items[1:], node, to), to)
         return
@@ -87,8 +86,7 @@ def _with(items: Sequence[ast.withitem], node: ast.With | ast.AsyncWith, to: Tra
 
 
 def _is_limit(node: ast.expr, to: Translator) -> bool:
-    found = to.constant_at(node.func if isinstance(node, ast.Call) else node)
-    return found is not None and permits.is_permit(found.value)
+    return permits.is_permit(to.object_at(node.func if isinstance(node, ast.Call) else node))
 
 
 _MANAGERS = (primitives.parallel, primitives.timeout, asyncio.timeout, contextlib.suppress)
@@ -170,12 +168,8 @@ def _interrupt(
     for access in sharing.accesses_since(start, thread, to):
         if access.is_change:
             (thread.mutated if access.is_mutation else thread.assigned).add(access.variable)
-    to.interrupts.append(
-        InterruptDef(
-            external_event_def_id={"name": event.name},
-            handler_spec_name=thread.name,
-            replies=replies,
-            drops_earlier=not event.before_run,
-            concurrent=not pauses,
-        )
-    )
+    added = InterruptDef(external_event_def_id={"name": event.name}, handler_spec_name=thread.name, replies=replies)
+    added.drops_earlier, added.concurrent = not event.before_run, not pauses
+    to.interrupts.append(added)
+    to.needs |= {} if pauses else {"@interrupt(pauses=False)": 3}
+    to.needs |= {} if event.before_run else {"before_run=False": 4}

@@ -4,8 +4,8 @@ import ast
 import builtins
 import pkgutil
 import sys
-from collections import deque
-from collections.abc import Callable, Hashable
+from collections import Counter, deque
+from collections.abc import Callable, Hashable, Mapping
 from functools import cache
 from typing import Any
 from uuid import UUID
@@ -19,7 +19,6 @@ from konik.sdk.compiler.constructs.common.names import iterable_code
 from konik.sdk.compiler.constructs.python import comprehensions
 from konik.sdk.compiler.constructs.python.operators import unpacking
 from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
-from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation import zones
 from konik.sdk.compiler.translation.module import own_members
@@ -73,17 +72,15 @@ def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> O
         to.mutate(positional[0], None, node)
     if name == zones.FUNCTION and operands and isinstance(key := [*positional, *named.values()][0], str):
         _require_zone(key, node, to)
-    _use_function(name, operands, positional, named, node, to)
+    _use_function(call := tree.BuiltInCall(name, positional, named), operands, node, to)
     is_plain = name in _CONVERSIONS and not named and not any(isinstance(each, ast.Starred) for each in node.args)
     make = maker_of(operands, lambda given: function(*given)) if is_plain else None
-    return Computed(tree.BuiltInCall(name, positional, named), _result_type(name, function, operands), make)
+    return Computed(call, _result_type(name, function, operands), make)
 
 
 def _require_zone(key: str, node: ast.Call, to: Translator) -> None:
-    try:
+    with to.refusing(node, WorkflowError):
         official = time_zones.official_name(key)
-    except WorkflowError as error:
-        raise to.refuse(node, str(error)) from None
     if official != key:
         raise to.refuse(node, f"there is no time zone {key!r}; did you mean {official!r}?")
 
@@ -100,7 +97,7 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
     if name == "astimezone" and not (positional or named):
         raise to.refuse(node, "astimezone() depends on the machine's time zone. Write astimezone(UTC)")
     to.members.append(MemberUse(name, type_of(owner), tuple(named), node, to.context.scope.source))
-    _use_method(name, Computed(receiver, type_of(owner)), operands, positional, named, node, to)
+    _use_method(call := tree.MethodCall(receiver, name, positional, named), type_of(owner), operands, node, to)
     # A user's class may have a method such as `rotate`, which need not change its object as a deque's does.
     is_users = name in DEQUE_MUTATORS and class_of(type_of(owner)) is not deque and _has_method(name, to)
     if name in MUTATORS and not is_users:
@@ -113,7 +110,7 @@ def call_method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Op
                 return NONE
     elif is_users or name not in catalog.METHODS:  # a method of the user's may keep its arguments
         to.masking.on_mutation(receiver, [positional, named])
-    return Computed(tree.MethodCall(receiver, name, positional, named), _method_type(type_of(owner), name))
+    return Computed(call, _method_type(type_of(owner), name))
 
 
 def _has_method(name: str, to: Translator) -> bool:
@@ -127,10 +124,8 @@ _TAKES_ITEMS = frozenset({"extend", "extendleft", "update", "subtract", "differe
 def _may_catch(to: Translator) -> bool:
     """Whether code can run after an exception, and see what a method had done until then."""
     nodes = (node for each in to.context.calls for node in ast.walk(each.tree))
-    has_undo = any(thread.undo_stack for thread in to.threads)
-    return (
-        has_undo or bool(to.interrupts) or any(isinstance(node, ast.Try | ast.With | ast.AsyncWith) for node in nodes)
-    )
+    has_block = any(isinstance(node, ast.Try | ast.With | ast.AsyncWith) for node in nodes)
+    return has_block or bool(to.interrupts) or any(thread.undo_stack for thread in to.threads)
 
 
 _APPLIES = {
@@ -151,17 +146,9 @@ _TAKES_KEYS = frozenset(
 )
 
 
-def _use_function(
-    name: str,
-    operands: list[Operand],
-    positional: list[Expression],
-    named: dict[str, Expression],
-    node: ast.Call,
-    to: Translator,
-) -> None:
-    types = [
-        None if isinstance(at, ast.Starred) else type_of(each) for at, each in zip(node.args, operands, strict=False)
-    ]
+def _use_function(call: tree.BuiltInCall, operands: list[Operand], node: ast.Call, to: Translator) -> None:
+    name, positional, named = call.name, call.arguments, call.keywords
+    types = [None if isinstance(at, ast.Starred) else type_of(x) for at, x in zip(node.args, operands, strict=False)]
     if name in _APPLIES:
         to.use(_APPLIES[name], node, *types[:1], keywords=list(named))
     elif name in _HASHES_ITEMS or name == "dict":
@@ -171,16 +158,9 @@ def _use_function(
         _use_order(types if len(positional) > 1 else list(map(element_of, types)), named, node, to)
 
 
-def _use_method(
-    name: str,
-    owner: Computed,
-    operands: list[Operand],
-    positional: list[Expression],
-    named: dict[str, Expression],
-    node: ast.Call,
-    to: Translator,
-) -> None:
-    types, kind = list(map(type_of, operands)), class_of(owner.type)
+def _use_method(call: tree.MethodCall, of: Annotation, given: list[Operand], node: ast.Call, to: Translator) -> None:
+    name, positional, named, owner = call.name, call.arguments, call.keywords, Computed(call.receiver, of)
+    types, kind = list(map(type_of, given)), class_of(owner.type)
     # Unless the owner is known to be of a built-in class, it may be an object of the user's.
     if kind not in (str, list, dict, set) and any(name in dict(own_members(each)) for each in to.module.class_ids):
         types = [None] * len(types)  # It may be the user's method of that name, which records its own uses.
@@ -207,7 +187,7 @@ def _use_method(
         to.use(Operation.DEEP_COPY, node, owner.type)
 
 
-def _use_order(items: list[Annotation], named: dict[str, Expression], node: ast.Call, to: Translator) -> None:
+def _use_order(items: list[Annotation], named: Mapping[str, Expression], node: ast.Call, to: Translator) -> None:
     to.use(Operation.ORDER, node, *(items if named.get("key") is None else [None]))
 
 
@@ -250,26 +230,19 @@ def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:
     if isinstance(function, ast.Constant | ast.Name) and is_none(found := expression(function, to)):
         return found
     names = [f"%{index}" for index in range(arity)]
-    stores, loads = (
-        [ast.copy_location(ast.Name(each, kind), function) for each in names] for kind in (ast.Store(), ast.Load())
-    )
+    loads = [ast.copy_location(ast.Name(each, ast.Load()), function) for each in names]
     outer = to.context.scope
-    scope = Scope(outer.source, bindings_of(stores), outer, prefix=f"%{next(to.numbers)}.")
+    scope = Scope(outer.source, Counter(names), outer, prefix=f"%{next(to.numbers)}.")
     called = ast.copy_location(tables.Callback(function, list(loads), []), function)
     message = (
         "a function that calls a task, waits or has several statements cannot be passed here. Write a comprehension"
     )
     with to.within(scope=scope):
         body = to.pure(function, lambda: to.value(called), message)
-    match body:
-        case tree.MethodCall(receiver) if isinstance(function, ast.Attribute) and to.has_effects(Computed(receiver)):
-            raise to.refuse(
-                function,
-                "a run would evaluate this expression again for each item. Assign the object to a variable first, "
-                "and pass that variable's method",
-            )
-        case _:
-            pass
+    is_bound = isinstance(function, ast.Attribute)
+    if is_bound and isinstance(body, tree.MethodCall) and to.has_effects(Computed(body.receiver)):
+        advice = "Assign the object to a variable first, and pass that variable's method"
+        raise to.refuse(function, f"a run would evaluate this expression again for each item. {advice}")
     return Computed(tree.LambdaExpression([scope.variable(each).name for each in names], body))
 
 
@@ -280,9 +253,7 @@ def _result_type(name: str, function: Any, arguments: list[Operand]) -> Annotati
     if name == "collections.deque":
         return generic(deque, element_of(first))
     if name in ("enumerate", "zip"):
-        elements = (
-            [int, element_of(first)] if name == "enumerate" else [element_of(type_of(each)) for each in arguments]
-        )
+        elements = [int, element_of(first)] if name == "enumerate" else map(element_of, map(type_of, arguments))
         return generic(list, generic(tuple, *(each or object for each in elements)))
     if name in ("sum", "min", "max", "random.choice"):
         return element_of(first) or (first if name in ("min", "max") else None)

@@ -30,6 +30,7 @@ from konik.sdk.compiler.constructs.python import (
     logs,
     members,
     records,
+    reflection,
     unpacked_keywords,
 )
 from konik.sdk.compiler.constructs.steps import (
@@ -384,6 +385,8 @@ def _exactly(count: int, node: ast.Call, to: Translator) -> Arguments:
 
 _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     isinstance: _isinstance,
+    getattr: partial(reflection.call, "getattr"),
+    hasattr: partial(reflection.call, "hasattr"),
     typing.cast: _cast,
     primitives.run_id: partial(_of_run, "konik.run_id"),
     primitives.started_by: partial(_of_run, "konik.started_by"),

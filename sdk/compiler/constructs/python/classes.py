@@ -32,11 +32,9 @@ _SAMPLES: dict[type, Expression] = {
 
 
 @cache
-def _built_in_classes() -> dict[type, str]:
-    named = {name: name if "." in name else f"builtins.{name}" for name in catalog.TYPES} | {
-        "NoneType": "types.NoneType"
-    }
-    return {pkgutil.resolve_name(path): name for name, path in named.items()}
+def built_in_classes() -> dict[type, str]:
+    paths = {name: name if "." in name else f"builtins.{name}" for name in catalog.TYPES - {"NoneType"}}
+    return {types.NoneType: "NoneType", **{pkgutil.resolve_name(path): name for name, path in paths.items()}}
 
 
 def is_users_class(kind: object) -> typing.TypeGuard[type]:
@@ -78,8 +76,8 @@ def _class_name(kind: type[object], node: ast.AST, to: Translator) -> str:
     if is_users_class(kind) and is_own_class(kind):  # The class table lists no library's class as a base.
         refuse_metaclass(kind, "__instancecheck__", node, to)
         return to.class_id(kind, node)
-    if kind not in _built_in_classes():
+    if kind not in built_in_classes():
         raise to.refuse(node, f"a workflow cannot test for {kind.__name__}. Name the concrete classes")
-    if _built_in_classes()[kind] in catalog.EXTENSIONS:
+    if built_in_classes()[kind] in catalog.EXTENSIONS:
         to.target.require(Feature.EXTENSIONS)
-    return _built_in_classes()[kind]
+    return built_in_classes()[kind]

@@ -1,4 +1,11 @@
-"""Comprehensions and generator expressions. One that contains a step becomes a loop."""
+"""Comprehensions and generator expressions. One that contains a step becomes a loop.
+
+For any(), all() and next(), the loop ends at the deciding item.
+
+    prices = [price(x) for x in items if x]     result = []
+                                                for x in items:
+                                                    if x: result.append(price(x))
+"""
 
 import ast
 from collections.abc import Callable
@@ -8,6 +15,7 @@ from typing import Any
 from konik.api.programs import tree
 from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.asyncio import awaitables
 from konik.sdk.compiler.constructs.common.names import iterable_code, loop_target
 from konik.sdk.compiler.constructs.steps import concurrency
 from konik.sdk.compiler.ir import Block
@@ -127,6 +135,7 @@ def _collect(node: Comprehension, kind: str, to: Translator, is_exhausted: bool 
         add: Block = [tree.Assign(key, parts.element[0]), tree.Assign(tree.Item(result, key), parts.element[1])]
     else:
         add = [tree.Do(ir.method(result, "add" if kind == "set" else "append", *parts.element))]
+    add += awaitables.after_listing(node.elt, result, to) if isinstance(node, ast.ListComp) else []
     to.emit(*parts.as_loop(add, to))
     return Computed(result, parts.type)
 
@@ -144,11 +153,7 @@ def before_arguments(
         found = to.operands(nodes[:1], translate, before)
     # The generator's loop is the last statement, or for any(), all() and next() the first one of an inlined search.
     loop = block[-1].body[0] if block and isinstance(block[-1], ir.Inlined) and block[-1].body else block and block[-1]
-    if (
-        not isinstance(loop, ir.For)
-        or not isinstance(generator := found[-1], Computed)
-        or not _is_collected(generator.code)
-    ):
+    if not (isinstance(loop, ir.For) and isinstance(last := found[-1], Computed) and _is_collected(last.code)):
         to.emit(*block)
         return to.operands(nodes[1:], translate, found)
     with to.collecting() as steps:

@@ -17,7 +17,7 @@ from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, saved
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
-from konik.sdk.compiler.constructs.python.operators import unpacking
+from konik.sdk.compiler.constructs.python.operators import Keywords, arguments_with_dicts
 from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.envelopes import holds_envelope
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
@@ -58,20 +58,9 @@ _LIBRARY_LEVELS: dict[type[BoundLogger], dict[str, int]] = {
 _FOR_STACKS = ("stack_info", "stacklevel", "depth")
 """A run has no stack, and its history names the line of each call."""
 
-_Keywords = list[tuple[str | None, Operand]]
-"""The name of a `**` is None."""
-
 
 def _name_of(defined: object) -> tuple[str, str]:
     return str(getattr(defined, "__module__", "")).partition(".")[0], getattr(defined, "__name__", "")
-
-
-def _arguments(node: ast.Call, to: Translator, *before: Operand) -> tuple[list[Operand], _Keywords]:
-    count = len(before) + len(node.args)
-    unpacked = [None] * count + [None if each.arg else dict for each in node.keywords]
-    nodes = [*node.args, *(each.value for each in node.keywords)]
-    found = to.operands(nodes, before=before, consume=unpacking(unpacked))
-    return found[:count], list(zip((each.arg for each in node.keywords), found[count:], strict=True))
 
 
 # logging
@@ -91,7 +80,7 @@ def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
     unused = [each for keyword, each in arguments.keywords.items() if keyword in _FOR_STACKS or not keeps_fields]
     if to.has_effects(*unused) or any(map(_looks_up_or_computes, unused)):
         arguments = saved(arguments, to)
-    keywords: _Keywords = []
+    keywords: Keywords = []
     for keyword, operand in arguments.keywords.items():
         if keyword not in ("extra", "exc_info", *_FOR_STACKS):
             raise to.refuse(node, f"logging takes no argument {keyword!r}. Write extra={{{keyword!r}: …}}")
@@ -127,7 +116,7 @@ def is_get_logger(called: object) -> bool:
 
 def get_logger(node: ast.Call, to: Translator) -> Operand:
     to.target.require(Feature.EXTENSIONS)
-    names, keywords = _arguments(node, to)
+    names, keywords = arguments_with_dicts(node, to)
     for each in names:
         to.discard(each)
     return _logger(StructlogLogger, _entries(keywords, node, to), node, to)
@@ -143,7 +132,7 @@ def call_method(library: type[BoundLogger], logger: Operand, name: str, node: as
     if is_async != (node is to.context.awaited):
         advice = f"is async. Write `await {spelled}(…)`" if is_async else "is not async. Call it without `await`"
         raise to.refuse(node, f"{spelled} {advice}")
-    (logger, *positional), keywords = _arguments(node, to, logger)
+    (logger, *positional), keywords = arguments_with_dicts(node, to, logger)
     bound = _bound_fields(library, logger, node, to)
     if name == "unbind":
         return _without(bound, positional, node, to)
@@ -164,11 +153,7 @@ def call_method(library: type[BoundLogger], logger: Operand, name: str, node: as
 
 def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
     """Makes a logger of the module a value of the run, so that its variable can be assigned in a branch."""
-    if (
-        isinstance(operand, Known)
-        and to.target.has(Feature.EXTENSIONS)
-        and (library := library_of(operand)) is not None
-    ):
+    if isinstance(operand, Known) and to.target.has(Feature.EXTENSIONS) and (library := library_of(operand)):
         return _logger(library, _bound_fields(library, operand, node, to), node, to)
     return operand
 
@@ -193,7 +178,7 @@ def _without(entries: list[tree.Pair], names: list[Operand], node: ast.Call, to:
     return _logger(StructlogLogger, [_unpacked(remaining)], node, to)
 
 
-def _options(keywords: _Keywords, node: ast.Call, to: Translator) -> _Keywords:
+def _options(keywords: Keywords, node: ast.Call, to: Translator) -> Keywords:
     """The fields that loguru's `opt` adds."""
     if any(name not in ("exception", *_FOR_STACKS) for name, _ in keywords):
         raise to.refuse(node, "a workflow supports opt(exception=…) and opt(depth=…). Remove the other options")
@@ -203,12 +188,12 @@ def _options(keywords: _Keywords, node: ast.Call, to: Translator) -> _Keywords:
 # Fields
 
 
-def _with_exception(method: str, keywords: _Keywords) -> _Keywords:
+def _with_exception(method: str, keywords: Keywords) -> Keywords:
     is_implied = method == "exception" and all(name != "exc_info" for name, _ in keywords)
     return [*keywords, ("exc_info", Known(True))] if is_implied else keywords
 
 
-def _entries(keywords: _Keywords, node: ast.AST, to: Translator) -> list[tree.Pair]:
+def _entries(keywords: Keywords, node: ast.AST, to: Translator) -> list[tree.Pair]:
     """The fields, as the entries of a dict."""
     entries: list[tree.Pair] = []
     for name, operand in keywords:
@@ -236,7 +221,24 @@ def _field(operand: Operand, node: ast.AST, to: Translator) -> Expression:
         return f"<{type(operand.value).__name__}>"
     if not holds_envelope(type_of(operand)):
         to.use(Operation.TEXT, node, type_of(operand), is_logged=True)
-    return to.code(operand, node)
+    return _printable(to.code(operand, node), to)
+
+
+def _printable(code: Any, to: Translator) -> Any:
+    """Replaces a printed class by `<class 'Name'>`. A run does not know its module, so only a log line can show it."""
+    if not to.target.has(Feature.LOGGED_CLASSES) or not any(map(ir.is_class, walker.walk(code))):
+        return code
+    if ir.is_class(code):
+        return tree.FString(["<class '", tree.FormatField(tree.Attribute(code, "__name__")), "'>"])
+    match code:
+        case tree.FString() | tree.FormatField() | tree.BinaryOp() | tree.Display() | tree.DictDisplay() | tree.Pair():
+            return code.with_parts(_printable(code.parts(), to))
+        case tree.OrOp() | tree.BuiltInCall("str" | "repr") | tree.MethodCall(str(), "format"):
+            return code.with_parts(_printable(code.parts(), to))
+        case [*parts]:
+            return [_printable(each, to) for each in parts]
+        case _:
+            return code
 
 
 def _exception(given: Operand, node: ast.AST, to: Translator) -> list[tree.Pair]:
@@ -278,7 +280,7 @@ def _write(
     if not positional:
         raise to.refuse(node, f"a log call needs a message. Write {ast.unparse(node.func)}('…')")
     to.use(Operation.TEXT, node, *map(type_of, positional), is_logged=True)
-    message, *values = (to.code(each, node) for each in positional)
+    message, *values = (_printable(to.code(each, node), to) for each in positional)
     if not values and not entries:
         to.emit(tree.WriteLog(level, ir.call("str", message)))
         return

@@ -18,20 +18,23 @@ from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.checks.class_options import FURTHER_OPERATORS, OPERATORS
 from konik.sdk.compiler.constructs.common.functions import function_id, is_users
-from konik.sdk.compiler.constructs.python import initializers, sequences
-from konik.sdk.compiler.constructs.python.options import Options, is_assigned_by
+from konik.sdk.compiler.constructs.python import initializers, reflection, sequences
+from konik.sdk.compiler.constructs.python.options import Options, add_default, is_assigned_by
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.source import parameters_of, signature_of, source_of
 from konik.sdk.compiler.target import Feature
-from konik.sdk.compiler.translation.module import NotData, content_type, has_private_class, own_members, unique
+from konik.sdk.compiler.translation.module import NotData, content_type, has_private_class, own_members
 from konik.sdk.compiler.translation.operands import Known
-from konik.sdk.compiler.translation.translator import MemberUse, NeedsInlining, Translator
-from konik.sdk.compiler.types import class_of, is_exception_class
+from konik.sdk.compiler.translation.translator import MemberUse, Translator
+from konik.sdk.compiler.types import IMMUTABLE, class_of, is_exception_class
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.primitives import Failure
+from konik.sdk.lazy_imports import globals_of
+from konik.sdk.released_bytecode import all_names_in
 from konik.sdk.source_files import SourceLost
 from konik.sdk.values.records import is_record, record_of
-from konik.sdk.values.schema import has_sealed_default
+
+_Adder = Callable[[type, str, Translator], None]
 
 
 def resolve(to: Translator) -> None:
@@ -43,17 +46,16 @@ def resolve(to: Translator) -> None:
         _add_failures(to)
     options, done = Options(to, list(to.uses)), set[tuple[type, str | None]]()
     _add_members(done, _add_used, to)
-    for use in to.members:
+    for use in (each for each in to.members if not each.is_optional):
         _check(use, to)
     while options.implement():
         _add_members(done, _add_if_possible, to)
     options.check()
+    reflection.define_functions(to)
     sequences.admit_deques(to)
 
 
-def _add_members(
-    done: set[tuple[type, str | None]], add: Callable[[type, str, Translator], None], to: Translator
-) -> None:
+def _add_members(done: set[tuple[type, str | None]], add: _Adder, to: Translator) -> None:
     """A member's code can name further members and classes, hence the loop."""
     while pending := [
         (kind, name)
@@ -72,24 +74,21 @@ def _add_members(
                 add(kind, name, to)
 
 
-def _add_to_exception(
-    kind: type, name: str | None, add: Callable[[type, str, Translator], None], to: Translator
-) -> None:
+def _add_to_exception(kind: type, name: str | None, add: _Adder, to: Translator) -> None:
     """Adds a constant or a property of the class, and lists any other attribute that only an exception has."""
     if name is None or name.startswith("__") or name not in initializers.attribute_names(kind):
         return
     uses = [each for each in to.members if each.name == name and each.keywords is None and _may_be(each, kind)]
     is_of_class = name in dict(own_members(kind))
     if any(is_of_class and is_exception_class(class_of(x.owner)) or not _is_data_member(x, to) for x in uses):
-        to.module.classes[to.module.class_ids[kind]].setdefault("attributes", []).append(name)
+        to.module.entry(kind).setdefault("attributes", []).append(name)
         if is_of_class:
             add(kind, name, to)
 
 
 def _is_data_member(use: MemberUse, to: Translator) -> bool:
     """Whether a value that is no exception has the attribute. Such code must keep its class table."""
-    kinds = (each for each in to.module.class_ids.items() if not is_exception_class(each[0]))
-    is_of_class = any(use.name in _names(kind, to.module.classes[id], use) for kind, id in kinds)
+    is_of_class = any(_has_member(kind, use, to) for kind in to.module.class_ids if not is_exception_class(kind))
     return is_of_class or use.name in catalog.ATTRIBUTES
 
 
@@ -131,7 +130,8 @@ def visible_failures(to: Translator) -> list[type]:
     """The business errors that the modules of the workflow's tasks and children can see."""
     functions: list[object] = [task.function for task in to.definitions.tasks.values()]
     functions += [child.function for child in to.definitions.children.values()]
-    visible = [value for each in functions for value in getattr(each, "__globals__", {}).values()]
+    used = [name for each in functions if inspect.isfunction(each) for name in all_names_in(each.__code__)]
+    visible = [value for each in functions for value in globals_of(each, used).values()]
     found = {each for each in visible if issubclass(type(each), type) and issubclass(each, Failure)}
     return sorted(found, key=lambda each: (each.__name__, each.__module__))
 
@@ -141,7 +141,7 @@ def _data_names(kind: type) -> Any:
 
 
 def _add_special_methods(kind: type, to: Translator) -> None:
-    entry = to.module.classes[to.module.class_ids[kind]]
+    entry = to.module.entry(kind)
     members = {name: member for name, member in own_members(kind) if inspect.isfunction(member)}
     defined = {name for name, member in own_members(kind) if member is not None}
     operators = defined & OPERATORS | _generated_differently(kind)
@@ -170,19 +170,16 @@ def _generated_differently(kind: type) -> set[str]:
 
 
 def _add_factories(kind: type, to: Translator) -> None:
-    """Lets a run fill in a field like `default_factory=uuid4` when an input, an event or a form leaves it out."""
-    for entry in to.module.classes[to.module.class_ids[kind]].get("fields", ()):
-        factory, uses = record_of(kind).fields[entry["name"]].factory, len(to.members)
-        if factory is None or "default" in entry or has_sealed_default(record_of(kind).fields[entry["name"]]):
-            continue
-        try:
-            with to.within(thread=None):
-                body = [tree.Return(to.call(factory, to.context.calls[0].tree).code)]
-        except (WorkflowError, NeedsInlining):  # then the field must be given
-            del to.members[uses:]
-        else:
-            entry["factory"] = unique(f"{kind.__name__}.{entry['name']}", to.module.functions)
-            to.module.functions[entry["factory"]] = tree.FunctionDefinition([], body)
+    """Lets a run fill in a field like `default_factory=uuid4` when an input, an event or a form leaves it out.
+
+    The class table has no masked default, because schemas show it. A form gets a function for a plain value instead.
+    """
+    is_form = any(role == "form" and each is kind for (role, _), each in to.definitions.exchanged.items())
+    for entry in to.module.entry(kind).get("fields", ()):
+        field = record_of(kind).fields[entry["name"]]
+        is_plain = is_form and isinstance(field.default, IMMUTABLE) and to.target.has(Feature.MASKED_FORM_DEFAULTS)
+        if (field.factory or is_plain) and "default" not in entry:
+            add_default(kind, field, entry, "factory", to)  # If that fails, the field must be given.
 
 
 def _add_used(kind: type, name: str, to: Translator) -> None:
@@ -191,11 +188,8 @@ def _add_used(kind: type, name: str, to: Translator) -> None:
         _add(kind, name, to)
     except WorkflowError as error:
         del to.members[count:]
-        for use in to.members:
-            if use.name == name and _may_be(use, kind):
-                raise (
-                    error if isinstance(error, WorkflowSyntaxError) else use.source.error(use.node, str(error))
-                ) from None
+        for use in (each for each in to.members if each.name == name and _may_be(each, kind)):
+            raise error if isinstance(error, WorkflowSyntaxError) else use.source.error(use.node, str(error)) from None
 
 
 def _add_if_possible(kind: type, name: str, to: Translator) -> None:
@@ -211,7 +205,7 @@ def _may_be(use: MemberUse, kind: type) -> bool:
 
 def _add(kind: type, name: str, to: Translator) -> None:
     """Raises WorkflowError if programs cannot run the member."""
-    member, entry = inspect.getattr_static(kind, name), to.module.classes[to.module.class_ids[kind]]
+    member, entry = inspect.getattr_static(kind, name), to.module.entry(kind)
     if isinstance(member, cached_property):
         raise WorkflowError(f"{kind.__name__}.{name} is a cached_property, which is not supported. Use @property")
     if isinstance(member, property):
@@ -249,9 +243,7 @@ def _constant(kind: type, name: str, value: object, to: Translator) -> Expressio
 
 
 def _getter(kind: type, name: str, result: Expression, to: Translator) -> str:
-    id = unique(f"{kind.__name__}.{name}", to.module.functions)
-    to.module.functions[id] = tree.FunctionDefinition(["self"], [tree.Return(result)])
-    return id
+    return to.module.add_function(f"{kind.__name__}.{name}", ["self"], tree.Return(result))
 
 
 def method_id(kind: type, member: Any, to: Translator) -> str:
@@ -269,30 +261,23 @@ def method_id(kind: type, member: Any, to: Translator) -> str:
             "the variable with its class, or make the method a function"
         )
     entry = to.module.functions[id]
-    parameters = signature_of(function).parameters.values()
+    optional = [each for each in signature_of(function).parameters.values() if each.default is not each.empty]
     try:
-        defaults = {
-            each.name: to.module.constant(each.default) for each in parameters if each.default is not each.empty
-        }
+        defaults = {each.name: to.module.constant(each.default) for each in optional}
     except NotData as error:
         problem = f"a default of {function.__qualname__} is {error}, which a run cannot store"
         raise WorkflowError(f"{problem}. Use it in the method's body instead") from None
     to.module.functions[id] = tree.FunctionDefinition(entry.parameters, entry.body, defaults)
     if member is function:
         return id
-    to.module.functions[f"{id} of an instance"] = tree.FunctionDefinition(
-        ["%self", *entry.parameters], entry.body, defaults
-    )
-    return f"{id} of an instance"
+    id += " of an instance"
+    to.module.functions[id] = tree.FunctionDefinition(["%self", *entry.parameters], entry.body, defaults)
+    return id
 
 
 def _check(use: MemberUse, to: Translator) -> None:
     """Refuses a member that no value of this workflow has."""
-    if any(
-        use.name in _names(kind, entry, use)
-        for kind, id in to.module.class_ids.items()
-        for entry in [to.module.classes[id]]
-    ):
+    if any(_has_member(kind, use, to) for kind in to.module.class_ids):
         return
     owner = class_of(use.owner)
     if use.keywords is None:
@@ -338,11 +323,8 @@ def _is_hopeless(owner: type | None, name: str) -> bool:
     return is_record(owner) and not name.startswith(("model_", "_")) and not issubclass(owner or object, tuple)
 
 
-def _names(kind: type, entry: dict[str, Any], use: MemberUse) -> Any:
+def _has_member(kind: type, use: MemberUse, to: Translator) -> bool:
+    entry, fields = to.module.entry(kind), record_of(kind).fields if is_record(kind) else ()
     if use.keywords is not None:
-        return entry.get("methods", ())
-    return [
-        *entry.get("properties", ()),
-        *entry.get("attributes", ()),
-        *(record_of(kind).fields if is_record(kind) else ()),
-    ]
+        return use.name in entry.get("methods", ())
+    return use.name in (*entry.get("properties", ()), *entry.get("attributes", ()), *fields)

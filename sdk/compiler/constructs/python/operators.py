@@ -29,6 +29,8 @@ from konik.sdk.values.annotations import may_be_none
 
 Deferred = Callable[[], Operand]
 """Translates an operand that a run evaluates only under some condition."""
+Keywords = list[tuple[str | None, Operand]]
+"""The name of a `**` is None."""
 
 BINARY: dict[type[ast.AST], str] = {
     **{ast.Add: "+", ast.Sub: "-", ast.Mult: "*", ast.Div: "/", ast.FloorDiv: "//", ast.Mod: "%", ast.Pow: "**"},
@@ -104,6 +106,14 @@ def unpacking(kinds: Sequence[type | None]) -> Consumer:
     return consume
 
 
+def arguments_with_dicts(node: ast.Call, to: Translator, *before: Operand) -> tuple[list[Operand], Keywords]:
+    count = len(before) + len(node.args)
+    unpacked = [None] * count + [None if each.arg else dict for each in node.keywords]
+    nodes = [*node.args, *(each.value for each in node.keywords)]
+    found = to.operands(nodes, before=before, consume=unpacking(unpacked))
+    return found[:count], list(zip((each.arg for each in node.keywords), found[count:], strict=True))
+
+
 @expression.register
 def _(node: ast.Dict, to: Translator) -> Operand:
     parts = [part for key, value in zip(node.keys, node.values, strict=True) for part in (key, value) if part]
@@ -116,17 +126,13 @@ def _(node: ast.Dict, to: Translator) -> Operand:
             return Known(dict(zip(known[::2], known[1::2], strict=True)))  # a table of functions
     make = maker_of(operands, lambda each: dict(zip(each[::2], each[1::2], strict=True))) if all(node.keys) else None
     found = iter(operands)
-    entries: list[tree.Pair] = []
-    key_types: list[Annotation] = []
-    value_types: list[Annotation] = []
-    for key in node.keys:
-        first, second = next(found), next(found) if key else NONE
-        code = to.code(first, node)
-        entries.append(tree.Pair(code if key else tree.Star(code), to.code(second, node)))
-        key_types.append(type_of(first) if key else None)
-        value_types.append(type_of(second) if key else None)
-    to.use(Operation.HASH, node, *(each for key, each in zip(node.keys, key_types, strict=True) if key))
-    return Computed(tree.DictDisplay(entries), generic(dict, common(key_types), common(value_types)), make)
+    pairs = [(key, next(found), next(found) if key else NONE) for key in node.keys]
+    codes = [(key, to.code(first, node), to.code(second, node)) for key, first, second in pairs]
+    entries = [tree.Pair(first if key else tree.Star(first), second) for key, first, second in codes]
+    to.use(Operation.HASH, node, *(type_of(first) for key, first, _ in pairs if key))
+    key_type = common(type_of(first) if key else None for key, first, _ in pairs)
+    value_type = common(type_of(second) if key else None for key, _, second in pairs)
+    return Computed(tree.DictDisplay(entries), generic(dict, key_type, value_type), make)
 
 
 @expression.register

@@ -19,7 +19,7 @@ from konik.sdk.compiler.checks import class_options
 from konik.sdk.compiler.checks.class_options import COPYING, DUMPING, Difference, owner_of
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.target import Feature
-from konik.sdk.compiler.translation.module import NotData, is_same, own_members, unique
+from konik.sdk.compiler.translation.module import NotData, is_same, own_members
 from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import NeedsInlining, Translator
 from konik.sdk.compiler.translation.uses import COMPARISON, Operation, Reach, Use
@@ -68,15 +68,13 @@ class Options:
     def _classes(self) -> list[type]:
         return [kind for kind in self._to.module.class_ids if not is_exception_class(kind)]
 
-    def _is_reached(self, kind: type, operation: Operation) -> bool:
-        return any(use.operation is operation and use.reach(kind) for use in self._to.uses)
-
     def implement(self) -> bool:
         """Adds functions to the classes that need them. Returns whether it did, because those name further members."""
         functions = len(self._to.module.functions)
         for kind in self._classes():
             for operation, implement in _IMPLEMENTATIONS.items():
-                if (kind, operation) not in self._implemented and self._is_reached(kind, operation):
+                uses = (use for use in self._to.uses if use.operation is operation)
+                if (kind, operation) not in self._implemented and any(use.reach(kind) for use in uses):
                     self._implemented.add((kind, operation))
                     self._failures.setdefault(kind, []).extend(implement(kind, self._to))
         return len(self._to.module.functions) > functions
@@ -87,7 +85,7 @@ class Options:
             if use.operation is Operation.TEXT and use.reach(defaultdict) is Reach.DECLARED:
                 self._to.warn(use.node, "a run cannot print a defaultdict. Write dict(…) around it", use.source)
         for kind in self._classes():
-            entry = _entry(kind, self._to)
+            entry = self._to.module.entry(kind)
             # A run refuses these already, and only if it gets to them.
             guarded = {*entry.get("unsupported", ()), *(["dump_hook"] if entry.get("dump_hook") else [])}
             found = [*self._failures.get(kind, ()), *(self._differences(kind) if is_record(kind) else ())]
@@ -103,10 +101,8 @@ class Options:
                     marks, reach = ("__repr__",), Reach.POSSIBLE  # Only a run knows which of the two is called.
                 if reach is Reach.DECLARED and any(use is each for each in self._declared):
                     action = next(text for operations, text in _ACTIONS.items() if use.operation in operations)
-                    message = (
-                        f"a workflow cannot {action} a {kind.__name__}, because workflows do not support {causes[0]}"
-                    )
-                    message += ". Use the fields directly, or move this into a @task"
+                    message = f"a workflow cannot {action} a {kind.__name__}, because workflows do not support "
+                    message += f"{causes[0]}. Use the fields directly, or move this into a @task"
                     if not is_guarded:
                         raise use.source.error(use.node, message)
                     self._to.warn(use.node, message, use.source)
@@ -134,22 +130,17 @@ class Options:
             named = [use for use in self._to.members if use.name == name]
             if any(isinstance(getattr(use.node, "ctx", None), ast.Store) for use in named):
                 continue
-            readers = [
-                use for use in self._declared if use.operation in COMPARISON | Operation.TEXT and not use.is_logged
-            ]
+            readers = [use for use in self._declared if use.operation in COMPARISON | Operation.TEXT]
             places = [(use.source, use.node) for use in named if use.owner is kind]
-            places += [(use.source, use.node) for use in readers if use.reach(kind) is Reach.DECLARED]
+            places += [(x.source, x.node) for x in readers if not x.is_logged and x.reach(kind) is Reach.DECLARED]
             for source, node in places:
                 raise source.error(node, f"nothing assigns {kind.__name__}.{name}. Give the field a default")
 
 
 def is_assigned_by(kind: type, name: str) -> bool:
     """Whether a method of the class assigns to an attribute of this name."""
-    for _, member in own_members(kind):
-        function = inspect.unwrap(getattr(member, "__func__", member))
-        if inspect.isfunction(function) and assigns_attribute(function.__code__, name):
-            return True
-    return False
+    members = (inspect.unwrap(getattr(member, "__func__", member)) for _, member in own_members(kind))
+    return any(inspect.isfunction(each) and assigns_attribute(each.__code__, name) for each in members)
 
 
 def _generic_model(kind: type) -> type:
@@ -165,16 +156,6 @@ def _wrong_keywords(kind: type, use: Use) -> list[str]:
         for each in named
         if not each.is_given or each.argument != each.name
     ]
-
-
-def _entry(kind: type, to: Translator) -> dict[str, Any]:
-    return to.module.classes[to.module.class_ids[kind]]
-
-
-def _add_function(name: str, parameters: list[str], result: Expression, to: Translator) -> str:
-    id = unique(name, to.module.functions)
-    to.module.functions[id] = tree.FunctionDefinition(parameters, [tree.Return(result)])
-    return id
 
 
 def _step_free(translate: Callable[[], walker.C], to: Translator) -> walker.C | None:
@@ -199,9 +180,9 @@ def _add_texts(kind: Any, to: Translator) -> Iterator[Difference]:
     for name, text in methods:
         if isinstance(text, Difference):
             yield text
-        elif name not in dict(own_members(kind)) and name not in _entry(kind, to).get("unsupported", ()):
-            id = _add_function(f"{kind.__name__}.{name}", ["self"], text, to)
-            _entry(kind, to).setdefault("methods", {})[name] = id
+        elif name not in dict(own_members(kind)) and name not in to.module.entry(kind).get("unsupported", ()):
+            id = to.module.add_function(f"{kind.__name__}.{name}", ["self"], tree.Return(text))
+            to.module.entry(kind).setdefault("methods", {})[name] = id
 
 
 def _enum_texts(kind: type[enum.Enum], instance: Variable) -> Iterator[tuple[str, Expression | Difference]]:
@@ -247,7 +228,7 @@ def _record_texts(kind: Any, instance: Variable, to: Translator) -> Iterator[tup
     parts: list[list[str | tree.FormatField]] = []
     for each in dict.fromkeys([*fields, *shown]):
         text = _field_text(kind, each, shown.get(each), instance, to)
-        if text is None or _entry(kind, to).get("keeps_extra"):
+        if text is None or to.module.entry(kind).get("keeps_extra"):
             yield "__repr__", Difference(Operation.TEXT, f"the code that prints {kind.__name__}.{each}")
             return
         parts.append([f"{each}=", text])
@@ -291,7 +272,7 @@ def _field_text(kind: type, name: str, custom: Any, instance: Variable, to: Tran
 
 def _add_resets(kind: Any, to: Translator) -> Iterator[Difference]:
     """`replace` calls the constructor, which gives the fields that it does not take their defaults."""
-    for entry in _entry(kind, to).get("fields", ()) if to.target.has(Feature.CORRECTIONS) else ():
+    for entry in to.module.entry(kind).get("fields", ()) if to.target.has(Feature.CORRECTIONS) else ():
         field = record_of(kind).fields[entry["name"]]
         # `replace` keeps a field that the constructor takes. One without a default has nothing to be reset to.
         if field.is_given or (field.default is MISSING and field.factory is None):
@@ -304,9 +285,9 @@ def add_default(kind: type, field: Field, entry: dict[str, Any], key: str, to: T
     """Names a function that gives the field's default in its entry. False if programs cannot compute that."""
     if has_sealed_default(field):
         return False
-    code = _step_free(lambda: [default_of(kind, field, to.context.calls[0].tree, to)], to)
+    code = _step_free(lambda: tree.Return(default_of(kind, field, to.context.calls[0].tree, to)), to)
     if code is not None:
-        entry[key] = _add_function(f"{kind.__name__}.{field.name}", [], code[0], to)
+        entry[key] = to.module.add_function(f"{kind.__name__}.{field.name}", [], code)
     return code is not None
 
 
@@ -328,13 +309,9 @@ def _is_hashable(value: object) -> bool:
 
 def _add_validation(kind: Any, to: Translator) -> list[Difference]:
     """What pydantic does when it builds the class, also as a part of another."""
-    built = [
-        use.types for use in to.uses if use.operation is Operation.CONSTRUCTION and use.reach(kind) is Reach.DECLARED
-    ]
-    entry, is_nested = (
-        _entry(kind, to),
-        to.target.has(Feature.CORRECTIONS) and any(kind not in types for types in built),
-    )
+    uses = (use for use in to.uses if use.operation is Operation.CONSTRUCTION)
+    built, entry = [use.types for use in uses if use.reach(kind) is Reach.DECLARED], to.module.entry(kind)
+    is_nested = to.target.has(Feature.CORRECTIONS) and any(kind not in types for types in built)
     if is_nested and (setting := class_options.config_of(kind).get("revalidate_instances", "never")) != "never":
         entry["revalidate"] = setting
     for name, info in class_options.pydantic_fields(kind).items() if is_nested else ():

@@ -10,7 +10,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import names
 from konik.sdk.compiler.constructs.python import classes, operators, sequences
 from konik.sdk.compiler.ir import Block
-from konik.sdk.compiler.source import bindings_of
+from konik.sdk.compiler.source import bindings_of, reads
 from konik.sdk.compiler.translation.operands import Computed, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression, statement
 from konik.sdk.compiler.types import element_of, item_of
@@ -62,10 +62,7 @@ def _is_read_elsewhere(variable: ir.Variable, to: Translator) -> bool:
     ]
     while pending:
         node = pending.pop()
-        if isinstance(node, ast.Name) and node.id == name and isinstance(node.ctx, ast.Load):
-            return True
-        # `name += …` reads the name, although its syntax node is only a target.
-        if isinstance(node, ast.AugAssign) and isinstance(node.target, ast.Name) and node.target.id == name:
+        if reads(node, name):
             return True
         if not isinstance(node, ast.match_case) or name not in bindings_of([node.pattern]):
             pending += ast.iter_child_nodes(node)

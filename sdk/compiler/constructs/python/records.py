@@ -13,14 +13,15 @@ from uuid import UUID
 from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.checks.class_options import POST_INIT, config_of, differences
+from konik.sdk.compiler.checks.class_options import POST_INIT, config_of, differences, init_vars
 from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.common.functions import call_function
 from konik.sdk.compiler.constructs.common.names import refuse_metaclass
 from konik.sdk.compiler.constructs.python.options import add_default, default_of
+from konik.sdk.compiler.constructs.steps.tasks import passed
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translation.envelopes import mismatch
-from konik.sdk.compiler.translation.module import own_members, unique
+from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.translation.translator import NeedsInlining, Translator
 from konik.sdk.compiler.translation.uses import Operation, classes_in
@@ -38,13 +39,15 @@ def lookup(kind: enum.EnumType, arguments: Arguments, node: ast.AST, to: Transla
     if len(arguments.positional) != 1 or arguments.keywords:
         raise to.refuse(node, f"{kind.__name__}() takes one value. Write {kind.__name__}(value)")
     refuse_metaclass(kind, "__call__", node, to)
-    if "_missing_" in dict(own_members(kind)) and not isinstance(arguments.positional[0], Known):
+    (given,) = arguments.positional
+    if "_missing_" not in dict(own_members(kind)):
+        return Computed(tree.MemberByValue(to.class_id(kind, node), to.code(given, node)), kind)
+    if not isinstance(given, Known):
         raise to.refuse(
             node, f"{kind.__name__} has a _missing_ method, which a workflow cannot run. Call it in a @task"
         )
-    if "_missing_" in dict(own_members(kind)):
-        return fold(kind, arguments, node, to)
-    return Computed(tree.MemberByValue(to.class_id(kind, node), to.code(arguments.positional[0], node)), kind)
+    with to.inspecting(node):
+        return Known(kind(given.value))
 
 
 def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
@@ -60,7 +63,7 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     if record.validator not in (None, *POST_INIT) or members.keys() & CUSTOM_CONSTRUCTION:
         problem = f"{kind.__name__}() runs {record.validator or 'its own constructor'}, which a workflow cannot run"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
-    if (argument := _init_var(kind)) is not None:
+    for argument in init_vars(kind) if library_of(kind) != "pydantic" else ():
         problem = f"{kind.__name__}.{argument} is an InitVar, which is not supported"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     given = _given(kind, arguments, node, to)
@@ -88,13 +91,9 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
         instance = to.local(kind)
         hook = partial(_run, members[name], Computed(instance, kind), node, to)
         uses, steps = len(to.members), to.steps
+        message = f"{name} calls a task or waits. Do that in the workflow, before you build the object"
         try:
-            first += [
-                to.let(instance, made),
-                to.pure(
-                    node, hook, f"{name} calls a task or waits. Do that in the workflow, before you build the object"
-                ),
-            ]
+            first += [to.let(instance, made), to.pure(node, hook, message)]
         except WorkflowError as refusal:
             del to.members[uses:]
             return _built_now(make if to.steps == steps else None, kind, refusal, node, to)
@@ -105,12 +104,13 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
 def check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to: Translator) -> None:
     """A `Stored` or `Sealed` field needs a value that has arrived as such. Neither a default nor pydantic makes one."""
     for name, field in record_of(kind).fields.items():
-        if name in given and (problem := mismatch(type_of(given[name]), field.type)) is not None:
-            raise to.refuse(node, f"{kind.__name__}.{name} {problem}")
         if name in given:
-            continue
-        if schema.has_sealed_default(field) or (
-            field.default is not MISSING and schema.has_content(field.default, field.type)
+            if (problem := mismatch(type_of(given[name]), field.type)) is not None:
+                raise to.refuse(node, f"{kind.__name__}.{name} {problem}")
+        elif (
+            schema.has_sealed_default(field)
+            or field.default is not MISSING
+            and schema.has_content(field.default, field.type)
         ):
             raise to.refuse(
                 node,
@@ -193,12 +193,9 @@ def _pydantic_dataclass(
     if is_deferred:
         to.unvalidated.append(kind)
         return Computed(ir.last_of(*first, tree.New(id, fields)), kind, is_unvalidated=True)
-    types = {
-        name: schema.describe_validated(field.type, validation.is_strict, to.module.class_id)
-        if name in given
-        else "any"
-        for name, field in validation.fields.items()
-    }
+    types: dict[str, Any] = dict.fromkeys(validation.fields, "any")
+    for name in (each for each in types if each in given):
+        types[name] = schema.describe_validated(validation.fields[name].type, validation.is_strict, to.module.class_id)
     made: Expression = tree.Validate(id, fields, types)
     if validation.validator is not None:
         try:
@@ -223,44 +220,28 @@ def _add_validators(kind: Any, given: list[str], node: ast.AST, to: Translator) 
         checks = [tree.Do(to.call(each.func, node, made).code) for each in decorators.model_validators.values()]
     error_class = to.class_id(sys.modules["pydantic"].ValidationError, node)
     invalid = tree.RaiseError(tree.NewException(error_class, [f"1 validation error for {kind.__name__}"]))
-    body: ir.Block = [
-        tree.Assign(made, tree.Restore(to.class_id(kind, node), fields, True)),
-        *checks,
-        tree.Return(made),
-    ]
-    id = unique(f"{kind.__name__}.validators", to.module.functions)
-    handler = ir.Handler(["ValueError", "AssertionError"], None, [invalid])
-    to.module.functions[id] = tree.FunctionDefinition(["given"], [ir.Try(body, [handler])])
-    return id
+    restored = tree.Assign(made, tree.Restore(to.class_id(kind, node), fields, True))
+    body = ir.Try(
+        [restored, *checks, tree.Return(made)], [ir.Handler(["ValueError", "AssertionError"], None, [invalid])]
+    )
+    return to.module.add_function(f"{kind.__name__}.validators", ["given"], body)
 
 
 def _run(hook: Any, instance: Operand, node: ast.AST, to: Translator) -> Expression:
     return to.code(call_function(hook, Arguments([instance], {}), node, to), node)
 
 
-def _init_var(kind: type) -> str | None:
-    """Names an argument of the constructor that is no field."""
-    if library_of(kind) == "pydantic":
-        return None
-    arguments = {each.argument for each in record_of(kind).fields.values() if each.is_given}
-    return min(signature_of(kind).parameters.keys() - arguments, default=None)
-
-
 def _given(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -> dict[str, Operand]:
     """The operand of each field that the call passes, by the field's name, in the order of evaluation."""
-    fields = [each for each in record_of(kind).fields.values() if each.is_given]
     if library_of(kind) == "pydantic":
-        return _given_to_model(kind, fields, arguments, node, to)
-    signature = signature_of(kind)
-    by_argument = {each.argument: each.name for each in fields}
-    bound = bind(signature, arguments, node, to)
-    passed = signature.bind(*arguments.positional, **arguments.keywords).arguments
-    return {by_argument[name]: each for name, each in bound.items() if name in passed}
+        return _given_to_model(kind, arguments, node, to)
+    by_argument = {each.argument: each.name for each in record_of(kind).fields.values() if each.is_given}
+    bound = passed(bind(signature_of(kind), arguments, node, to), kind, arguments)
+    return {by_argument[name]: each for name, each in bound.items()}
 
 
-def _given_to_model(
-    kind: Any, fields: list[Field], arguments: Arguments, node: ast.AST, to: Translator
-) -> dict[str, Operand]:
+def _given_to_model(kind: Any, arguments: Arguments, node: ast.AST, to: Translator) -> dict[str, Operand]:
+    fields = [each for each in record_of(kind).fields.values() if each.is_given]
     by_keyword = {keyword: each.name for each in fields for keyword in keywords_of(kind, each.name)}
     if arguments.positional and by_keyword.keys() == {"root"}:
         arguments = Arguments(arguments.positional[1:], {"root": arguments.positional[0], **arguments.keywords})
@@ -307,7 +288,9 @@ def _built_now(
     """Runs a constructor that a run cannot, or raises the refusal if its result may differ between runs."""
     if make is None:
         raise refusal
-    code, again = (to.code(fold(make, Arguments([], {}), node, to), node) for _ in range(2))
+    with to.inspecting(node):
+        made = Known(make()), Known(make())
+    code, again = (to.code(each, node) for each in made)
     of_module = {id(each.value) for each in walker.find(again, ir.Constant)}
     if code != again:  # It reads a clock, for example.
         raise refusal
@@ -340,14 +323,3 @@ def _is_common_conversion(given: Any, made: Any) -> bool:
     if issubclass(kind, date | time | timedelta | UUID):
         return isinstance(given, str)
     return kind in (bool, int, float, Decimal, str, bytes, list, tuple, set, frozenset) or issubclass(kind, enum.Enum)
-
-
-def fold(function: Callable[..., Any], arguments: Arguments, node: ast.AST, to: Translator) -> Known:
-    """Calls a function without effects at compile time. All arguments are known."""
-    values: Any = arguments
-    try:
-        return Known(
-            function(*(each.value for each in values.positional), **{k: v.value for k, v in values.keywords.items()})
-        )
-    except Exception as error:
-        raise to.refuse(node, f"{type(error).__name__}: {error}") from error

@@ -10,7 +10,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import config_of, differences
 from konik.sdk.compiler.constructs.common.arguments import Arguments
 from konik.sdk.compiler.constructs.python import records
-from konik.sdk.compiler.constructs.python.operators import unpacking
+from konik.sdk.compiler.constructs.python.operators import arguments_with_dicts
 from konik.sdk.compiler.constructs.python.options import default_of
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.target import Feature
@@ -37,12 +37,9 @@ def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
     if validation_of(kind) is not None:
         raise to.refuse(node, f"`**` is not supported for a pydantic dataclass such as {kind.__name__}. {_BY_NAME}")
     records.check_envelopes(kind, {}, node, to)  # Any field may be left out.
-    kinds = [None] * len(node.args) + [None if each.arg else dict for each in node.keywords]
-    found = to.operands([*node.args, *(each.value for each in node.keywords)], consume=unpacking(kinds))
-    positional, entries = found[: len(node.args)], list[tree.Pair]()
-    for keyword, operand in zip(node.keywords, found[len(node.args) :], strict=True):
-        code = to.code(operand, keyword.value)
-        entries.append(tree.Pair(keyword.arg, code) if keyword.arg else tree.Pair(tree.Star(code), None))
+    positional, keywords = arguments_with_dicts(node, to)
+    codes = [(name, to.code(each, at.value)) for (name, each), at in zip(keywords, node.keywords, strict=True)]
+    entries = [tree.Pair(name, code) if name else tree.Pair(tree.Star(code), None) for name, code in codes]
     if library_of(kind) != "pydantic":
         return _record(kind, positional, entries, node, to)
     if positional:

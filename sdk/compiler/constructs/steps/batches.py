@@ -2,6 +2,11 @@
 
 The engine recognises this shape (`statemachine/plan/batches.py`). If a failure cuts the batch short, it either ends the
 loop with a timeout, or returns the events to their queue.
+
+    batch = paid.collect(key, up_to=9, quiet=q)     batch = [paid.wait(key)]
+                                                    while len(batch) < 9:
+                                                        try: batch.append(paid.wait(key, timeout=q))
+                                                        except TimeoutError: break
 """
 
 import ast
@@ -36,8 +41,7 @@ def collect(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     to.check_type(given["up_to"], int, node, "up_to")
     if isinstance(size := given["up_to"], Known) and isinstance(size.value, int) and size.value < 1:
         raise to.refuse(node, UP_TO_ERROR)
-    up_to, error = to.code(given["up_to"], node), tree.NewException(to.class_id(ValueError, node), [UP_TO_ERROR])
-    to.emit(ir.If(tree.Compare("<", up_to, 1), [tree.RaiseError(error)]))
+    to.raise_if(tree.Compare("<", up_to := to.code(given["up_to"], node), 1), ValueError, UP_TO_ERROR, node)
     key, batch = to.save(Computed(ir.call("str", to.code(given["key"], node)), str)), to.temporary()
     to.assign(batch, tree.ListDisplay([to.code(waits.take_event(event, key, given["timeout"], node, to)[1], node)]))
     end, until = to.temporary(), to.temporary()

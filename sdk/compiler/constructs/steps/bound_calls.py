@@ -2,6 +2,9 @@
 
 Python evaluates all of `gather(ship(await charge()), confirm(order))` before either coroutine starts. `Binder` emits
 that evaluation, and returns the call's syntax with a stand-in for each value.
+
+    await gather(ship(await charge()), confirm(order))      paid = await charge()
+                                                            with parallel(): await ship(paid); await confirm(order)
 """
 
 import ast
@@ -31,6 +34,8 @@ class Name(ast.Name):
     """Stands for a value that has been evaluated. Refusals quote its source: `ast.unparse` goes by the class's name."""
 
     operand: Operand
+    is_own_list = False
+    """Whether the value is a list that no other code can reach, so that it needs no copy."""
 
 
 @expression.register

@@ -62,9 +62,7 @@ def next_name(to: Translator) -> str:
 
 def group_step(threads: Sequence[str], label: str, node: ast.AST, to: Translator) -> ir.Step:
     """Emits the step that runs these threads."""
-    group = Node()
-    group.start_multiple_threads.thread_spec_name = threads[0]
-    group.start_multiple_threads.group.branches.extend(threads)
+    group = Node(start_multiple_threads={"thread_spec_name": threads[0], "group": {"branches": threads}})
     return to.step(label, group, node)
 
 
@@ -215,7 +213,8 @@ def _fan_out(
     to.require_thread()
     iterable, at_once = [*to.operands([items, *filter(None, [limit])]), NONE][:2]
     listed, outer = to.temporary(), to.context.scope
-    to.assign(listed, ir.call("list", names.iterable_code(iterable, items, to)))
+    code = names.iterable_code(iterable, items, to)
+    to.assign(listed, code if isinstance(items, bound_calls.Name) and items.is_own_list else ir.call("list", code))
     at_once, start = to.save(at_once), len(to.accesses)
     if isinstance(at_once, Known) and not (
         at_once.value is None or isinstance(at_once.value, int) and at_once.value > 0
@@ -232,9 +231,7 @@ def _fan_out(
         thread.own_item = own
     accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not listed]
     sharing.check([sharing.Branch(thread, accesses, is_repeated=True)], to, is_asyncio=is_asyncio)
-    group = Node()
-    group.start_multiple_threads.thread_spec_name = thread.name
-    group.start_multiple_threads.group.starts_all = is_asyncio
+    group = Node(start_multiple_threads={"thread_spec_name": thread.name, "group": {"starts_all": is_asyncio}})
     with after_waiters(items, to, is_asyncio=is_asyncio):
         step = to.step("parallel", group, items)
     to.argument(step, group.start_multiple_threads.group.count, ir.call("len", listed), "int")
@@ -288,7 +285,13 @@ def _collect(
     *,
     is_asyncio: bool = False,
 ) -> Operand:
-    """Each thread writes its own place in a list, so the results keep the order of the items."""
+    """Each thread writes its own place in a list, so the results keep the order of the items.
+
+    Before and after:
+
+        [price(x) for x in parallel(items)]     results = [None] * len(items)
+                                                for x in parallel(items): results[BRANCH_INDEX] = price(x)
+    """
     clause, *others = node.generators
     if others:
         raise to.refuse(node, bound_calls.ONE_FOR)

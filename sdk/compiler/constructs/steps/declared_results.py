@@ -10,8 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from konik.api.programs import tree
-from konik.sdk.compiler import ir
-from konik.sdk.compiler.source import Source
+from konik.sdk.compiler.source import Source, reads
 from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Operand
 from konik.sdk.compiler.translation.translator import Activation, Translator
@@ -23,11 +22,9 @@ from konik.sdk.values.annotations import may_be_none
 
 def checked(result: Operand, child: Callee, call: ast.Call, to: Translator) -> Operand:
     """Returns the result of a call, after a check if it may be the None of an empty body."""
-    if not isinstance(result, Computed) or not (
-        to.target.has(Feature.DECLARATIONS) and declares_workflow(child.function)
-    ):
+    if not to.target.has(Feature.DECLARATIONS) or not declares_workflow(child.function):
         return result
-    if result.type in (None, Any, object) or may_be_none(result.type):
+    if not isinstance(result, Computed) or result.type in (None, Any, object) or may_be_none(result.type):
         return result
     if _is_ignored(call, to.context.scope.source, to.context.calls):
         return result
@@ -36,8 +33,7 @@ def checked(result: Operand, child: Callee, call: ast.Call, to: Translator) -> O
         "Deploy its code first. In a test, pass a workflow of that name to Cluster"
     )
     saved = to.save(result)
-    error = tree.RaiseError(tree.NewException(to.class_id(TypeError, call), [message]))
-    to.emit(ir.If(tree.Compare("is", to.code(saved, call), None), [error]))
+    to.raise_if(tree.Compare("is", to.code(saved, call), None), TypeError, message, call)
     return saved
 
 
@@ -55,21 +51,13 @@ def _is_ignored(call: ast.AST, source: Source, calls: Sequence[Activation]) -> b
         case ast.Return() | ast.Lambda():
             return (site := calls[-1].site) is not None and _is_ignored(*site, calls[:-1])
         case ast.Assign(targets=[ast.Name(id=name)]) | ast.AnnAssign(target=ast.Name(id=name)):
-            return not any(_may_read(each, name) for each in nodes)
+            return not any(reads(x, name) or (isinstance(x, ast.Nonlocal) and name in x.names) for x in nodes)
         case _:
             return isinstance(parent, ast.Expr)
 
 
 def _span(node: ast.expr) -> tuple[int | None, ...]:
     return node.lineno, node.col_offset, node.end_lineno, node.end_col_offset
-
-
-def _may_read(node: ast.AST, name: str) -> bool:
-    match node:
-        case ast.Name(id=found, ctx=ast.Load()) | ast.AugAssign(target=ast.Name(id=found)):
-            return found == name
-        case _:
-            return isinstance(node, ast.Nonlocal) and name in node.names
 
 
 def _only_passes_on(parent: ast.expr, value: ast.expr, source: Source) -> bool:

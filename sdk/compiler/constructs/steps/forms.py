@@ -12,7 +12,7 @@ from konik.api.pb.wf_spec_pb2 import Node, UserTaskNode
 from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, for_step
+from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, bind_for_step, for_step
 from konik.sdk.compiler.constructs.steps import shown_values, tasks, waits
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator
@@ -48,24 +48,20 @@ class _Escalation:
 
 
 def ask(node: ast.Call, to: Translator) -> Operand:
-    given = bind(inspect.signature(primitives.ask), for_step(arguments_of(node, to), to), node, to)
+    given = bind_for_step(primitives.ask, node, to)
     form: Any = given["form"].value if isinstance(given["form"], Known) else None
     if not is_record(form):
         raise to.refuse(node, "ask() takes the class of a form, such as a dataclass: ask(Approval, group='finance')")
     if is_none(given["user"]) and is_none(given["group"]):
         raise to.refuse(node, "ask() needs the user or the group that gets the form. Pass user=, group= or both")
     to.check_round_trip(form, node)
-    try:
+    with to.refusing(node, TaskSignatureError):
         definition = form_definition(form)
-    except TaskSignatureError as error:
-        raise to.refuse(node, str(error)) from None
     if to.definitions.forms.setdefault(definition.name, definition) != definition:
         raise to.refuse(node, f"two forms are named {definition.name}. Rename one of the classes")
     to.definitions.exchanged["form", definition.name] = form
-    asking = Node()
-    task = asking.user_task
-    task.user_task_def_name = definition.name
-    step = to.step(definition.name, asking, node)
+    step = to.step(definition.name, Node(user_task={"user_task_def_name": definition.name}), node)
+    task = step.node.user_task
     strings = {"user": task.user_id, "group": task.user_group, "notes": task.notes}
     for name, field in (strings | {"title": task.title, "distinct": task.distinct}).items():
         _string(step, field, given[name], name, node, to)

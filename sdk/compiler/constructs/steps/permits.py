@@ -28,10 +28,8 @@ def call(limit: Limit, node: ast.Call, to: Translator) -> Operand:
     """Evaluates the options once. The engine reads them again at every step of a block."""
     given = bind(inspect.signature(limit), saved(arguments_of(node, to), to), node, to)
     known: dict[str, Any] = {name: each.value for name, each in given.items() if isinstance(each, Known)}
-    try:
+    with to.refusing(node, InvalidOption):
         options = _of_constant(limit(**known), node, to)
-    except InvalidOption as error:
-        raise to.refuse(node, str(error)) from None
     if "key" in given and _has_several_texts(type_of(given["key"])):
         message = (
             f"the keys of {limit.name} are compared as strings, and equal values of this type can print differently"
@@ -59,7 +57,7 @@ def _plain(name: str, code: Expression) -> Expression:
 
 def _of_constant(permit: Permit, node: ast.AST, to: Translator) -> dict[str, Expression]:
     """Returns the options that differ from their defaults, and adds the limit to the workflow's definitions."""
-    limit = permit.limit
+    limit, to.needs["a Limit"] = permit.limit, 3
     if to.definitions.limits.setdefault(limit.name, limit.definition()) != limit.definition():
         raise to.refuse(node, f"two limits are named {limit.name}, and their settings differ. Declare it once")
     return {**terms_of(permit)}
@@ -74,10 +72,8 @@ def read(given: object, node: ast.AST, to: Translator) -> tuple[ir.Permit, ...]:
     found = list[ir.Permit]()
     for each in cast(Iterable[Any], given) if isinstance(given, list | tuple) else [given]:
         if not isinstance(each, ir.Permit):
-            try:
+            with to.refusing(node, InvalidOption):
                 (permit,) = permits_of([each])
-            except InvalidOption as error:
-                raise to.refuse(node, str(error)) from None
             each = ir.Permit(permit.limit.name, tuple(sorted(_of_constant(permit, node, to).items())))
         found.append(each)
     return tuple(found)

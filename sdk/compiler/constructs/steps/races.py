@@ -172,13 +172,12 @@ def _names_in(node: ast.expr) -> set[str]:
 
 def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: Translator) -> Operand:
     """Each thread stores its result under its index in the group."""
-    to.needs.add("first(*functions)")
+    to.needs["first(*functions)"] = 3
     to.has_shared_objects = True  # The bound values may be one object.
     results, counts = to.temporary(), [ir.call("len", x.values) if isinstance(x, Functions) else 1 for x in options]
     # Only if every option is a computed list can a run have no option at all.
     if 1 not in counts:
-        error = tree.NewException(to.class_id(ValueError, node), [NO_OPTIONS])
-        to.emit(ir.If(tree.UnaryOp("not", ir.call("any", tree.TupleDisplay(counts))), [tree.RaiseError(error)]))
+        to.raise_if(tree.UnaryOp("not", ir.call("any", tree.TupleDisplay(counts))), ValueError, NO_OPTIONS, node)
     to.assign(results, tree.DictDisplay([]))
     threads, branches, types = list[str](), list[sharing.Branch](), list[Annotation]()
     for index, option in enumerate(options):

@@ -1,14 +1,13 @@
 """Steps that send an event: `paid.send(key, content)` and `moved.interrupt(run, content)`."""
 
 import ast
-import inspect
 from types import NoneType
 from typing import Any, cast
 
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.sdk.arguments import NO_CONTENT
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, for_step
+from konik.sdk.compiler.constructs.common.arguments import bind_for_step
 from konik.sdk.compiler.constructs.steps import tasks, waits
 from konik.sdk.compiler.translation.operands import NONE, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator
@@ -17,7 +16,7 @@ from konik.sdk.values import schema
 
 
 def send(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
-    given = bind(inspect.signature(event.send), for_step(arguments_of(node, to), to), node, to)
+    given = bind_for_step(event.send, node, to)
     step = _step(event, given["content"], node, to)
     shown = "searches show the key of an event, and this one is masked. Use another key, or send it in a @task"
     key = ir.call("str", to.code(given["key"], node))
@@ -26,7 +25,7 @@ def send(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
 
 
 def interrupt(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
-    given = bind(inspect.signature(event.interrupt), for_step(arguments_of(node, to), to), node, to)
+    given = bind_for_step(event.interrupt, node, to)
     to.check_type(given["run"], str, node, "the id of the run")
     step = _step(event, given["content"], node, to)
     shown = "the id of a run is not hidden, and this one is computed from masked data. Send the event in a @task"
@@ -49,19 +48,11 @@ def _step(event: Event[Any], content: Operand, node: ast.Call, to: Translator) -
     if schema.holds_stored(event.content):
         reason = "its objects are removed with this run, and the receiver may live longer"
         raise to.refuse(node, f"{event.name} has Stored content: {reason}. Send it with a client, in a @task")
-    to.needs.add("sending an event from a workflow")
-    sending = Node()
-    sending.send_event.external_event_def_id.name = event.name
+    to.needs["sending an event from a workflow"] = 3
+    sending = Node(send_event={"external_event_def_id": {"name": event.name}})
     step = to.step(f"send-{event.name}", sending, node)
-    shown = (
-        f"this content is masked, and the type of {event.name} is not. Declare it with Annotated[…, Var(masked=True)]"
-    )
-    to.argument(
-        step,
-        sending.send_event.content,
-        tasks.marked(to.code(content, node), event.content),
-        to.describe(event.content, node),
-        maskable=True,
-        unless_masked="" if schema.is_masked(event.content) else shown,
-    )
+    problem = f"this content is masked, and the type of {event.name} is not"
+    shown = "" if schema.is_masked(event.content) else f"{problem}. Declare it with Annotated[…, Var(masked=True)]"
+    code, described = tasks.marked(to.code(content, node), event.content), to.describe(event.content, node)
+    to.argument(step, sending.send_event.content, code, described, maskable=True, unless_masked=shown)
     return step

@@ -38,6 +38,7 @@ from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
 from konik.sdk.values.codec.messages import without_unset
 
+_WIDE_IDS = {"a child's id with punctuation": 5}
 _ID_TYPES = "the id of a child workflow is a string or a UUID. Write str(…)"
 _NEVER_IDS = ("int", "float", "list", "tuple", "set", "dict")
 """A date or an enum is not among them, because it can be sent as a string."""
@@ -102,10 +103,8 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
                 f"{name} must be a constant here. Only retries, timeout and queue can be computed. "
                 "Choose between calls with `if`",
             )
-    try:
+    with to.refusing(node, InvalidOption):
         task = task.options(**cast(StepOptions, known))
-    except InvalidOption as error:
-        raise to.refuse(node, str(error)) from None
     computed = {
         name: to.code(to.save(each, is_lasting=True), node) for name, each in given.items() if name not in known
     }
@@ -153,10 +152,8 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     node.task_def_id.name = task.name
     if task.is_strict:
         to.describe(task.returns, at)  # The cluster needs its classes even if no code reads the result.
-    try:
+    with to.refusing(at, InvalidOption):
         write_options(task, node, to.module.exception_name, are_retries_computed=configured.retries is not None)
-    except InvalidOption as error:
-        raise to.refuse(at, str(error)) from None
     if configured.retries is not None:
         to.argument(step, node.retries_from, configured.retries, to.describe(int | None, at))
     if configured.timeout is not None:
@@ -248,10 +245,8 @@ def child_options(options: Any, node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(
             node, "a child workflow has two options: options(id=…, version='current'), with a constant version"
         )
-    try:
+    with to.refusing(node, WorkflowError):
         workflow = options.__self__ if version.value is None else options(version=version.value)
-    except WorkflowError as error:
-        raise to.refuse(node, str(error)) from None
     return Known(workflow if is_none(id) else _WithId(workflow, _child_id(id, node, to)))
 
 
@@ -262,14 +257,14 @@ def _child_id(id: Operand, node: ast.Call, to: Translator) -> Expression:
             raise to.refuse(node, _ID_TYPES)
         if problem := problem_of_child_id(str(id.value)):
             raise to.refuse(node, problem)
-        to.has_wide_child_ids |= not is_a_name(str(id.value))
+        to.needs |= {} if is_a_name(str(id.value)) else _WIDE_IDS
         return str(id.value)
     if class_of(id.type) is not UUID:
         to.check_type(id, str, node, "the id of a child workflow")
     if found := NOT_IN_AN_ID.search(fixed := _literal_parts(id.code)):
         advice = "Use ASCII letters, digits and characters of - _ / . : @ + ="
         raise to.refuse(node, f"a child's id cannot contain {found[0]!a}. {advice}")
-    to.has_wide_child_ids |= re.search(r"[^-A-Za-z0-9]", fixed) is not None
+    to.needs |= _WIDE_IDS if re.search(r"[^-A-Za-z0-9]", fixed) else {}
     given = to.local()
     text = tree.Choose(tree.IsInstance(given, ["uuid.UUID"]), ir.call("str", given), given)
     generated = tree.Attribute(ir.call("uuid.uuid4"), "hex")
@@ -277,8 +272,7 @@ def _child_id(id: Operand, node: ast.Call, to: Translator) -> Expression:
     saved = to.code(to.save(Computed(code, str), is_lasting=True), node)
     # The step itself would raise a TypeError, which `except Exception` takes for a failure of the child.
     if class_of(id.type) not in (str, UUID) and to.target.has(Feature.CHECKED_CHILD_IDS):
-        error = tree.NewException(to.class_id(InvalidChildId, node), [_ID_TYPES])
-        to.emit(ir.If(tree.IsInstance(saved, _NEVER_IDS), [tree.RaiseError(error)]))
+        to.raise_if(tree.IsInstance(saved, _NEVER_IDS), InvalidChildId, _ID_TYPES, node)
     return saved
 
 
@@ -334,17 +328,14 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     if isinstance(workflow, CurrentVersion) and workflow.id is not None:  # The module has chosen it.
         id = _child_id(Known(workflow.id), node, to)
     child = workflow.workflow if isinstance(workflow, CurrentVersion) else workflow
+    to.omissions.children.append(child)
     if to.definitions.children.setdefault(workflow.name, child).function is not workflow.function:
         raise to.refuse(node, f"two workflows are named {workflow.name}. Give one another name: @workflow(name='…')")
     hints: Mapping[str, Annotation] = hints_of(workflow.function)
     bound = bind(signature_of(workflow.function), for_step(arguments, to), node, to)
     start = Node()
-    if (
-        declares_workflow(workflow.function)
-        and to.target.has(Feature.DECLARATIONS)
-        and to.target.has(Feature.CORRECTIONS)
-    ):
-        prefers_current = True  # Its owner decides which code is current.
+    if to.target.has(Feature.DECLARATIONS) and to.target.has(Feature.CORRECTIONS):
+        prefers_current |= declares_workflow(workflow.function)  # Its owner decides which code is current.
     if prefers_current:  # The other parameters get the defaults of the version that starts.
         bound, start.run_child_wf.prefers_current = passed(bound, workflow.function, arguments), True
     else:
@@ -363,7 +354,7 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
 
 
 def _set_id(start: ir.Step, id: Expression, to: Translator) -> None:
-    to.needs.add("options(id=…) for a child workflow")
+    to.needs["options(id=…) for a child workflow"] = 3
     if ir.is_literal(id):
         to.option(start, start.node.run_child_wf.child_id, id, "str")
     else:

@@ -4,7 +4,6 @@ import ast
 import asyncio
 import inspect
 import math
-from collections.abc import Callable
 from datetime import timedelta
 from types import NoneType
 from typing import Any, cast
@@ -14,7 +13,7 @@ from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.api.pb.values_pb2 import ReturnType
 from konik.api.pb.wf_spec_pb2 import Node, SleepNode, WaitForConditionNode
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_syntax, for_step
+from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_for_step, bind_syntax
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.constructs.steps.deadlines import due
 from konik.sdk.compiler.translation.asyncio_objects import Future
@@ -33,10 +32,6 @@ _YIELD_S = 0.001
 """`asyncio.sleep(0)` lets the other tasks run. A thread does not stop for no time, so it sleeps the least."""
 
 
-def _bound(function: Callable[..., Any], node: ast.Call, to: Translator) -> dict[str, Operand]:
-    return bind(inspect.signature(function), for_step(arguments_of(node, to), to), node, to)
-
-
 def limit(step: ir.Step, time: Operand, node: ast.AST, to: Translator) -> None:
     if not is_none(time):
         to.argument(step, step.node.timeout, due(time, node, to), "datetime", maskable=True)
@@ -51,13 +46,17 @@ def sleep(node: ast.Call, to: Translator) -> Operand:
 
 
 def asyncio_sleep(node: ast.Call, to: Translator) -> Operand:
-    given = _bound(asyncio.sleep, node, to)
+    given = bind_for_step(asyncio.sleep, node, to)
     result = to.save(given["result"])
     # Giving the other branches a turn can be observed only in a branch, and only if branches share objects.
     is_branch = to.require_thread().parent is not None or Future in to.module.class_ids
     is_yield = given["delay"] == Known(0) and is_branch and to.shares_objects()
     _sleep(Known(_YIELD_S) if is_yield else given["delay"], node, to).is_asyncio_sleep = True
     return result
+
+
+def let_others_run(node: ast.AST, to: Translator) -> None:
+    _sleep(Known(_YIELD_S), node, to)
 
 
 def _sleep(time: Operand, node: ast.AST, to: Translator) -> ir.Step:
@@ -114,10 +113,8 @@ def _content_type(content: Annotation, node: ast.AST, to: Translator) -> ReturnT
         return ReturnType()
     to.check_round_trip(content, node)
     to.definitions.annotations.append(content)
-    try:
+    with to.refusing(node, TaskSignatureError):
         return ReturnType(return_type=type_definition(content))
-    except TaskSignatureError as error:
-        raise to.refuse(node, str(error)) from None
 
 
 def define(event: Event[Any], node: ast.AST, to: Translator) -> None:
@@ -151,7 +148,7 @@ def _declaration(event: Event[Any]) -> str:
 
 
 def wait_for_event(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
-    given = _bound(event.wait, node, to)
+    given = bind_for_step(event.wait, node, to)
     if event.content is NoneType:
         warn_if_used(node, _CATCH_TIMEOUT, to)
     return take_event(event, given["key"], given["timeout"], node, to)[1]
@@ -168,8 +165,7 @@ def take_event(
             node, f"{event.name} already interrupts this workflow. Wait for another event, or use wait_until()"
         )
     define(event, node, to)
-    waiting = Node()
-    waiting.external_event.external_event_def_id.name = event.name
+    waiting = Node(external_event={"external_event_def_id": {"name": event.name}})
     waiting.external_event.drops_earlier = not event.before_run
     step = to.step(event.name, waiting, node)
     to.argument(step, waiting.external_event.correlation_key, ir.call("str", to.code(key, node)), "str", maskable=True)
@@ -178,13 +174,12 @@ def take_event(
 
 
 def throw(event: WorkflowEvent[Any], node: ast.Call, to: Translator) -> Operand:
-    content = _bound(event.throw, node, to)["content"]
+    content = bind_for_step(event.throw, node, to)["content"]
     to.check_type(content, event.content, node, f"the content of {event.name}")
     content_type = _content_type(event.content, node, to)
     to.definitions.thrown[event.name] = PutWorkflowEventDefRequest(name=event.name, content_type=content_type)
     to.definitions.exchanged["workflow event", event.name] = event.content
-    throwing = Node()
-    throwing.throw_event.event_def_id.name = event.name
+    throwing = Node(throw_event={"event_def_id": {"name": event.name}})
     step = to.step(f"throw-{event.name}", throwing, node)
     code = ir.Sensitivity(to.code(content, node), schema.is_masked(event.content))
     to.argument(step, throwing.throw_event.content, code, to.describe(event.content, node), maskable=code.is_masked)

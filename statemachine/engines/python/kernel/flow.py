@@ -79,6 +79,12 @@ def is_caught(plan: Plan, thread_spec: str, node: str, failure: Failure) -> bool
     return bool(matching(plan.programs.clauses[thread_spec].around(node), failure))
 
 
+def deferring_edge(plan: Plan, thread_spec: str, node: NodePlan, failure: Failure) -> FailureEdge | None:
+    """Returns the edge by which an asyncio task would drop this failure, unless one of its clauses comes first."""
+    edges = matching(node.node.failure_edges, failure) if plan.programs.clauses[thread_spec].defers_failures else []
+    return edges[0] if edges and edges[0].only_if else None
+
+
 def gives_way(step: NodePlan) -> bool:
     """Returns whether the step's failure only ends a batch of events, so that `clause_for` applies after it too."""
     return step.node.external_event.gives_way

@@ -69,8 +69,13 @@ def is_wanted(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> 
 def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> bool:
     """Like `flow.is_caught`, but follows the failure up through groups, handlers and awaited child workflows.
 
-    The failure of a handler is raised where thread 0 stands. That of a request is its reply.
+    The failure of a handler is raised where thread 0 stands. That of a request is its reply. An asyncio task may
+    never be awaited, so its failure counts as caught until it is about to end the task's thread.
     """
+    if _is_task_error(run, thread, failure) and not flow.deferring_edge(
+        run.plan, thread.thread_spec_name, node, failure
+    ):
+        return True
     if flow.is_caught(run.plan_of(thread), thread.thread_spec_name, node.name, failure):
         return True
     for above, raised in way_up(run, thread, failure):
@@ -79,7 +84,14 @@ def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure
         run, thread = above.run, above.thread
         if flow.is_caught(run.plan_of(thread), thread.thread_spec_name, above.plan.name, raised):
             return True
+        if _is_task_error(run, thread, raised):
+            return True
     return False
+
+
+def _is_task_error(run: Run, thread: ThreadRun, failure: Failure) -> bool:
+    defers = run.plan_of(thread).programs.clauses[thread.thread_spec_name].defers_failures
+    return defers and "Exception" in failure.classes
 
 
 def way_up(run: Run, thread: ThreadRun, failure: Failure) -> Iterator[tuple[At, Failure]]:

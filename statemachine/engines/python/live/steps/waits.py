@@ -1,6 +1,7 @@
 """Steps that wait for time, an event, a person or a condition."""
 
 from konik.api.pb.enums_pb2 import HALTED, TASK_RUNNING
+from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import LogLine
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
@@ -207,12 +208,14 @@ def _drop_reminders(at: At, form: UserTaskRun) -> None:
 
 
 def _holds(at: At) -> bool:
+    return not _is_overruled(at) and holds_or_watch(at, at.plan.node.wait_for_condition.condition)
+
+
+def holds_or_watch(at: At, test: VariableAssignment) -> bool:
     """Evaluates the condition. If it is false, the thread is woken when a heap key that it has read changes."""
-    if _is_overruled(at):
-        return False
     with evaluator(at.run, at.thread.number) as programs:
         read = programs.host.read = {}
-        if condition(at.plan.node.wait_for_condition.condition, Scope(at.run, at.thread)):
+        if condition(test, Scope(at.run, at.thread)):
             if version.ENDED_WATCHES.is_active(at.run.context.txn):
                 wakeups.unwatch(at.run, at.thread.number)
             return True

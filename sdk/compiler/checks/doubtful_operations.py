@@ -1,0 +1,122 @@
+"""Warns of operations that would raise `Unsupported`, or miss a key that has arrived as a string.
+
+They are not refused, because a run may never reach them, and earlier releases accepted them.
+"""
+
+import re
+from collections.abc import Iterator
+from datetime import date, datetime, time
+
+from konik.api.programs import tree, walker
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.checks.class_options import OPERATORS
+from konik.sdk.compiler.checks.sent_values import Values, parts_of
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.types import class_of, is_exception_class
+from konik.sdk.values.type_tree import UNKNOWN, Type, without_none
+
+_MOVE = "Move this into a @task"
+_LOST_KEY = "the keys of this value arrive as strings, because their type is not declared. Annotate it: dict[int, …]"
+_WRITTEN_TIME = re.compile(r"(?:[^%]|%[%aAbBdDefFGHIjmMpRSTuUVwWyYzZ]|%-[dHIjmMS])*")
+_PARSED_TIME = re.compile(r"(?:[^%]|%[%aAbBdfHImMpSyYz])*")
+_CODEC = re.compile(r"utf8|(us)?ascii|latin1|iso88591|strict|ignore|replace")
+
+
+def check(to: Translator) -> None:
+    values, source = Values(to), to.context.scope.source
+    for name, body in [*(("", x.body) for x in to.threads), *((x, y.body) for x, y in to.module.functions.items())]:
+        place = ir.Place(source.file, source.tree.lineno, "")  # The functions of the module have no places.
+        for node in walker.walk(body):
+            place = node if isinstance(node, ir.Place) else place
+            for problem in (*_unsupported(node, values, to), *([_LOST_KEY] if _misses_key(node, values) else [])):
+                to.warnings.add((place.file, place.line, f"in {name}, {problem}" if name else problem))
+
+
+def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[str]:
+    match node:
+        case ir.Step():
+            yield from _not_data("send", [each.code for each in node.arguments], values)
+        case tree.Assign(target, value) if target is to.context.calls[0].result:
+            yield from _not_data("send", [value], values)
+        case tree.FormatField(value, conversion, tree.FString([str(text)])):
+            yield from _unsupported(tree.FormatField(value, conversion, text), values, to)
+        case tree.FormatField(value, None, str(text)) if class_of(values.type_of(value)) in (date, datetime, time):
+            yield from _unsupported(tree.MethodCall(value, "strftime", [text]), values, to)
+        case tree.FormatField(_, _, str(text)) if text.endswith("n"):
+            yield "a run has no locale for the format `n`. Write `,` or `d`"
+        case tree.BinaryOp("%", tree.Bytes()):
+            yield "a run cannot format bytes with %. Format a string, and encode it"
+        case tree.FormatField(value) | tree.BinaryOp("%", str(), value) | tree.BinaryOp("%", tree.Item(value, 0)):
+            yield from _not_data("print", [value], values)
+        case tree.BuiltInCall("str" | "repr" | "format", given, named) | tree.MethodCall(str(), "format", given, named):
+            yield from _not_data("print", [*given, *named.values()], values)
+        case tree.NewException(id, given):
+            yield from _not_data("print", [*given], values)
+            if len(given) > 1 and "OSError" in to.module.classes[id]["mro"]:
+                yield "a run cannot make an OSError with an error number. Pass only a message"
+        case tree.MethodCall(_, "strftime", [str(text)]) if not _WRITTEN_TIME.fullmatch(text):
+            yield f"a run cannot write the time format {text!r}. {_MOVE}"
+        case tree.BuiltInCall("datetime.datetime.strptime", [_, str(text)]) if not _PARSED_TIME.fullmatch(text):
+            yield f"a run cannot parse the time format {text!r}. {_MOVE}"
+        case tree.BuiltInCall("datetime.datetime.fromtimestamp", [_], named) if not named:
+            yield "a run has no local time zone. Write fromtimestamp(…, UTC)"
+        case tree.MethodCall(value, "encode" | "decode", given, named) if values.type_of(value) in (str, bytes):
+            for each in (*given, *named.values()):
+                if isinstance(each, str) and not _CODEC.fullmatch(re.sub("[-_]", "", each.lower())):
+                    yield f"a run cannot encode or decode with {each!r}. {_MOVE}"
+        case tree.BinaryOp(_, value) | tree.Item(value) | tree.BuiltInCall("len" | "abs" | "int" | "float", [value]):
+            entry = to.module.classes.get(to.module.class_ids.get(class_of(values.type_of(value)), ""), {})
+            if (OPERATORS - {"__format__", "__setattr__"}).intersection(entry.get("unsupported", ())):
+                yield f"a run cannot call the operators of {entry['name']}. Call a named method"
+        case _:
+            pass
+
+
+def _not_data(action: str, pending: list[walker.Code], values: Values) -> Iterator[str]:
+    """Finds the classes, iterators and views among the expressions, also inside their displays."""
+    seen = set[tuple[int, str]]()
+    for code in (code for each in pending for code in values.origins(each, None, seen)):
+        match code:
+            case tree.Display() | tree.DictDisplay() | tree.Pair():
+                pending += walker.children(code)
+            case tree.BuiltInCall("map" | "filter" | "zip" | "enumerate" | "reversed" | "iter"):
+                yield f"a run cannot {action} an iterator. Write list(…) around it"
+            case tree.MethodCall(_, "keys" | "values" | "items") if action == "send":
+                if class_of(values.type_of(code.receiver)) is dict:
+                    yield "a run cannot send a view of a dict. Write list(…) around it"
+            case _ if ir.is_class(code):
+                yield f"a run cannot {action} a class. Use its .__name__"
+            case _ if action == "send" and is_exception_class(class_of(values.type_of(code))):
+                yield "a run cannot send an exception. Write str(…) around it"
+            case _:
+                pass
+
+
+def _misses_key(node: tree.Node, values: Values) -> bool:
+    """Whether a key that is no string is looked up in a value that has arrived without a type for its keys."""
+    match node:
+        case tree.MethodCall(owner, "get" | "setdefault", [key, *_]) | tree.MethodCall(owner, "pop", [key, _]):
+            received = _received_as(owner, values)
+        case tree.Item(owner, key) | tree.Compare("in" | "not in", key, owner):
+            received = _received_as(owner, values, may_be_list=True)
+        case _:
+            return False
+    kind = class_of(values.type_of(key))
+    return parts_of(received)[0] == "any" and kind is not None and not issubclass(kind, str)
+
+
+def _received_as(code: walker.Code, values: Values, *, may_be_list: bool = False) -> Type:
+    """The type by which the value was decoded. `may_be_list` skips untyped parts, as in `reply["choices"][0]`."""
+    pending, seen = [(code, 0)], set[tuple[int, str]]()
+    for each, depth in ((each, depth) for part, depth in pending for each in values.origins(part, None, seen)):
+        match each:
+            case tree.Item(owner) | tree.MethodCall(owner, "get"):
+                pending.append((owner, depth + 1))
+            case ir.Output():
+                found = without_none(values.types.parse(each.described))
+                for _ in range(depth):
+                    found = without_none(parts_of(found)[1])
+                return UNKNOWN if may_be_list and depth and found == "any" else found
+            case _:
+                pass
+    return UNKNOWN
