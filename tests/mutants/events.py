@@ -68,4 +68,18 @@ MUTANTS = (
         "pass",
         SCRIPT + "[stuck]",
     ),
+    Mutant(
+        "only a thread that is at work saves the review for a stall",
+        "konik.statemachine.engines.python.live.repairs.stalls",
+        "return not may_need_permit and _is_at_work(at)",
+        "return True",
+        "workflows/branches/test_many_waiters.py::test_a_fan_out_is_stuck_when_its_last_step_has_finished",
+    ),
+    Mutant(
+        "a gather continues when its first thread has passed the gate",
+        "konik.statemachine.engines.python.scheduler",
+        "group.is_first_at_gate(at)",
+        "False",
+        "workflows/branches/test_many_waiters.py::test_a_gather_starts_all_its_calls_after_earlier_tasks",
+    ),
 )

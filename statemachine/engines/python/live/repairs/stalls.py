@@ -90,7 +90,7 @@ def _has_hope(at: At) -> bool:
 
 
 def _move_cursor(run: Run) -> None:
-    """Moves the cursor to the next thread that is at work, and wraps around. The next review continues a long search."""
+    """Moves the cursor to the next thread that is at work, wrapping around. The next review continues a long search."""
     txn, live = run.context.txn, run.prefix + wakeups.LIVE
     has_many = run.wf_run.greatest_threadrun_number > limits.THREADS_WITHOUT_CURSOR_MAX
     if not has_many or not version.STALL_CURSORS.is_active(txn):

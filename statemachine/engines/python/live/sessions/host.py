@@ -5,6 +5,7 @@ from functools import cached_property
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine.context import Reader
 from konik.statemachine.engines.python.live.sessions import seeds
 from konik.statemachine.runs import user_tasks
@@ -97,6 +98,8 @@ class RunHost(ReadOnlyHost):
         self.read: dict[bytes, None] | None = None
         """Collects the keys that are read, unless it is None."""
         self.written: list[bytes] = []
+        self._threads: dict[int, ThreadRun] = {}
+        """The threads that `owner` has looked up. Each name of a branch needs the same ones."""
 
     def get(self, key: bytes) -> bytes | None:
         if self.read is not None:
@@ -114,14 +117,15 @@ class RunHost(ReadOnlyHost):
     def owner(self, thread: int, name: str) -> int:
         if thread == 0:
             return 0
-        owned, number = self._run.plan.programs.owned, thread
+        owned, number, known = self._run.plan.programs.owned, thread, self._threads
         while True:
-            candidate = self._run.thread(number)
-            if name in owned[candidate.thread_spec_name]:
+            if number not in known:
+                known[number] = self._run.thread(number)
+            if name in owned[known[number].thread_spec_name]:
                 return number
             if number == 0:
                 return thread
-            number = candidate.parent_thread_id
+            number = known[number].parent_thread_id
 
     def output(self, thread: int) -> VariableValue | None:
         return self.step_output
