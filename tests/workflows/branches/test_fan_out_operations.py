@@ -10,6 +10,7 @@ from konik.sdk.cli.outline import outline
 from konik.sdk.drawing import drawing
 from konik.testing import Cluster
 from tests.workflows.branches.library import flow_of
+from tests.workflows.test_language_versions import activate, cluster_of_version
 
 pytestmark = pytest.mark.slow
 
@@ -69,7 +70,7 @@ def test_a_run_migrates_in_the_middle(form):
 
 
 @pytest.mark.parametrize("hold", [None, timedelta(days=1)])
-@pytest.mark.parametrize("form", ["list", "semaphore"])
+@pytest.mark.parametrize("form", FORMS)
 def test_a_failed_call_can_be_rescued(form, hold):
     book = "async def book(n):\n  return await fetch.options(retries=0)(paid.wait(n))\n"
     cluster, run, names = started(form, book, hold_failures=hold)
@@ -79,10 +80,12 @@ def test_a_failed_call_can_be_rescued(form, hold):
 
     cluster.replace(names["fetch"], fails)
     pay(cluster, names["paid"], 2)
-    assert [each.step for each in cluster.incidents()] == ["fetch"]
     cluster.replace(names["fetch"], names["fetch"].function)
+    early = [1] if form == "tasks" else []  # Only then is the failed task awaited.
+    pay(cluster, names["paid"], *early)
+    assert [each.step for each in cluster.incidents()] == ["fetch"]
     run.rescue()
-    pay(cluster, names["paid"], 1, 3)
+    pay(cluster, names["paid"], *{1, 3}.difference(early))
     assert run.result == ["P1", "P2", "P3"]
 
 
@@ -96,6 +99,7 @@ def test_a_rewind_compensates_and_repeats_the_fan_out(form):
 
 
 @pytest.mark.parametrize("form", ["tasks", "semaphore"])
+@pytest.mark.filterwarnings("ignore:.*can still be running")
 def test_a_loop_of_fan_outs_switches_versions(form):
     fan_out = textwrap.indent(FORMS[form], "    ")
     book = "async def book(n):\n  await fetch(%r)"
@@ -147,3 +151,16 @@ def test_a_switch_does_not_turn_a_collected_call_into_another():
     cluster.deploy(flow_of(loop % "fetch(text + '!')"), from_now_on=True)
     pay(cluster, queued, 0, 0)
     assert run.result == ["P0", "P0!", "P0!"]
+
+
+@pytest.mark.parametrize("form", ["comprehension", "tasks", pytest.param("semaphore", marks=pytest.mark.fuzz)])
+def test_a_fan_out_of_release_5_migrates_after_the_upgrade(form):
+    body = BOOK + FORMS.get(form, "calls = [book(n) for n in (1, 2, 3)]\nfound = await asyncio.gather(*calls)")
+    cluster, old = cluster_of_version(5), flow_of(f"{body}\nreturn found")
+    cluster.deploy(old)
+    run, paid = cluster.start(old), old.function.__globals__["paid"]
+    pay(cluster, paid, 2)
+    activate(cluster, 6)
+    cluster.deploy(flow_of(f"{body}\nreturn [*found, 0]"), migrate=True)
+    pay(cluster, paid, 1, 3)
+    assert (run.result, len(cluster.calls)) == (["P1", "P2", "P3", 0], 3)

@@ -201,3 +201,16 @@ def test_a_cluster_of_version_4_still_takes_a_tested_list():
 
 def test_stored_calls_need_language_version_3():
     require_version_3("call = fetch('a')\nawait call", "")
+
+
+def test_gathering_a_list_again_does_not_repeat_its_calls():
+    flow = flow_of("calls = [fetch(x) for x in 'ab']\nfor _ in range(2):\n  await asyncio.gather(*calls)")
+    cluster = Cluster(flow)
+    assert outcome_of(cluster.start(flow)) == "RuntimeError: cannot reuse already awaited coroutine"
+    assert cluster.calls == [("fetch", "a"), ("fetch", "b")]
+
+
+@pytest.mark.parametrize("count", [5_000, pytest.param(15_000, marks=pytest.mark.fuzz)])
+def test_a_long_list_of_calls_is_checked_to_its_end_without_running_out_of_fuel(count):
+    flow = flow_of(f"calls = [fetch('') for _ in range({count})]\ncalls.append(calls[0])\nawait asyncio.gather(*calls)")
+    assert "has the same call twice" in outcome_of(Cluster(flow).start(flow))
