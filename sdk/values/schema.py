@@ -187,10 +187,10 @@ def is_describable(kind: type) -> bool:
         return isinstance(shape, RecordShape) or (isinstance(shape, Enumeration) and is_portable(kind))
 
 
-def describe_class(kind: type, class_id: ClassId, keeps_unset: Callable[[], bool] = lambda: True) -> dict[str, Any]:
+def describe_class(kind: type, class_id: ClassId, keeps_unset: bool = True) -> dict[str, Any]:
     """The class table's entry for a record class or an enum, without its methods and properties.
 
-    `keeps_unset` is asked if a default has a model with unset fields. Raises TaskSignatureError for other classes.
+    `keeps_unset` matters if a default has a model with unset fields. Raises TaskSignatureError for other classes.
     """
     if not is_describable(kind):
         raise TaskSignatureError(f"a workflow can pass a {kind.__name__} on, but cannot look inside it or make one")
@@ -217,7 +217,7 @@ def _enum(kind: type[enum.Enum]) -> dict[str, Any]:
     }
 
 
-def _record(kind: Any, describer: "_Describer", keeps_unset: Callable[[], bool]) -> dict[str, Any]:
+def _record(kind: Any, describer: "_Describer", keeps_unset: bool) -> dict[str, Any]:
     record, library, shape = record_of(kind), library_of(kind), shape_of(kind, Dialect.JSON)
     assert isinstance(shape, RecordShape)
     options = {
@@ -253,7 +253,7 @@ def _has_dump_hook(model: Any, shape: RecordShape) -> bool:
     return bool(is_excluding or is_slicing or has_serializer or is_renaming or shape.computed)
 
 
-def _field(slot: Slot, describer: "_Describer", keeps_unset: Callable[[], bool]) -> dict[str, Any]:
+def _field(slot: Slot, describer: "_Describer", keeps_unset: bool) -> dict[str, Any]:
     field, shape = slot
     entry = {"name": field.name, "type": describer(shape), "repr": field.is_shown, "compare": field.is_compared}
     if field.written != field.name:
@@ -266,7 +266,7 @@ def _field(slot: Slot, describer: "_Describer", keeps_unset: Callable[[], bool])
             with transfers.defining():
                 entry["default"], tags = split(shape.write_constant(default))
             unset = [tag for tag in split(shape.write(default))[1] if tag[1] == UNSET]
-            if unset and keeps_unset():
+            if unset and keeps_unset:
                 tags = unset + tags
             entry |= {"default_tags": tags} if tags else {}
     return entry

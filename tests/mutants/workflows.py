@@ -6,6 +6,20 @@ SECRETS = "workflows/test_secrets.py::test_a_secret_stays_masked_through_a_compu
 
 MUTANTS = (
     Mutant(
+        "a failed asyncio task waits for its await",
+        "konik.statemachine.engines.python.scheduler",
+        "return _defer_failure(at, edge)",
+        "return _hold_or_raise(at)",
+        "workflows/branches/test_task_repairs.py::test_a_failure_that_nothing_awaits_is_dropped",
+    ),
+    Mutant(
+        "a workflow is translated again if its branches turn out to share objects",
+        "konik.sdk.compiler.translation.translator",
+        "self.assumes_no_sharing |= not self.has_shared_objects",
+        "pass",
+        "workflows/test_targets.py::test_a_disproved_assumption_costs_a_second_translation",
+    ),
+    Mutant(
         "a model's unset fields stay unset in a packed value",
         "konik.statemachine.programs.codec.forms",
         "mark_unset(document, bytes.fromhex(unset), meter)",

@@ -13,17 +13,17 @@ from konik.statemachine import meta, version
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.client import finish
-from tests.releases import registering, workflow_corpus
+from tests.releases import compiling, registering, workflow_corpus
 from tests.releases.cases import newest
-from tests.releases.history import SINCE_0_2, SINCE_0_3, release
+from tests.releases.history import SINCE_0_2, SINCE_0_3, SINCE_0_4, release
 from tests.releases.registering import workflow_of
 from tests.samples import fuzzed
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]
 
 
-def registered_by(commit, programs):
-    command = [release(commit).python, "-P", registering.__file__]
+def registered_by(commit, programs, script=registering):
+    command = [release(commit).python, "-P", script.__file__]
     return pickle.loads(subprocess.check_output(command, input=pickle.dumps(programs)))
 
 
@@ -140,3 +140,12 @@ def test_every_workflow_that_a_release_has_registered_is_recognised(commit, corp
         except WorkflowSyntaxError:
             unknown.add(name)
     assert {each for each in unknown if each.rpartition("/")[2].partition("@")[0] not in DIFFERENT} == set()
+
+
+@pytest.mark.parametrize("corpus", fuzzed(*CORPORA))
+@pytest.mark.parametrize(("target", "commit"), list(enumerate(SINCE_0_4, 4)))
+def test_an_earlier_target_gives_the_bytes_of_its_release(target, commit, corpus):
+    programs = CORPORA[corpus]()
+    released = registered_by(commit, programs, compiling)
+    outputs = {name: compiling.output(workflow_of(programs[name]).compiled.as_of(target)) for name in released}
+    assert released and [name for name in released if outputs[name] != released[name]] == []

@@ -406,6 +406,8 @@ class Translator:
         inner = node
         while isinstance(inner, ast.Attribute | ast.UnaryOp):
             inner = inner.value if isinstance(inner, ast.Attribute) else inner.operand
+        if isinstance(getattr(inner, "operand", None), Computed):  # It stands in for an evaluated expression.
+            return None
         if isinstance(inner, ast.Name):
             scope = self.context.scope.owner_of(inner.id)
             if scope is not None and not isinstance(scope.names.get(inner.id), Known):

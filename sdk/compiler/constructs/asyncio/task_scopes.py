@@ -197,8 +197,8 @@ def _split(block: Block, sites: list[TaskSite], to: Translator) -> tuple[Block, 
     start = max((at for at in range(index) if isinstance(block[at], ir.Place)), default=0)
     statement, after, took = block[index], block[index + 1 :], Variable("", to.context.thread, is_lasting=True)
     head, tail = ir.Block(), ir.Block()
-    match statement if all(isinstance(each, ir.Place) for each in after[:1]) else None:
-        case ir.If(test, then, otherwise):
+    match statement:
+        case ir.If(test, [ir.Place(), *_] as then, otherwise):  # Without a place, it is part of an expression.
             (then, then_rest), (otherwise, otherwise_rest) = _split(then, sites, to), _split(otherwise, sites, to)
             head = [ir.If(test, [tree.Assign(took, True), *then], otherwise)]
             tail = [ir.If(took, then_rest, otherwise_rest)]
