@@ -20,6 +20,7 @@ import zstandard
 from konik.cluster.files import advise_cache
 from konik.cluster.store.copy_file import SPARE_BYTES, CopyFile
 from konik.cluster.store.errors import CorruptState, StoreError
+from konik.cluster.store.pacing import Pacer
 from konik.cluster.store.packing import pack
 from konik.cluster.store.pages import MetaPage, PageFile
 
@@ -41,10 +42,14 @@ class CopyTarget(NamedTuple):
     """A directory on the same disk. It also takes the temporary files."""
     spare_bytes: int = SPARE_BYTES
     is_compressed: bool = False
+    needs_digest: bool = True
+    """The digest takes a quarter of the CPU time, and is needed only if the file leaves the node."""
+    is_paced: bool = False
+    """Whether a large copy slows down on a busy machine. Snapshots and backups do not, because they protect data."""
 
 
 def copy(source: PageFile, target: CopyTarget, progress: Callable[[int], None] = lambda _: None) -> bytes:
-    """Writes the copy, and returns the file's BLAKE2b digest. Raises OSError, CorruptState or StoreError.
+    """Writes the copy, and returns the file's BLAKE2b digest if needed. Raises OSError, CorruptState or StoreError.
 
     `progress` receives how many of `source.packed_bytes` are done. It may raise an exception to stop the copy.
     """
@@ -81,7 +86,8 @@ def _write(source: PageFile, target: CopyTarget, progress: Callable[[int], None]
     writing: Future[None]
 
     def store(data: bytes) -> None:
-        digest.update(data)
+        if target.needs_digest:
+            digest.update(data)
         file.write(data)
 
     def on_piece(piece: bytes) -> None:
@@ -98,7 +104,7 @@ def _write(source: PageFile, target: CopyTarget, progress: Callable[[int], None]
         writing.result()
     if compressor is not None:
         store(compressor.flush())
-    return digest.digest()
+    return digest.digest() if target.needs_digest else b""
 
 
 def _report(*fields: object) -> None:
@@ -112,10 +118,17 @@ def _main(order: str) -> None:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # Ctrl-C in the node's terminal needs no traceback.
     os.nice(NICENESS)
     sys.setswitchinterval(SWITCH_SECONDS)
-    descriptor, commit, target = json.loads(order)
+    descriptor, commit, fields = json.loads(order)
     source = PageFile(descriptor, MetaPage.unpack(bytes.fromhex(commit)))
+    target, pacer = CopyTarget(*fields), Pacer()
+
+    def on_progress(done: int) -> None:
+        _report("progress", done)
+        if target.is_paced:
+            pacer.pause()
+
     try:
-        _report("done", _write(source, CopyTarget(*target), lambda done: _report("progress", done)).hex())
+        _report("done", _write(source, target, on_progress).hex())
     except CorruptState as error:
         _report("damaged", str(error))
     except OSError as error:

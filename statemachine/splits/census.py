@@ -5,7 +5,7 @@ when an object before the cursor changes. Invariant: the tally covers exactly th
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice
 from typing import Final
 
@@ -35,7 +35,7 @@ _COUNTED_PARTS: Final = frozenset(
 def run_batch(stored: View, split: SplitState) -> None:
     """Adds the next keys to the tally, and moves the cursor. It is END after the last batch."""
     batch = list(islice(stored.scan(split.cursor, END), limits.SPLIT_KEYS_PER_BATCH))
-    _add(stored, Counter(name for key, raw in batch if _is_tallied(key, split.plan) for name in _counted_in(key, raw)))
+    _add(stored, Counter(name for key, raw in _tallied(batch, split.plan) for name in _counted_in(key, raw)))
     split.keys_read += len(batch)
     split.cursor = batch[-1][0] + b"\0" if len(batch) == limits.SPLIT_KEYS_PER_BATCH else END
 
@@ -56,21 +56,27 @@ class Tallying:
         self.scan, self.scan_back, self.first = stored.scan, stored.scan_back, stored.first
 
     def write(self, changes: Mapping[bytes, bytes | None]) -> None:
-        tallied = [key for key in changes if key[:1] == keys.WF_RUN and _is_tallied(key, self._plan)]
+        tallied = list(_tallied((pair for pair in changes.items() if pair[0][:1] == keys.WF_RUN), self._plan))
         if tallied and (split := records.load(self._stored)) is not None:
             difference = Counter[bytes]()
-            for key in tallied:
+            for key, raw in tallied:
                 if key < split.cursor:
-                    difference.update(_counted_in(key, changes[key]))
+                    difference.update(_counted_in(key, raw))
                     difference.subtract(_counted_in(key, self._stored.get(key)))
             _add(self._stored, difference)
         self._stored.write(changes)
 
 
-def _is_tallied(key: bytes, plan: SplitPlan) -> bool:
-    """Returns whether a WfRun's key moves to the child and may be part of a count."""
-    part = keys.end_of_wf_run(key)
-    return key[part : part + 1] in _COUNTED_PARTS and slots.of_key(key) in range(plan.first_slot, plan.end_slot)
+def _tallied(pairs: Iterable[tuple[bytes, bytes | None]], plan: SplitPlan) -> Iterator[tuple[bytes, bytes | None]]:
+    """Yields those pairs of WfRuns that move to the child and may be part of a count."""
+    moving = range(plan.first_slot, plan.end_slot)
+    wf_run, part, moves = END, 0, False
+    for key, raw in pairs:
+        if not key.startswith(wf_run):  # Neighbouring keys mostly share their WfRun, and thus their slot.
+            part = keys.end_of_wf_run(key)
+            wf_run, moves = key[:part], slots.of_key(key) in moving
+        if moves and key[part : part + 1] in _COUNTED_PARTS:
+            yield key, raw
 
 
 def _counted_in(key: bytes, raw: bytes | None) -> Iterator[bytes]:

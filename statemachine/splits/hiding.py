@@ -53,7 +53,12 @@ class Hiding:
         return (pair for pair in self._stored.scan_back(start, stop) if not self._is_foreign(*pair))
 
     def first(self, start: bytes, stop: bytes) -> tuple[bytes, bytes] | None:
-        return next(self._own(start, stop), None) if start[0] in _DIVIDED else self._stored.first(start, stop)
+        if (leapt := self._gaps.leap(start)) >= stop:
+            return None
+        found = self._stored.first(leapt, stop)  # Every entry asks this, and a scan costs several times as much.
+        if found is not None and start[0] in _DIVIDED and self._is_foreign(*found):
+            return next(self._own(start, stop), None)
+        return found
 
     def _own(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         leapt = self._gaps.leap(start)

@@ -45,14 +45,15 @@ def of_bulk_jobs(tenant: str) -> int:
 
 def of_key(key: bytes) -> int | None:
     """Returns the slot of a stored key, or None for a definition or a key that belongs to its log."""
+    if key[:1] == keys.WF_RUN:
+        tenant_end = keys.end_of_text(key, 1)
+        return _of_root(key[1:tenant_end], key[tenant_end : keys.end_of_text(key, tenant_end)])
     parts = keys.HOMES.get(key[:1])
     if not parts:
         return None
-    tenant_end = end = keys.end_of_text(key, 1)
-    for _ in range(parts - 1):
+    end = 1
+    for _ in range(parts):
         end = keys.end_of_text(key, end)
-    if key[:1] == keys.WF_RUN:
-        return _of_root(key[1:tenant_end], key[tenant_end:end])
     return _hash(key[1:end])
 
 

@@ -73,6 +73,20 @@ MUTANTS = (
         SPLITS + "test_the_child_repeats_a_task_that_the_parent_never_delivered",
     ),
     Mutant(
+        "the census finds the slot of each run",
+        PURE + "census",
+        "wf_run, moves = key[:part],",
+        "wf_run, moves = key[:1],",
+        STORIES,
+    ),
+    Mutant(
+        "the first key of a range is not a foreign one",
+        PURE + "hiding",
+        "self._is_foreign(*found)",
+        "False",
+        SPLITS + "test_a_timer_fires_only_in_the_half_that_has_its_run",
+    ),
+    Mutant(
         "the census follows changes before its cursor",
         PURE + "census",
         "if key < split.cursor:",

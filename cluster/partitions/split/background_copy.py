@@ -51,7 +51,9 @@ class BackgroundCopy:
     def _copy(self, pages: PageFile, check: Callable[[], None]) -> None:
         self._path.mkdir(mode=0o700)
         with (self._path / DATA_FILE).open("xb") as file:
-            target = copier.CopyTarget(file.fileno(), str(self._path), self._spare_bytes)
+            target = copier.CopyTarget(
+                file.fileno(), str(self._path), self._spare_bytes, needs_digest=False, is_paced=True
+            )
             copier.copy(pages, target, self._progress.checked_by(check))
             os.fsync(file.fileno())
         self._catch_up(check)

@@ -26,6 +26,9 @@ BEGIN_OPERATION, GET_OPERATION = "begin_split", "get_split"
 
 POLL_SECONDS = 0.25
 
+LONG_SWEEP_KEYS, LONG_SWEEP_PAUSE_SECONDS = 50_000, 1.0
+"""A long sweep is polled less often. No caller waits for its end, and each round costs three log entries."""
+
 log = structlog.get_logger()
 
 
@@ -64,6 +67,8 @@ class Coordinator:
             await asyncio.sleep(POLL_SECONDS)
             record = plans.latest(self._replica.store) if services.is_leader and services.applier.is_sound else None
             if record is not None and record.progress.phase not in plans.FINISHED:
+                if record.progress.phase == Split.CLEANING and record.progress.keys_read > LONG_SWEEP_KEYS:
+                    await asyncio.sleep(LONG_SWEEP_PAUSE_SECONDS)
                 await self._advance(record)
 
     async def _advance(self, record: SplitRecord) -> None:

@@ -61,6 +61,12 @@ REPORT_SECONDS = 5.0
 STANDBY_SECONDS_MAX = 60.0
 """How long the child's processes may take to answer, once the copy is complete."""
 
+STAGGER_SECONDS, STAGGERED_KEYS_MIN = 2.0, 100_000
+"""The time between the replicas' starts of their copies, and the size of a census from which that delay is worthwhile.
+
+A start costs a large checkpoint and two new processes. Commits stay fast if only a minority pays for it at a time.
+"""
+
 _DISK_ERRORS = (OSError, lmdb.Error, StoreError, CopyRefused)
 
 T = TypeVar("T")
@@ -107,7 +113,7 @@ class Forker:
         `unreachable` replaces `Probe.unreachable`.
         """
         self._unreachable = unreachable or Probe().unreachable
-        self._standby_deadline = inf
+        self._copy_due = self._standby_deadline = inf
         self._replica, self._config, self._number, self._fatal = replica, config, number, fatal
         self._clock, self._random_bytes = clock or SystemClock(), random_bytes
         self._store, self._services = replica.store, replica.services
@@ -117,7 +123,7 @@ class Forker:
         self._is_busy = False
         """Whether a job or a checkpoint that `_check` has started is still running."""
         self._copying: BackgroundCopy | None = None
-        self._read_ahead = ReadAhead(replica.store, replica.thread)
+        self._read_ahead = ReadAhead(replica.store, replica.thread, self._clock)
         self._report = ReportCopy()
         self._reported = b""
         self._report_due = 0.0
@@ -145,8 +151,9 @@ class Forker:
 
     def _check(self, split: SplitState | None) -> None:
         """Starts the next job that the applied state calls for."""
-        if split is not None and split.cursor and (split.phase, split.cursor) != (Split.PREPARING, census.END):
-            self._read_ahead.on_cursor(split.cursor)  # The census and the clean-up read on the event loop.
+        if split is not None:  # The census and the sweep read on the event loop.
+            is_counted = (split.phase, split.cursor) == (Split.PREPARING, census.END)
+            self._read_ahead.on_cursor(b"" if is_counted else split.cursor)
         if split is None or split.phase != Split.PREPARING or not self._is_asked(split):
             split = None
             if self._copying is not None:
@@ -159,10 +166,17 @@ class Forker:
             self._submit(self._publish, self._on_publish_failed)
         elif self._directory is not None and (split is None or split.plan.child != self._directory.child):
             self._abandon(self._directory)
-        elif split is not None and split.cursor == census.END and not self._report.error and not self._is_replaying():
+        elif split is not None and self._is_copy_due(split) and not self._report.error and not self._is_replaying():
             self._is_busy = True
             # The checkpoint also keeps a restart from replaying the end of an earlier split, and discarding this copy.
             self._replica.fresh_checkpoints.when_taken(partial(self._copy, split.plan.child, self._report))
+
+    def _is_copy_due(self, split: SplitState) -> bool:
+        if split.cursor != census.END:
+            return False
+        now, rank = self._clock.monotonic(), [each.node for each in split.founders].index(self._config.node)
+        self._copy_due = min(self._copy_due, now + rank * STAGGER_SECONDS)
+        return now >= self._copy_due or split.keys_read < STAGGERED_KEYS_MIN
 
     def _is_replaying(self) -> bool:
         """Whether entries from before the restart are not applied yet. They may hold the fork, or a rollback."""
@@ -174,7 +188,7 @@ class Forker:
     def _send_report(self, split: int) -> None:
         if self._report.split != split:
             self._report = ReportCopy(split=split, node=self._config.node)
-            self._standby_deadline = inf
+            self._copy_due = self._standby_deadline = inf
         self._report.term = self._services.machine.term
         request = self._report.SerializeToString()
         if request != self._reported or self._clock.monotonic() >= self._report_due:

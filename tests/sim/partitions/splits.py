@@ -152,7 +152,7 @@ class Splitting(Partitioned):
         small = {"SPLIT_KEYS_PER_BATCH": draw(batches), "SPLIT_SILENT_MS_MAX": draw((2_000, 60_000, 60_000))}
         with (
             patch.multiple(limits, **small),
-            patch.multiple(forker, CHECK_SECONDS=0.1, REPORT_SECONDS=0.5),
+            patch.multiple(forker, CHECK_SECONDS=0.1, REPORT_SECONDS=0.5, STAGGER_SECONDS=0.1, STAGGERED_KEYS_MIN=0),
             patch.object(fork_directory, "PAUSE_SECONDS", 0),
         ):
             self._coordinate()

@@ -11,7 +11,7 @@ import lmdb.verify
 import pytest
 import zstandard
 
-from konik.cluster.store import copier, pages, prefetch
+from konik.cluster.store import copier, pacing, pages, prefetch
 from konik.cluster.store.compaction import Compaction, Phase, compacting_directory
 from konik.cluster.store.errors import CorruptState, ReadStopped
 from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Checkpoint, Image
@@ -178,15 +178,51 @@ def test_a_compaction_prefetches_every_page_in_windows(bench, store, reads, monk
     assert {number for each in reads for number in each} == occupied
 
 
-def test_reading_ahead_stays_one_window_before_the_cursor(bench, store, monkeypatch) -> None:
-    starts = []
-    monkeypatch.setattr(
-        prefetch, "prefetch", lambda _, __, start, done: (starts.append(start[0]), done(bytes([start[0] + 10])))
-    )
-    ahead = prefetch.ReadAhead(store, bench.thread)
-    for cursor in (1, 2, 3, 11, 12, 50, 5):
-        ahead.on_cursor(bytes([cursor]))
-    assert starts == [1, 11, 21, 50, 5]
+def windows_read_ahead(monkeypatch, cursors: dict[float, int]) -> list[tuple[int, int]]:
+    """Returns the start and the MiB of each window, given the cursor at each time. A window holds ten keys."""
+    windows, clock = [], SimpleNamespace()
+
+    def load(store, thread, start, done, size):
+        windows.append((start[0], size >> 20))
+        done(bytes([start[0] + 10]))
+
+    monkeypatch.setattr(prefetch, "prefetch", load)
+    ahead = prefetch.ReadAhead(None, None, clock)
+    for now, cursor in cursors.items():
+        clock.monotonic = lambda now=now: now
+        ahead.on_cursor(bytes([cursor]) if cursor else b"")
+    return windows
+
+
+def test_reading_ahead_stays_one_window_before_the_cursor(monkeypatch) -> None:
+    windows = windows_read_ahead(monkeypatch, dict(enumerate((1, 2, 3, 11, 12, 50, 5))))
+    assert [start for start, _ in windows] == [1, 11, 21, 50, 5]
+
+
+def test_the_window_follows_the_speed_of_the_cursor_in_each_pass(monkeypatch) -> None:
+    fast = {step / 4: 1 + 10 * step for step in range(7)}
+    steady, slow, overtaking, next_pass = {4: 61}, {12: 71, 20: 81}, {30: 101}, {31: 0, 32: 121, 40: 122}
+    windows = windows_read_ahead(monkeypatch, fast | steady | slow | overtaking | next_pass)
+    assert [size for _, size in windows] == [1, 2, 4, 8, 16, 32, 32, 32, 16, 8, 16, 1, 1]
+
+
+def test_background_work_pauses_only_after_waiting_for_a_core_and_always_continues(monkeypatch) -> None:
+    worked, waited, pauses = iter(range(0, 500, 100)), iter((7, 7, 8, 1000, 1000)), []
+    monkeypatch.setattr(pacing, "time", SimpleNamespace(thread_time=worked.__next__, sleep=pauses.append))
+    monkeypatch.setattr(pacing, "_waited_seconds", waited.__next__)
+    pacer = pacing.Pacer()
+    for _ in range(4):
+        pacer.pause()
+    assert pauses == [0, pacing.PAUSE_PER_WAIT, 100 * pacing.PAUSE_PER_WORK_MAX, 0]
+
+
+@pytest.mark.slow
+def test_a_paced_copy_without_a_digest_has_every_record(bench, store, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(copier, "IN_PROCESS_BYTES_MAX", 0)
+    with closing(store.image.open_pages()) as source, (tmp_path / "paced").open("wb") as file:
+        target = copier.CopyTarget(file.fileno(), str(tmp_path), needs_digest=False, is_paced=True)
+        assert copier.copy(source, target) == b""
+    check(bench, (tmp_path / "paced").read_bytes(), dict(store.scan(b"t", b"u")))
 
 
 def test_a_cancelled_compaction_leaves_no_copy(bench, store) -> None:
