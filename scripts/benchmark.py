@@ -19,6 +19,7 @@ from konik.bench.report import progress
 from konik.bench.scaling import benchmark as scaling
 from konik.bench.workers import Protocol
 from konik.sdk.errors import KonikError, SettingError
+from scripts import benchmark_state
 from tests.releases import history
 
 ROOT = Path(__file__).parents[1]
@@ -53,7 +54,9 @@ def compare_partitions(console: Console, rounds: int, seconds: float, write: boo
 
 def main(
     release: Annotated[str, typer.Option(help="The commit to compare with.")] = history.LAST_RELEASE,
-    rounds: Annotated[int, typer.Option(min=1, help="Rounds; at most 3, except in `steps`.")] = Settings.rounds,
+    rounds: Annotated[
+        int, typer.Option(min=1, help="Rounds; at most 3, except in steps, feed and limits.")
+    ] = Settings.rounds,
     seconds: Annotated[float, typer.Option(min=1, help="Seconds of full load per sample.")] = Settings.seconds,
     part: Annotated[list[Part] | None, typer.Option(help="Run only this part. Repeatable.")] = None,
     littlehorse: Annotated[str, typer.Option(metavar="HOST:PORT,…", help="LittleHorse servers on this machine.")] = "",
@@ -61,11 +64,14 @@ def main(
     warm_up_minutes: Annotated[float, typer.Option(min=0.1, help="The longest warm-up of LittleHorse.")] = 20,
     only_littlehorse: Annotated[bool, typer.Option("--only-littlehorse", help="Run only its parts.")] = False,
     partitions: Annotated[bool, typer.Option("--partitions", help="Time 1, 2 and 4 partitions instead.")] = False,
+    split: Annotated[str, typer.Option(metavar="SIZE", help="Split a state of this size instead; needs root.")] = "",
     write: Annotated[bool, typer.Option("--write", help="Update docs/performance.md and README.md.")] = False,
 ) -> None:
     """Measure this checkout and a release in alternating rounds. The exit code is 1 if a target is missed."""
     console = Console()
     try:
+        if split:
+            raise typer.Exit(benchmark_state.main(["--part", "split", "--size", split]))
         if partitions:
             return compare_partitions(console, min(rounds, LONG_ROUNDS_MAX), seconds, write)
         reference = servers.running(littlehorse, pids)
