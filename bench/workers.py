@@ -2,7 +2,7 @@
 
 import asyncio
 import itertools
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from enum import StrEnum
 
 import grpc.aio
@@ -32,7 +32,7 @@ def _poll_for(task: str) -> PollTaskRequest:
 
 WORKER = _poll_for(TASK)
 
-Handle = Callable[[ScheduledTask, str], None]
+Handle = Callable[[ScheduledTask, str], Awaitable[None] | None]
 Do = Callable[[ScheduledTask, str], ReportTaskRun]
 WhenStored = Callable[[ReportTaskRun], None]
 
@@ -58,8 +58,8 @@ async def _hosts(client: Client, poll: PollTaskRequest) -> list[str]:
 class PollingWorker:
     """Works like LittleHorse's workers: it has several PollTask streams to every node, with one poll on each.
 
-    It calls `handle` with each task and the address of the node that delivered it, and polls again. It reopens a broken
-    stream sooner than LittleHorse's workers do.
+    It calls `handle` with each task and the address of the node that delivered it, awaits its result if it has
+    one, and polls again. It reopens a broken stream sooner than LittleHorse's workers do.
     """
 
     def __init__(self, wire: RawClient, handle: Handle, streams_per_node: int, task: str = TASK) -> None:
@@ -97,8 +97,8 @@ class PollingWorker:
             if not isinstance(answer, bytes):
                 return
             response = PollTaskResponse.FromString(answer)
-            if response.HasField("result"):
-                self._handle(response.result, address)
+            if response.HasField("result") and (handling := self._handle(response.result, address)) is not None:
+                await handling
 
 
 class StreamingWorker:
@@ -153,8 +153,13 @@ def reporting_worker(
     stored: WhenStored,
     polls_per_node: int,
     task: str = TASK,
+    *,
+    blocks: bool = False,
 ) -> PollingWorker | StreamingWorker:
-    """A worker for either protocol. `do` and `stored` are as for StreamingWorker."""
+    """A worker for either protocol. `do` and `stored` are as for StreamingWorker.
+
+    With `blocks`, a PollTask stream polls again only when its report is stored.
+    """
     if protocol is Protocol.KONIK:
         return StreamingWorker(wire, background, do, stored, polls_per_node, task)
 
@@ -162,7 +167,8 @@ def reporting_worker(
         await wire.call(address, "ReportTask", report.SerializeToString())
         stored(report)
 
-    def handle(task: ScheduledTask, address: str) -> None:
-        background.spawn(call(do(task, address), address))
+    def handle(task: ScheduledTask, address: str) -> Awaitable[None] | None:
+        reporting = background.spawn(call(do(task, address), address))
+        return reporting if blocks else None
 
     return PollingWorker(wire, handle, polls_per_node, task)

@@ -19,7 +19,6 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, RequestError
 
 IN_FLIGHT = 256
-POLLS_PER_NODE = 128
 RAMP_UP_S = 2.0
 POLL_INTERVAL_S = 0.05
 FINISH_MAX_S = 60.0
@@ -35,6 +34,19 @@ STILL_FALLING = 0.97
 
 class WrongTaskCount(KonikError):
     """The worker did not get each task exactly once, so the sample is invalid."""
+
+
+@dataclass(frozen=True)
+class Polling:
+    """The worker's polls at each node. With `blocks`, each waits until its report is stored."""
+
+    per_node: int
+    blocks: bool = False
+
+
+ONE_POLL, MANY_POLLS = Polling(1), Polling(128)
+FEW_POLLS = Polling(10, blocks=True)
+"""Under full load most calls then wait in their queue, and few commands are in flight to share a log entry."""
 
 
 @dataclass(frozen=True)
@@ -75,22 +87,31 @@ async def register(servers: Servers, workload: Workload) -> None:
 async def sample(servers: Servers, protocol: Protocol, workload: Workload, seconds: float, latency_runs: int) -> Sample:
     """Measures latency with one workflow in flight, then CPU per task under full load, and then memory."""
     idle = await latency_ms(servers, protocol, workload, latency_runs)
-    loaded = await window(servers, protocol, workload, seconds, IN_FLIGHT)
+    loaded = await window(servers, protocol, workload, seconds, IN_FLIGHT, MANY_POLLS)
     return Sample(loaded.cpu_ms_per_task, loaded.tasks_per_s, idle["p50"], idle["p99"], servers.memory_mib())
 
 
-async def latency_ms(servers: Servers, protocol: Protocol, workload: Workload, runs: int) -> dict[str, float]:
-    return percentiles_ms((await _one_at_a_time(servers, protocol, workload, runs)).next_task_s)
+async def latency_ms(
+    servers: Servers, protocol: Protocol, workload: Workload, runs: int, polling: Polling = ONE_POLL
+) -> dict[str, float]:
+    return percentiles_ms((await _one_at_a_time(servers, protocol, workload, runs, polling)).next_task_s)
 
 
-async def window(servers: Servers, protocol: Protocol, workload: Workload, seconds: float, in_flight: int) -> Window:
-    return (await under_load(servers, protocol, workload, in_flight, RAMP_UP_S, seconds, lambda windows: True))[0]
+async def window(
+    servers: Servers,
+    protocol: Protocol,
+    workload: Workload,
+    seconds: float,
+    in_flight: int,
+    polling: Polling = MANY_POLLS,
+) -> Window:
+    return (await under_load(servers, protocol, workload, in_flight, RAMP_UP_S, seconds, lambda _: True, polling))[0]
 
 
 async def result_ms(servers: Servers, protocol: Protocol, workload: Workload, runs: int) -> float:
     """Measures how soon a caller learns of a run's result. The runs are extra ones, so that no other figure changes."""
     async with Client(servers.addresses, **servers.caller) as client:
-        load = await _one_at_a_time(servers, protocol, workload, runs, client)
+        load = await _one_at_a_time(servers, protocol, workload, runs, ONE_POLL, client)
     return percentiles_ms(load.result_s)["p50"]
 
 
@@ -102,12 +123,13 @@ async def under_load(
     ramp_up_s: float,
     window_s: float,
     is_enough: Callable[[Sequence[Window]], bool],
+    polling: Polling = MANY_POLLS,
 ) -> list[Window]:
     """Measures consecutive windows until `is_enough`, then lets all workflows finish. Raises WrongTaskCount."""
     wire, background = RawClient(caller=servers.caller), Background()
     load = throughput.Load(wire, background, servers.addresses, workload)
     windows: list[Window] = []
-    async with _working(servers, protocol, wire, background, load.do, load.stored, POLLS_PER_NODE, workload.task):
+    async with _working(servers, protocol, wire, background, load.do, load.stored, polling, workload.task):
         for _ in range(in_flight):
             load.start_run()
             await background.until(asyncio.sleep(ramp_up_s / in_flight))
@@ -141,14 +163,12 @@ def has_stopped_falling(windows: Sequence[Window]) -> bool:
 
 
 async def _one_at_a_time(
-    servers: Servers, protocol: Protocol, workload: Workload, runs: int, caller: Client | None = None
+    servers: Servers, protocol: Protocol, workload: Workload, runs: int, polling: Polling, caller: Client | None = None
 ) -> latency.Load:
     """Runs workflows one after the other. `caller` waits for the result of each."""
     wire, background = RawClient(caller=servers.caller), Background()
     load, addresses, prefix = latency.Load(wire, workload), itertools.cycle(servers.addresses), secrets.token_hex(4)
-    async with _working(
-        servers, protocol, wire, background, load.do, load.stored, polls_per_node=1, task=workload.task
-    ):
+    async with _working(servers, protocol, wire, background, load.do, load.stored, polling, workload.task):
         for number in range(latency.WARM_UP_RUNS + runs):
             if number == latency.WARM_UP_RUNS:
                 load.forget()
@@ -170,11 +190,11 @@ async def _working(
     background: Background,
     do: Do,
     stored: WhenStored,
-    polls_per_node: int,
+    polling: Polling,
     task: str,
 ) -> AsyncIterator[None]:
     """Runs a worker. Afterwards it cancels `background` and closes `wire`."""
-    worker = reporting_worker(protocol, wire, background, do, stored, polls_per_node, task)
+    worker = reporting_worker(protocol, wire, background, do, stored, polling.per_node, task, blocks=polling.blocks)
     try:
         async with Client(servers.addresses, **servers.caller) as client:
             await worker.start(client)

@@ -4,6 +4,7 @@ import re
 import textwrap
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 from operator import attrgetter, itemgetter
 from statistics import median
 from typing import Any
@@ -28,6 +29,7 @@ INSTRUCTIONS_RATIO_MAX = 1.05
 TIME_RATIO_MAX = 1.1
 MEMORY_RATIO_MAX = 1.1
 WORKER_RATIO_MAX = 1.05
+PAUSE_RATIO_MAX = 1.0
 
 SECURITY_RATIO_MAX = 1.15
 PARTITIONS_RATIO_MAX = 1.3
@@ -42,6 +44,8 @@ FEATURES = (
 LITTLEHORSE_CPU_RATIOS_MAX = {0: 0.5, 5: 0.5, 100: 0.47, 1000: 0.31}
 """For a `@workflow`, by the lines of its order."""
 LITTLEHORSE_LATENCY_RATIO_MAX = 0.9
+FEW_POLLS_RATIOS_MAX = (0.8, 1.0)
+"""CPU and latency against LittleHorse."""
 
 MILLIONS = "{:.2f} million"
 LINE_LENGTH = 120
@@ -59,6 +63,7 @@ THROUGHPUT = Metric("Tasks per second", attrgetter("tasks_per_s"), "{:,.0f}")
 SAGA_CPU = Metric("Server CPU per task of the order saga", attrgetter("server_cpu_ms_per_task"), "{:.2f} ms")
 JOB_CPU = [Metric(f"Server CPU per job with its deletion, `{way}`", itemgetter(way), "{:.2f} ms") for way in Way]
 WORKER_CPU = [Metric(f"Worker CPU per job {mode}", itemgetter(mode), "{:.2f} ms") for mode in Mode]
+PAUSE = Metric("Longest pause at the fuel limit", lambda cases: max(cases.values()), "{:.0f} ms")
 MEMORY = Metric("A node's memory", attrgetter("memory_mib"), "{:.0f} MiB")
 INSTRUCTIONS = Metric("Instructions per task with a number", float, MILLIONS)
 KEY_WRITES = Metric("Key writes per task", float, "{:.1f}")
@@ -267,23 +272,27 @@ def _partition_table(results: Results) -> tuple[tuple[str, str], list[Row]]:
 
 def _size_rows(results: Results, style: Style, baseline: Subject, sizes: Collection[int] = IN_FLIGHT) -> list[Row]:
     """The rows of the sizes that were measured, with the targets against LittleHorse."""
-    series, rows = {(each.subject, each.workload): each for each in results.sizes}, []
+    series, rows = {(each.subject, each.workload, each.has_few_polls): each for each in results.sizes}, []
     baseline_style = Style.BUILDER if baseline is Subject.LITTLEHORSE else style
-    for lines in sizes:
-        if (base := series.get((baseline, Workload(baseline_style, lines)))) is None:
+    for lines, has_few_polls in product(sizes, (False, True)):
+        if (base := series.get((baseline, Workload(baseline_style, lines), has_few_polls))) is None:
             continue
-        own, size = series[Subject.CHECKOUT, Workload(style, lines)], f"{lines:,} lines" if lines else "a number"
-        name, most = f"{CPU.name}, {size}", LITTLEHORSE_CPU_RATIOS_MAX[lines]
-        rows.append(Row(name, "{:.1f} ms", own.cpu_ms_per_task, base.cpu_ms_per_task, most))
+        own = series[Subject.CHECKOUT, Workload(style, lines), has_few_polls]
+        size = f"{lines:,} lines" if lines else "a number"
+        cpu_max, latency_max = LITTLEHORSE_CPU_RATIOS_MAX[lines], LITTLEHORSE_LATENCY_RATIO_MAX
+        if has_few_polls:
+            size, (cpu_max, latency_max) = f"{size}, few polls", FEW_POLLS_RATIOS_MAX
+        rows.append(Row(f"{CPU.name}, {size}", "{:.1f} ms", own.cpu_ms_per_task, base.cpu_ms_per_task, cpu_max))
         if own.latency_ms:
             name = f"From a report to the next task, {size}"
-            rows.append(Row(name, "{:.1f} ms", own.latency_ms, base.latency_ms, LITTLEHORSE_LATENCY_RATIO_MAX))
+            rows.append(Row(name, "{:.1f} ms", own.latency_ms, base.latency_ms, latency_max))
     return rows
 
 
 def _release_rows(results: Results) -> list[Row]:
     cases = results.general_path[Subject.CHECKOUT][0] if results.general_path else {}
     general = [Metric(f"Instructions on the general path, {case}", itemgetter(case), MILLIONS) for case in cases]
+    pauses = results.pauses_ms[Subject.CHECKOUT][0] if results.pauses_ms else {}
     targets: list[tuple[Mapping[Subject, Sequence[object]], Metric, float | None]] = [
         (results.samples, CPU, TIME_RATIO_MAX),
         (results.samples, THROUGHPUT, None),
@@ -293,6 +302,8 @@ def _release_rows(results: Results) -> list[Row]:
         (results.sagas, SAGA_CPU, TIME_RATIO_MAX),
         *((results.job_cpu_ms, metric, TIME_RATIO_MAX) for metric in JOB_CPU),
         *((results.worker_cpu_ms, metric, WORKER_RATIO_MAX) for metric in WORKER_CPU),
+        (results.pauses_ms, PAUSE, PAUSE_RATIO_MAX),
+        *((results.pauses_ms, Metric(f"Pause for {case}", itemgetter(case), PAUSE.format), None) for case in pauses),
         *((results.general_path, metric, INSTRUCTIONS_RATIO_MAX) for metric in general),
         (results.million_instructions, INSTRUCTIONS, INSTRUCTIONS_RATIO_MAX),
         (results.key_writes, KEY_WRITES, KEY_WRITES_RATIO_MAX),

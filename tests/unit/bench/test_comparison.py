@@ -17,6 +17,7 @@ from konik.bench.comparison.sizes import LARGE, SMALL, series_of
 from konik.bench.load import STEPS
 from konik.bench.report import Report
 from konik.bench.scaling import results as scaling
+from konik.bench.scenarios import throughput
 from konik.bench.workers import Protocol
 from konik.bench.workloads import Style, Workload
 from konik.sdk.errors import KonikError, SettingError
@@ -162,7 +163,7 @@ def test_each_size_has_its_target_against_littlehorse():
 
 def test_no_size_may_be_slower_than_in_the_release():
     missed = tables.missed(replace(results(), sizes=by_size(5, 12, RELEASE=10)))
-    assert len(missed) == 5 and all(each.endswith("(Builder against the release)") for each in missed)
+    assert len(missed) == 7 and all(each.endswith("(Builder against the release)") for each in missed)
 
 
 def test_the_manual_gets_the_checkouts_figures_without_targets():
@@ -217,7 +218,7 @@ def test_a_wrong_description_of_littlehorse_is_refused(addresses, pids, cause):
 
 @pytest.fixture
 def small(miniature, monkeypatch):
-    for name, value in {"IN_FLIGHT": 4, "POLLS_PER_NODE": 2, "RAMP_UP_S": 0.0}.items():
+    for name, value in {"IN_FLIGHT": 4, "MANY_POLLS": sampling.Polling(2), "RAMP_UP_S": 0.0}.items():
         monkeypatch.setattr(sampling, name, value)
     return servers.Servers([node.address for node in miniature.nodes], [os.getpid()], servers.ANONYMOUS)
 
@@ -231,8 +232,24 @@ async def test_a_sample_leaves_no_workflow_unfinished(small, miniature, protocol
 
 
 @pytest.mark.asyncio
+async def test_a_blocking_poll_gets_no_task_before_its_report_is_stored(small, monkeypatch):
+    held, most = set(), []
+    do, stored = throughput.Load.do, throughput.Load.stored
+
+    def on_task(load, task, address):
+        held.add(id(report := do(load, task, address)))
+        most.append(len(held))
+        return report
+
+    monkeypatch.setattr(throughput.Load, "do", on_task)
+    monkeypatch.setattr(throughput.Load, "stored", lambda load, report: held.remove(id(report)) or stored(load, report))
+    await sampling.window(small, Protocol.LITTLEHORSE, Workload(), 0.3, 6, sampling.Polling(1, blocks=True))
+    assert max(most) <= len(small.addresses)
+
+
+@pytest.mark.asyncio
 async def test_a_lost_workflow_invalidates_the_sample(small, miniature, monkeypatch):
     monkeypatch.setattr(sampling, "FINISH_MAX_S", 0.2)
     miniature.engine.forget = {"RunWf"}
     with pytest.raises(sampling.WrongTaskCount):
-        await sampling.under_load(small, Protocol.KONIK, Workload(), 4, 0.0, 0.2, lambda windows: True)
+        await sampling.under_load(small, Protocol.KONIK, Workload(), 4, 0.0, 0.2, lambda _: True, sampling.Polling(2))
