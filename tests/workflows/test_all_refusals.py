@@ -6,7 +6,7 @@ import traceback
 
 import pytest
 
-from konik.sdk import WorkflowSyntaxError
+from konik.sdk import WorkflowSyntaxError, workflow
 from konik.sdk.compiler.translation import translator
 from konik.testing import Cluster
 from tests.workflows.python import module_of
@@ -159,3 +159,22 @@ def test_workflows_that_are_registered_together_are_reported_together():
     with pytest.raises(WorkflowSyntaxError) as refusal:
         Cluster(module.flow, module.other)
     assert [each.text.strip() for each in (refusal.value, *refusal.value.others)] == ["input()", "print()"]
+
+
+def test_the_refusals_of_descendants_are_listed_too():
+    @workflow
+    def last() -> None:
+        input()
+        id(top())
+
+    @workflow
+    def middle() -> None:
+        last()
+
+    @workflow
+    def top() -> None:
+        print(middle())
+
+    with pytest.raises(WorkflowSyntaxError) as refusal:
+        top.compile()
+    assert [line.partition("(")[0] for line in str(refusal.value).splitlines()] == ["print", "input", "id"]

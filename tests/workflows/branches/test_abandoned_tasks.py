@@ -8,7 +8,7 @@ import pytest
 from konik.testing import Cluster
 from tests.workflows.branches.library import flow_of, same_as_python
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:.*can still be running")]
 
 START = """
 log = []
@@ -73,7 +73,8 @@ def body_of(error, part, caller):
 
 @pytest.mark.parametrize("name", ABANDONING)
 def test_a_run_does_not_continue_without_a_task(name):
-    cluster = Cluster(flow := flow_of(body_of(*ABANDONING[name])))
+    with pytest.warns(UserWarning, match="can still be running"):
+        cluster = Cluster(flow := flow_of(body_of(*ABANDONING[name])))
     run = cluster.start(flow)
     cluster.skip(timedelta(minutes=1))
     failure, line = run.read().failure, flow.function.__code__.co_firstlineno + 7
@@ -92,3 +93,15 @@ def test_a_masked_exception_of_a_task_stays_masked(error):
     run = cluster.start(flow, "4242-4242")
     cluster.skip(timedelta(minutes=1))
     assert run.status == "ERROR" and "4242-4242" not in str(run.read())
+
+
+@pytest.mark.parametrize(
+    ("part", "caller"),
+    [
+        (f"if not one:\n  return\n{IN_TURN}", CONTINUES),
+        ("await asyncio.gather(one, other, return_exceptions=True)", CATCHES),
+    ],
+)
+def test_code_that_awaits_all_its_tasks_gets_no_warning(part, caller, recwarn):
+    flow_of(body_of(None, part, caller)).compile()
+    assert not recwarn.list

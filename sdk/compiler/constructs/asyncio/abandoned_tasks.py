@@ -23,6 +23,7 @@ _ABANDONED = (
     "this task was still running when its function, timeout or round of the loop ended, and the workflow cannot "
     f"continue without it. {_ADVICE}"
 )
+_PASSIVE = ("wait_for_condition", "start_multiple_threads", "exit")
 
 Path = tuple[Statement, ...]
 """A statement, after the statements and groups around it."""
@@ -92,7 +93,7 @@ def _can_raise(statement: Statement, scope: TaskScope) -> bool:
     if not isinstance(statement, ir.Step):
         return False
     is_await = any(statement is each.step for site in scope.sites for each in site.waits)
-    return is_await or statement.node.WhichOneof("node") not in ("wait_for_condition", "start_multiple_threads")
+    return is_await or statement.node.WhichOneof("node") not in _PASSIVE
 
 
 def paths_in(block: Block, to: Translator, outer: Path = ()) -> Iterator[Path]:

@@ -163,7 +163,7 @@ def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> TaskScope:
         ends, closing = _ends_of_workflow(jumps, to), ir.Block()
         exits = [x for x in walker.find(rest.body, tree.Assign) if x.target is taken and x.value not in ends]
         rest.body.append(tree.Assign(taken, 0))  # An exception in `finally` may have replaced a jump.
-        with concurrency.new_thread(concurrency.next_name(to), to) as branch:
+        with concurrency.new_thread(to) as branch:
             to.emit(rest)
             to.announce()
             to.emit(tree.Assign(is_closed, True))
@@ -294,7 +294,7 @@ def _ends_of_workflow(jumps: list[_Jump], to: Translator) -> list[int]:
 
 def _starter(site: TaskSite, is_closed: Variable, to: Translator) -> Thread:
     """Returns the branch that runs the site's tasks. It gets its turn when their creator waits."""
-    with to.within(place=site.context.place), concurrency.new_thread(concurrency.next_name(to), to) as thread:
+    with to.within(place=site.context.place), concurrency.new_thread(to) as thread:
         count, group = to.temporary(), Node()
         with to.collecting() as waiting:
             wait_unless(tree.OrOp([site.queue, is_closed]), "create-task", site.node, to)

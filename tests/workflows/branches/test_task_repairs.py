@@ -1,0 +1,96 @@
+"""Rescues and migrations of runs with `asyncio.create_task`."""
+
+import textwrap
+from datetime import timedelta
+
+import pytest
+
+from konik.sdk import task_context, workflow
+from konik.testing import Cluster
+from tests.workflows.branches.library import flow_of, same_as_python
+from tests.workflows.test_language_versions import activate, cluster_of_version
+
+pytestmark = pytest.mark.slow
+
+CREATE = "tasks = [asyncio.create_task(fetch.options(retries=0)(x)) for x in 'ab']\n"
+BODY = CREATE + "await asyncio.sleep(60)\nfound = await asyncio.gather(*tasks)\n"
+HOUR = timedelta(hours=1)
+
+
+def in_outage(body, **options):
+    """Both tasks fail at their first attempt. Also returns the idempotency keys of all attempts."""
+    cluster, keys = Cluster(flow := workflow(**options)(flow_of(body).function)), []
+
+    async def flaky(text: str) -> str:
+        keys.append(task_context().idempotency_key)
+        if len(keys) <= 2:
+            raise ConnectionError
+        return text
+
+    cluster.replace(flow.function.__globals__["fetch"], flaky)
+    return cluster, cluster.start(flow), keys
+
+
+@pytest.mark.parametrize("hold", [None, timedelta(days=1)])
+def test_tasks_fail_at_their_await_and_one_rescue_repeats_the_same_calls(hold):
+    body = f"for _ in 'a':\n{textwrap.indent(BODY, '  ')}return [*found, double(1)]"
+    cluster, run, keys = in_outage(body, hold_failures=hold)
+    assert run.status == "RUNNING" and not cluster.incidents()
+    cluster.skip(HOUR)
+    run.rescue()
+    assert run.result == ["a", "b", 2] and sorted(keys[:2]) == sorted(keys[2:])
+
+
+def test_a_run_migrates_before_a_failed_task_is_awaited_and_after_its_rescue():
+    cluster, run, _ = in_outage(body := BODY + "await asyncio.sleep(60)\n")
+    assert not cluster.deploy(flow_of(body + "return 1"), migrate=True).stayed
+    cluster.skip(HOUR)
+    run.rescue()
+    cluster.deploy(flow_of(body + "return len(found)"), migrate=True)
+    cluster.skip(HOUR)
+    assert run.result == 2
+
+
+def test_an_abort_reaches_a_failed_task():
+    cluster, run, _ = in_outage(BODY)
+    cluster.abort(run)
+    assert run.read().failure.classes[0] == "Aborted"
+
+
+@pytest.mark.parametrize("result", ["2", "double(1)"])
+def test_a_failure_that_nothing_awaits_is_dropped(result):
+    part = textwrap.indent(BODY.replace("*tasks", "*tasks[2:]"), "  ")
+    cluster, run, _ = in_outage(f"async def part():\n{part}await part()\nreturn {result}", hold_failures=9 * HOUR)
+    cluster.skip(HOUR)
+    assert run.result == 2
+
+
+def test_a_run_of_release_5_migrates_if_a_finally_keeps_its_block_whole():
+    body = "if run_id():\n  double(1)\n" + textwrap.indent(BODY, "  ")
+    (cluster := cluster_of_version(5)).deploy(flow := flow_of(body))
+    run = cluster.start(flow)
+    activate(cluster, 6)
+    cluster.deploy(flow_of(f"try:\n{textwrap.indent(body, '  ')}finally:\n  pass\nreturn found"), migrate=True)
+    cluster.skip(HOUR)
+    assert run.result == ["A", "B"]
+
+
+BLOCKS = {
+    "else": "if not run_id():\n  double(0)\nelse:\n  %s",
+    "match": "match len(run_id()):\n case 0:\n  pass\n case _:\n  %s",
+    "try": "try:\n if run_id():\n  %s\nexcept KeyError:\n  return double(2)",
+}
+ADDED = "; task = asyncio.create_task(fetch('a')); return await fetch('b') + await task"
+
+
+@pytest.mark.parametrize("block", BLOCKS)
+def test_a_run_migrates_to_code_that_creates_a_task_later_in_its_block(block):
+    past = "double(1); await asyncio.sleep(60)"
+    run = (cluster := Cluster(flow := flow_of(BLOCKS[block] % past))).start(flow)
+    cluster.deploy(flow_of(BLOCKS[block] % (past + ADDED)), migrate=True)
+    cluster.skip(HOUR)
+    assert run.result == "BA"
+
+
+def test_a_clause_catches_what_is_raised_before_the_task():
+    assert same_as_python(BLOCKS["try"] % f"await after(1, KeyError()){ADDED}") == 4
