@@ -40,14 +40,14 @@ _PATTERN_MAX: Final = 16_000
 
 _MARKED_PER_UNIT: Final = 2
 """The characters that one unit pays for when a text has unset fields, because each part is then visited."""
-_PART_COST: Final = 8
+PART_COST: Final = 8
 _SCALAR_COST: Final = 20
 _MEMBER_COST: Final = 4
 _PARSERS: Final[dict[str, tuple[Callable[[str], Value], int]]] = {
     "date": (date.fromisoformat, 4),
-    "datetime": (datetime.fromisoformat, 10),
+    "datetime": (datetime.fromisoformat, 12),
     "decimal": (Decimal, 4),
-    "time": (time.fromisoformat, 10),
+    "time": (time.fromisoformat, 12),
     "uuid": (lambda text: Uuid(int(text.replace("-", ""), 16)), 10),
 }
 """Each with its fuel. They check nothing, because the text has matched a pattern that every Python reads alike."""
@@ -141,7 +141,7 @@ class ContainerForm(PartForm):
     def packed(self, packed: Packed) -> Value:
         """Returns the unopened value."""
         meter = packed.meter
-        meter.fuel -= _PART_COST
+        meter.fuel -= PART_COST
         meter.has_packed_values = True
         value = object.__new__(self._kind)
         value.address, value.packed = 0, packed

@@ -23,6 +23,8 @@ Document: TypeAlias = Any
 MESSAGE_COST: Final = 25
 """Reading or writing one VariableValue."""
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_EARLIEST: Final = datetime.min.replace(tzinfo=UTC)
+_LATEST: Final = datetime.max.replace(tzinfo=UTC)
 SCALAR_CASES: Final = {bool: "bool", int: "int", float: "double", str: "str", bytes: "bytes"}
 _ENCODER: Final = json.JSONEncoder(
     separators=(",", ":"), ensure_ascii=False, default=lambda part: part.document if type(part) is Tagged else str(part)
@@ -210,7 +212,7 @@ def _fill_tags(message: VariableValue, document: Document, meter: Meter, depth: 
 
 def _fill_timestamp(message: VariableValue, value: datetime) -> None:
     since_epoch = value - _EPOCH
-    if not datetime.min.replace(tzinfo=UTC) <= value <= datetime.max.replace(tzinfo=UTC):
+    if not _EARLIEST <= value <= _LATEST:
         raise raised("OverflowError", "a TIMESTAMP lies in the years 1 to 9999 in UTC")
     message.utc_timestamp.seconds = since_epoch.days * 86400 + since_epoch.seconds
     message.utc_timestamp.nanos = since_epoch.microseconds * 1000

@@ -147,6 +147,8 @@ class Cells:
         self._last_stored_address = header.last_address
         self._count_changes: dict[int, int] = {}
         self._work = 0
+        self._read: dict[bytes, bytes] = {}
+        """The cells that were read, and not changed since. A commit compares most of them with their new bytes."""
 
     def new_address(self) -> int:
         self.header.last_address += 1
@@ -161,6 +163,7 @@ class Cells:
             self._meter.fuel -= _READ_COST
             return None
         self._meter.fuel -= _READ_COST + len(cell) // _BYTES_PER_UNIT
+        self._read[key] = cell
         return _payload(cell)
 
     def write(self, key: bytes, payload: Any, references: Sequence[int], is_new: bool = False) -> None:
@@ -171,23 +174,19 @@ class Cells:
             cell = b"|" + _standard_json(payload)
         if references:
             cell = _encode(references)[1:-1].replace(b",", b" ") + cell
-        old = None if is_new else self._storage.get(key)
+        old = None if is_new else self._read.pop(key, None) or self._storage.get(key)
         if cell == old:
             return
         self._storage.put(key, cell)
-        self._work += 1
-        if references:
-            self._work += len(references)
+        self._work += 1 + len(references)
+        self.header.size += len(key) + len(cell) if old is None else len(cell) - len(old)
+        if old is not None and old[0] != _SEPARATOR:
+            self._recount(_references(old), references)
+        elif references:
             self._count(references, 1)
-        if old is None:
-            self.header.size += len(key) + len(cell)
-        else:
-            self.header.size += len(cell) - len(old)
-            if old[0] != _SEPARATOR:
-                self._count(_references(old), -1)
 
     def delete(self, key: bytes) -> bytes | None:
-        old = self._storage.get(key)
+        old = self._read.pop(key, None) or self._storage.get(key)
         if old is not None:
             self._storage.delete(key)
             self.header.size -= len(key) + len(old)
@@ -229,6 +228,14 @@ class Cells:
         for new, old in kept.items():
             if (cell := cells[old]) is not None:
                 self.write(new, msgspec.Raw(cell.partition(b"|")[2]), _references(cell))
+
+    def _recount(self, old: list[int], new: Sequence[int]) -> None:
+        """Most changes of a collection keep its references, and add one at the end."""
+        if new[: len(old)] == old:
+            self._count(new[len(old) :], 1)
+        else:
+            self._count(new, 1)
+            self._count(old, -1)
 
     def _count(self, addresses: Sequence[int], change: int) -> None:
         changes = self._count_changes

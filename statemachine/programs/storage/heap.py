@@ -6,6 +6,8 @@ a page stays small and a string that is shared is stored once.
 """
 
 from collections.abc import Callable, Iterable
+from datetime import date
+from decimal import Decimal
 from functools import partial
 from operator import attrgetter, is_
 from typing import Any, Final
@@ -29,7 +31,7 @@ from konik.statemachine.programs.storage.packing import Packing
 from konik.statemachine.programs.storage.scalars import range_text, scalar, scalar_text
 from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, EnumMember, RecordClass
 from konik.statemachine.programs.values.iteration import Cursor, DequeCursor, Enumerate, TableCursor, Zip
-from konik.statemachine.programs.values.kinds import Deque, Expired, List, Opaque, Record, Sequence, Tuple
+from konik.statemachine.programs.values.kinds import Deque, Expired, List, Opaque, Record, Sequence, Tuple, Uuid
 from konik.statemachine.programs.values.mappings import (
     GAP,
     Counter,
@@ -124,6 +126,7 @@ class Heap:
         self._long_scalars: dict[str, int] = {}
         self._scalar_items: dict[_Identity, list[Any]] = {}
         self._packing: Packing | None = None
+        self._is_committing = False
 
     @property
     def packing(self) -> Packing:
@@ -152,19 +155,20 @@ class Heap:
         meter.fuel -= _SCALAR_COST
         return scalar(self._codec.classes, item[0])
 
-    def _values(self, items: list[Any]) -> list[Value]:
-        """Replaces the items of a payload by their values, in place."""
-        cost = _ITEM_COST * len(items)
+    def _values(self, items: list[Any], *, is_page: bool = False) -> list[Value]:
+        """Replaces the items of a payload by their values, in place. A `PagedList` restores packed values itself."""
+        cost, load = _ITEM_COST * len(items), self._load
         for position, item in enumerate(items):
             if type(item) is list:
                 if not item:
                     items[position] = GAP
                 elif type(item[0]) is int:
-                    items[position], cost = Reference(item[0], self._load), cost + _REFERENCE_COST
+                    items[position], cost = Reference(item[0], load), cost + _REFERENCE_COST
                 else:
                     items[position], cost = scalar(self._codec.classes, item[0]), cost + _SCALAR_COST
             elif type(item) is dict:
-                items[position] = (self._packing or self.packing).load_item(item)
+                packing = self._packing or self.packing
+                items[position] = packing.postpone_item(item) if is_page else packing.load_item(item)
         self._meter.fuel -= cost
         return items
 
@@ -257,17 +261,24 @@ class Heap:
 
     def _restore_items(self, address: int, layout: list[int] | None, content: list[Any]) -> list[Value] | PagedList:
         if layout is not None:
-            return PagedList(self._meter, layout[0], layout[1], partial(self._read_page, address))
-        items = self._values(content[0])
+            return self._paged(address, layout[0], layout[1])
+        items = self._values(content[0], is_page=True)
         if Reference not in map(type, items):
-            return items
-        lazy = PagedList(self._meter, 0, len(items), partial(self._read_page, address))
+            return [self._load_postponed(each) if type(each) is dict else each for each in items]
+        lazy = self._paged(address, 0, len(items))
         lazy.pages[0] = items
         lazy.changed.add(0)  # The page has no cell yet, and needs one if the collection outgrows its head.
         return lazy
 
+    def _paged(self, address: int, start: int, stop: int) -> PagedList:
+        return PagedList(self._meter, start, stop, partial(self._read_page, address), self._load_postponed)
+
+    def _load_postponed(self, item: dict[str, str]) -> Value:
+        return self.packing.load_postponed(item)
+
     def _read_page(self, address: int, number: int) -> list[Value]:
-        return self._values(self.cells.read(object_key(address, PAGE, number)))
+        """A packed value that only the commit loads has no counted holder, so it gets a cell of its own."""
+        return self._values(self.cells.read(object_key(address, PAGE, number)), is_page=not self._is_committing)
 
     def _read_bucket(self, address: int, number: int) -> dict[str, int]:
         bucket: dict[str, int] = self.cells.read(object_key(address, BUCKET, number))
@@ -299,6 +310,7 @@ class Heap:
 
     def commit(self) -> None:
         """Stores the loaded objects that have changed, and everything new that they or the written names reach."""
+        self._is_committing = True
         while self._unwritten:
             if type(value := self._unwritten.pop()) is Cursor:
                 self._store_cursor(value)
@@ -323,7 +335,7 @@ class Heap:
                 items.append([value.address])
             elif kind in _NAMES:
                 items.append(self._object_item(value, references))
-            elif value is None or is_inline(value):
+            elif value is None or kind is dict or is_inline(value):
                 items.append(value)
             else:
                 items.append(self._scalar_item(value, references))
@@ -344,6 +356,8 @@ class Heap:
             return float_item(value)
         if value is GAP:
             return []
+        if type(value) in (Decimal, date, Uuid) and len(text := scalar_text(value)) <= _INLINE_MAX:
+            return [text]  # This ASCII text takes less time to make than to look up.
         item = self._scalar_items.setdefault(_Identity(value), [])
         if not item:
             text = scalar_text(value)

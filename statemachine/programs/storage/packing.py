@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any, Final
 
 from konik.statemachine.programs.codec import Codec
-from konik.statemachine.programs.codec.forms import ContainerForm
+from konik.statemachine.programs.codec.forms import PART_COST, ContainerForm
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.storage.cells import PACKED, Cells, object_key
@@ -39,6 +39,19 @@ class Packing:
         ((name, text),) = item.items()
         form = self._codec.forms.by_name.get(name) or self._foreign_forms.get(name) or self._form(name)
         return form.packed(Packed(form, self._meter, text))
+
+    def postpone_item(self, item: dict[str, str]) -> Value:
+        """Charges `load_item`, but returns the item itself if a commit would store its value as just that item."""
+        (name,) = item
+        if name not in self._codec.forms.by_name:
+            return self.load_item(item)
+        self._meter.fuel -= PART_COST
+        self._meter.has_packed_values = True
+        return item
+
+    def load_postponed(self, item: dict[str, str]) -> Value:
+        self._meter.fuel += PART_COST
+        return self.load_item(item)
 
     def load_head(self, address: int, head: list[Any]) -> Value:
         """A head is `[PACKED, null, form, openings, text]`, or has the name and size of the text's cell instead."""

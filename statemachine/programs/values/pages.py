@@ -19,13 +19,24 @@ class PagedList:
 
     Positions count from the first item that the list ever had, so that removing the first item moves no other.
     Indexes must be in range and not negative.
+
+    A step usually needs one item of a page. A page from the heap can therefore still have the stored items of its
+    packed values, which are host dicts. `restore` turns such an item into its value when it is first read.
     """
 
-    __slots__ = ("_meter", "_read", "changed", "pages", "start", "stop")
+    __slots__ = ("_meter", "_read", "_restore", "changed", "pages", "start", "stop")
 
-    def __init__(self, meter: Meter, start: int, stop: int, read: Callable[[int], list[Value]]) -> None:
+    def __init__(
+        self,
+        meter: Meter,
+        start: int,
+        stop: int,
+        read: Callable[[int], list[Value]],
+        restore: Callable[[dict[str, str]], Value] = lambda item: item,
+    ) -> None:
         self._meter = meter
         self._read = read
+        self._restore = restore
         self.start = start
         self.stop = stop
         self.pages: dict[int, list[Value]] = {}
@@ -48,6 +59,8 @@ class PagedList:
         number, offset = divmod(self.start + index, PAGE_ITEMS)
         self._meter.fuel -= 3
         value = (self.pages.get(number) or self.page(number))[offset]
+        if type(value) is dict:
+            value = self.pages[number][offset] = self._restore(value)
         return value.load() if type(value) is Reference else value
 
     def __setitem__(self, index: int, value: Value) -> None:
@@ -92,8 +105,9 @@ class PagedList:
     def all(self) -> list[Value]:
         items: list[Value] = []
         for number in self.page_numbers():
-            self._meter.spend(10 + len(self.page(number)))
-            items += [each.load() if type(each) is Reference else each for each in self.pages[number]]
+            self._meter.spend(10 + len(page := self.page(number)))
+            page[:] = [self._restore(each) if type(each) is dict else each for each in page]
+            items += [each.load() if type(each) is Reference else each for each in page]
         return items[self.start % PAGE_ITEMS :]
 
 
