@@ -6,7 +6,8 @@ Keys and values are plain bytes, so the garbage collector has no objects to trav
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
-from konik.cluster.store.table_keys import TableKeys
+from konik.cluster.store.table_keys import RunKeys, TableKeys
+from konik.statemachine.storage.keys import WF_RUN
 from konik.statemachine.storage.transaction import KEY_BYTES_MAX
 
 Pair = tuple[bytes, bytes]
@@ -22,7 +23,7 @@ class Overlay:
         """All changes. None is a tombstone, which hides the key in all lower layers. Read-only outside this class."""
         self.bytes = 0
         """The size of all keys and values in `pairs`."""
-        self.tables: defaultdict[int, TableKeys] = defaultdict(TableKeys)
+        self.tables: defaultdict[int, TableKeys | RunKeys] = defaultdict(TableKeys, {WF_RUN[0]: RunKeys()})
         """The keys that have a value. Tombstones are not ordered, so no read steps over them."""
 
     def __len__(self) -> int:

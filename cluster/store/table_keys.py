@@ -5,9 +5,12 @@ waits in a set until a read needs its order. The usual read is a search for one 
 and several times as long with the iterators of `sortedcontainers`.
 """
 
+import re
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator
 from itertools import chain, islice
+
+from konik.statemachine.storage.keys import PART_THREAD_SET, PART_UNCLAIMED_EVENT
 
 SORTED_AT_ONCE_MAX = 1_000
 """How many keys outside of its range a read may sort as well. It keeps reads short after many writes."""
@@ -17,6 +20,9 @@ CHUNK_KEYS = 256
 
 COPIED_KEYS_MAX = 16
 """How many keys a scan takes from a chunk at once."""
+
+_searched_part = re.compile(rb"[^\0]*+\0[^\0]*+\0[%b]" % re.escape(PART_UNCLAIMED_EVENT + PART_THREAD_SET)).match
+"""Matches the table with the tenant, a run's id, and a part that steps search."""
 
 
 class TableKeys:
@@ -94,3 +100,43 @@ class TableKeys:
             if len(chunk) >= 2 * CHUNK_KEYS:
                 chunks[number : number + 1] = chunk[:CHUNK_KEYS], chunk[CHUNK_KEYS:]
                 bounds.insert(number, chunk[CHUNK_KEYS])
+
+
+class RunKeys:
+    """`TableKeys` for the table of WfRuns, which gets most writes.
+
+    Steps search only a run's unclaimed events and its sets of threads. Those keys are also kept in a set of their own,
+    so that such a search does not sort the history and the heap of all runs.
+    """
+
+    __slots__ = ("waiting", "_all", "_searched")
+
+    def __init__(self) -> None:
+        self.waiting: set[bytes] = set()
+        self._all, self._searched = TableKeys(), TableKeys()
+
+    def remove(self, key: bytes) -> None:
+        if key in self.waiting:
+            self.waiting.remove(key)
+            return
+        self._all.remove(key)
+        if _searched_part(key):
+            self._searched.remove(key)
+
+    def first(self, start: bytes, stop: bytes) -> bytes:
+        return self._covering(start, stop).first(start, stop)
+
+    def scan(self, start: bytes, stop: bytes) -> Iterator[bytes]:
+        return self._covering(start, stop).scan(start, stop)
+
+    def scan_back(self, start: bytes, stop: bytes) -> Iterator[bytes]:
+        return self._covering(start, stop).scan_back(start, stop)
+
+    def _covering(self, start: bytes, stop: bytes) -> TableKeys:
+        """Returns the smaller set that has all keys of the range."""
+        if self.waiting:
+            self._all.waiting |= self.waiting
+            self._searched.waiting.update(filter(_searched_part, self.waiting))
+            self.waiting.clear()
+        part = _searched_part(start)
+        return self._searched if part and stop.startswith(part[0]) else self._all

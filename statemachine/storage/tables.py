@@ -193,6 +193,7 @@ def task_def_key(tenant: str, name: str) -> bytes:
     return keys.TASK_DEF + keys.text(tenant) + keys.text(name)
 
 
+@keys.cached(1024)
 def external_event_def_key(tenant: str, name: str) -> bytes:
     return keys.EXTERNAL_EVENT_DEF + keys.text(tenant) + keys.text(name)
 
@@ -411,6 +412,7 @@ def correlation_waiters_prefix(tenant: str, event_def: str, key: str) -> bytes:
     return _correlation(keys.CORRELATION_WAITER, tenant, event_def, key)
 
 
+@keys.cached(1024)
 def _correlation(table: bytes, tenant: str, event_def: str, key: str) -> bytes:
     return table + keys.text(tenant) + keys.text(event_def) + keys.text(key)
 

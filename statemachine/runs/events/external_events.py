@@ -28,6 +28,8 @@ EXPIRED = "it expired before the run received it"
 _SEQUENCE_BYTES = 20
 """The length of the key suffix that sorts unclaimed events by arrival (`Context.next_arrival`)."""
 _TIME_BYTES = 8
+_ANY = b"\0"
+"""The address of an event that any thread, or any position, may claim."""
 
 _FIELD_BYTES_MAX = 8
 """An upper bound for the tag and length that protobuf adds to an embedded message."""
@@ -151,10 +153,17 @@ def claimable(context: Context, run: bytes, node_run: NodeRun) -> list[tuple[byt
     """Returns the first entry of each list of events that the NodeRun may claim. `run` is its WfRun's prefix."""
     id, name = node_run.id, node_run.external_event.external_event_def_id.name
     all_lists = _lists_prefix(run, name)
-    if context.txn.first(all_lists, keys.after(all_lists)) is None:
+    if (first := context.txn.first(all_lists, stop := keys.after(all_lists))) is None:
         return []
-    lists = [_list_prefix(run, name, *to) for to in product((None, id.thread_run_number), (None, id.position))]
-    return [found for unclaimed in lists if (found := context.txn.first(unclaimed, keys.after(unclaimed))) is not None]
+    found = []
+    # The lists are in the order of their keys, so one read passes all the empty ones before the entry that it finds.
+    for thread, position in product((_ANY, _address(id.thread_run_number)), (_ANY, _address(id.position))):
+        unclaimed = all_lists + thread + position
+        if first[0] < unclaimed and (first := context.txn.first(unclaimed, stop)) is None:
+            break
+        if first[0].startswith(unclaimed):
+            found.append(first)
+    return found
 
 
 def has_unaddressed(run: Run, event_def: str) -> bool:
@@ -166,6 +175,8 @@ def has_unaddressed(run: Run, event_def: str) -> bool:
 def has_backlog(context: Context, event: ExternalEvent, length: int) -> bool:
     """Returns whether at least `length` unclaimed events have the same WfRun, name and address as this one."""
     unclaimed = _list_of(context, event)
+    if length == 1:
+        return context.txn.first(unclaimed, keys.after(unclaimed)) is not None
     return any(islice(context.txn.scan(unclaimed, keys.after(unclaimed)), length - 1, length))
 
 
@@ -220,7 +231,7 @@ def config_of(context: Context, name: str) -> CorrelatedEventConfig:
 
 
 def _def(context: Context, name: str) -> ExternalEventDef | None:
-    return context.load(EXTERNAL_EVENT_DEFS, external_event_def_key(context.tenant, name))
+    return context.definition(EXTERNAL_EVENT_DEFS, external_event_def_key(context.tenant, name))
 
 
 def _list_of(context: Context, event: ExternalEvent) -> bytes:
@@ -243,4 +254,4 @@ def _lists_prefix(run: bytes, event_def: str) -> bytes:
 
 
 def _address(number: int | None) -> bytes:
-    return b"\0" if number is None else b"\1" + number.to_bytes(4, "big", signed=True)
+    return _ANY if number is None else b"\1" + number.to_bytes(4, "big", signed=True)

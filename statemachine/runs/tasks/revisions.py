@@ -201,7 +201,9 @@ def _placed(state: View, head: Pair, start: bytes, stop: bytes) -> Iterator[Plac
 
 def oldest(lanes: Sequence[Iterator[Placed]], count: int) -> list[Pair]:
     """Returns up to `count` attempts of these lanes, the longest-waiting one first."""
-    return [pair for _, pair in islice(heapq.merge(*lanes), count)] if lanes else []
+    if not lanes:
+        return []
+    return [pair for _, pair in islice(lanes[0] if len(lanes) == 1 else heapq.merge(*lanes), count)]
 
 
 def lane_in(queue: bytes, key: bytes) -> Lane:
