@@ -117,6 +117,8 @@ class Plans:
         self.get = self._cached.get
         self.links: dict[Hashable, Any] = {}
         """What the straight path and the feed have worked out from any number of definitions and task sets."""
+        self.open_calls: dict[tuple[str, bytes], tuple[Any, ...]] = {}
+        """The keys and links of the TaskRuns that the straight path has written lately, by tenant and id."""
         self.unfinished: dict[bytes, tuple[Any, Any]] = {}
         """What queries have computed for their next call, oldest first. Commands never read it."""
         self.computations: dict[bytes, Any] = {}
@@ -134,10 +136,12 @@ class Plans:
         """Evicts the definition under `key`, which has changed or may have."""
         self._cached.pop(key, None)
         self.links.clear()
+        self.open_calls.clear()
 
     def clear(self) -> None:
         self._cached.clear()
         self.links.clear()
+        self.open_calls.clear()
 
     def routing(self, state: Readable) -> Routing:
         """Returns the routing table. It is cached like a definition, so one partition never pays for a lookup."""
@@ -461,6 +465,10 @@ class Context(Reader):
         del self._slots[key], self._changed[key]
         return True
 
+    def unload(self, table: Table[Any]) -> None:
+        """Forgets the table's objects that earlier transactions have loaded, before the caller writes it as bytes."""
+        self._slots = {key: slot for key, slot in self._slots.items() if slot.table is not table}
+
     def reindex(self, key: bytes) -> None:
         """Declares that an indexed field other than the status has changed in the loaded object under `key`."""
         slot = self._changed[key] = self._slots[key]
@@ -550,14 +558,14 @@ class Context(Reader):
         if self.redefined:
             self.plans.clear()
 
-    def start_over(self, counter: int) -> None:
-        """Discards all that the first transaction of this context has done, with its fuel and work."""
+    def start_over(self, counter: int, sessions: int) -> None:
+        """Discards all that this transaction has done, with its fuel and work. The arguments are as at its start."""
         self.roll_back()
         self.txn.discard()
         if self.written:
             self.written.clear()
-        self.counter, self._documents = counter, None
-        self.fuel = self.work = self.sessions = self.step = self._steps = self._work_due = 0
+        self.counter, self.sessions, self._documents = counter, sessions, None
+        self.fuel = self.work = self.step = self._steps = self._work_due = 0
         self._slots, self._changed, self._work_due_by_key = {}, {}, {}
 
     def redefine(self, key: bytes) -> None:

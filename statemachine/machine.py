@@ -83,7 +83,6 @@ class Machine:
         version.check(version.active(view), release.known, "the state")
         self._split = SplitViews(view)
         self._transactions = Transactions(self._split.current, report, fatal, release)
-        self._deliveries = Deliveries(self._transactions)
         self.changes = Counter[str]()
         """Status changes of WfRuns, TaskRuns and attempts since this process started.
 
@@ -92,11 +91,12 @@ class Machine:
         self.failing_tasks = FailingTasks()
         self.near_limits = self._transactions.plans.near_limits
         self.paths = Counter[tuple[str, str]]()
-        """Commands and timers since this process started, by method or kind of timer, and by reason.
+        """Commands, timers and ordinary wake-ups since this process started, by method or kind, and by reason.
 
         The reason says why the general path was taken. It is empty for the straight path.
         """
         path = StraightPath(self._transactions, self.paths, on_straight_error, is_on=straight)
+        self._deliveries = Deliveries(self._transactions, path.receiver)
         self._timers = DueTimers(self._transactions, self._deliveries, path.fire)
         self._calls = CallRunner(self._transactions, self._deliveries, path.run)
 

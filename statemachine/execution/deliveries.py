@@ -2,7 +2,8 @@
 
 from bisect import insort
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from typing import Any
 
 from konik.statemachine import messages
 from konik.statemachine.context import Context, Sent
@@ -12,9 +13,13 @@ from konik.statemachine.partitions import outbox
 from konik.statemachine.storage.tables import DEFERRED
 from konik.statemachine.topology import routing
 
+Receiver = Callable[[EntryProgress, messages.MessageKind[Any]], Callable[[Context, Any], None]]
+"""Returns a kind's `receive`, or a function with the same effect."""
+
 
 class Deliveries:
-    def __init__(self, transactions: Transactions) -> None:
+    def __init__(self, transactions: Transactions, receiver: Receiver) -> None:
+        self._receiver = receiver
         self._transactions = transactions
         self.may_have_deferred = True
 
@@ -39,7 +44,8 @@ class Deliveries:
                 context = context.reuse(tenant)
                 since = kind.otherwise_since
                 otherwise = kind.otherwise if since is None or since.is_active(self._transactions.view) else None
-                context = self._transactions.run_or_recover(progress, context, kind.receive, request, otherwise)
+                receive = self._receiver(progress, kind)
+                context = self._transactions.run_or_recover(progress, context, receive, request, otherwise)
                 pending.extend(context.sent)
                 yield TransactionOutput(None, None, tuple(context.effects))
             else:

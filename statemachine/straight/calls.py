@@ -1,11 +1,15 @@
 """Schedules a call, assigns it to a worker, and ends it with a success. `runs/tasks/` is the specification."""
 
+from typing import Self
+
+from msgspec import Struct
+
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.internal_pb2 import Ticket, Timer, WaitingTicket
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
-from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, signatures
 from konik.statemachine.commands.tasks import reported_end_ms
@@ -29,22 +33,34 @@ from konik.statemachine.values.ingest import ingest, ingest_output
 
 _FIRST_ATTEMPT = keys.number(0)
 
+_OPEN_CALLS_MAX = 2_000
+_OPEN_CALL_BYTES_MAX = 2_000
 
-class FirstAttempt:
+
+class FirstAttempt(Struct, eq=False):
     """A TaskRun at its first attempt, with the parts of its keys."""
 
-    __slots__ = ("attempt", "context", "created_ms", "guid", "id", "key", "prefix", "route", "suffix", "task_run")
+    context: Context
+    task_run: TaskRun
+    attempt: TaskAttempt
+    id: bytes
+    route: CallRoute
+    key: bytes
+    prefix: bytes
+    """Starts the keys of the WfRun."""
+    guid: bytes
+    suffix: bytes
+    """Ends the keys of its index entries."""
+    created_ms: int
 
-    def __init__(
-        self, context: Context, route: CallRoute, task_run: TaskRun, prefix: bytes, run: str, guid: str, created_ms: int
-    ) -> None:
-        """`prefix` is that of the WfRun's keys, and `run` its id as a string."""
-        self.context, self.route, self.task_run, self.prefix = context, route, task_run, prefix
-        self.attempt, self.id, self.created_ms = task_run.attempts[0], task_run.id.SerializeToString(), created_ms
-        self.guid = keys.rare_text(guid)
-        self.key = prefix + keys.PART_TASK_RUN + self.guid
-        self.suffix = keys.long(created_ms) + keys.rare_text(f"{run}/{guid}")
-        """Ends the keys of its index entries."""
+    @classmethod
+    def of(
+        cls, context: Context, route: CallRoute, task_run: TaskRun, prefix: bytes, run: str, guid: str, created_ms: int
+    ) -> Self:
+        """`run` is the WfRun's id as a string."""
+        id, part = task_run.id.SerializeToString(), keys.rare_text(guid)
+        key, suffix = prefix + keys.PART_TASK_RUN + part, keys.long(created_ms) + keys.rare_text(f"{run}/{guid}")
+        return cls(context, task_run, task_run.attempts[0], id, route, key, prefix, part, suffix, created_ms)
 
     def schedule(self) -> None:
         """Stores a new call that has its inputs, and offers it to the workers or asks for its permits."""
@@ -104,7 +120,7 @@ class FirstAttempt:
             writes[found[0]] = writes[keys.TICKET_PLACE + holder[1:]] = None
         else:
             task_run.is_fresh = True
-            writes[self.key] = self._to_write()
+            writes[self.key] = self._remember(self._to_write())
             writes[self.prefix + keys.PART_QUEUED_TASK + self.guid] = queued = route.attempts[0] + place
             writes[queued] = offered.SerializeToString()
             writes[keys.INDEX + route.fresh_calls + self.suffix] = self.id
@@ -150,7 +166,7 @@ class FirstAttempt:
         holder = keys.of_process(keys.ASSIGNED, node, nonce) + queue.TICKET_ID.pack(stream, number)
         writes[holder] = offered
         writes[route.running + self.suffix] = self.id
-        writes[key] = self._to_write()
+        writes[key] = self._remember(self._to_write())
         context.counted.append((route.subject, "taskattempt_scheduled_to_running", now_ms - self.created_ms))
         secret = signatures.secret(context.txn)
         classes = route.plan.programs.class_names if task_run.non_retryable or task_run.retry_on else None
@@ -195,6 +211,16 @@ class FirstAttempt:
         )
         return output
 
+    def _remember(self, raw: bytes) -> bytes:
+        """Lets the next `load` skip its guard and the making of keys, if it finds these bytes. Returns them."""
+        known = self.context.plans.open_calls
+        if len(raw) <= _OPEN_CALL_BYTES_MAX:
+            if len(known) >= _OPEN_CALLS_MAX:
+                known.clear()
+            parts = self.route, self.key, self.prefix, self.guid, self.suffix, self.created_ms
+            known[self.context.tenant, self.id] = self.key, raw, parts
+        return raw
+
     def _to_write(self) -> bytes:
         """Serialises the TaskRun, and tells the change feed."""
         context, raw = self.context, self.task_run.SerializeToString(deterministic=True)
@@ -204,13 +230,18 @@ class FirstAttempt:
 
 
 def load(context: Context, id: TaskRunId) -> FirstAttempt:
+    if known := context.plans.open_calls.pop((context.tenant, stored_id := id.SerializeToString()), None):
+        key, written, parts = known
+        if context.txn.get(key) == written:
+            task_run = TaskRun.FromString(written)
+            return FirstAttempt(context, task_run, task_run.attempts[0], stored_id, *parts)
     run, guid = keys.wf_run_text(id.wf_run_id), id.task_guid
     prefix = keys.wf_run_by_text(context.tenant, run)
     raw = context.txn.get(prefix + keys.PART_TASK_RUN + keys.rare_text(guid))
     if raw is None or not guards.FIRST_ATTEMPT.fits(raw):
         raise Declined("state of the call")
     task_run = TaskRun.FromString(raw)
-    return FirstAttempt(
+    return FirstAttempt.of(
         context, routes.of(context, task_run), task_run, prefix, run, guid, milliseconds(task_run.scheduled_at)
     )
 

@@ -33,7 +33,7 @@ def _run_wf(progress: EntryProgress, context: Context, request: RunWfRequest) ->
     prefix, wf_run = start.store(context, request)
     if not plan.is_task:
         _account(progress, context, 1)
-        (workflows.begin if plan.semantics is PYTHON else advance.advance)(Run(context, prefix, wf_run, plan))
+        (workflows.wake if plan.semantics is PYTHON else advance.advance)(Run(context, prefix, wf_run, plan))
     _deliver_permits(progress, context)
     if request.answer_with_id:
         return WfRun(id=wf_run.id).SerializeToString()

@@ -1,7 +1,8 @@
-"""Tries each command and timer on the straight path, and counts which path it takes."""
+"""Tries each command, timer and wake-up on the straight path, and counts which path it takes."""
 
 from collections import Counter
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
@@ -11,10 +12,13 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Command
 from konik.statemachine.execution.transactions import EntryProgress, Transactions
+from konik.statemachine.messages import MessageKind
 from konik.statemachine.registry import StoredAnswer
 from konik.statemachine.release import THIS
 from konik.statemachine.runs import failures, ownership
-from konik.statemachine.straight import runs
+from konik.statemachine.runs.wf_runs import WAKE, WAKE_THREAD, Run
+from konik.statemachine.storage.tables import TASK_RUNS
+from konik.statemachine.straight import runs, workflows
 from konik.statemachine.straight.commands import HANDLERS
 from konik.statemachine.straight.guards import Declined
 from konik.statemachine.timing import timers
@@ -60,15 +64,26 @@ class StraightPath:
             return
         timers.fire(context, timer)
 
+    def receiver(self, progress: EntryProgress, kind: MessageKind[Any]) -> Callable[[Context, Any], None]:
+        """Returns the function that receives such a message on either path."""
+        return partial(self._wake, progress, kind) if kind is WAKE_THREAD or kind is WAKE else kind.receive
+
+    def _wake(self, progress: EntryProgress, kind: MessageKind[Any], context: Context, id: Any) -> None:
+        run_id, thread = (id, 0) if kind is WAKE else (id.wf_run_id, id.thread_run_number)
+        run = workflows.ordinary_run(context, run_id, thread) if self._is_on else None
+        if run is None or not self._try(progress, context, kind.name, _move, (run, thread)):
+            kind.receive(context, id)
+
     def _try(
         self,
         progress: EntryProgress,
         context: Context,
         name: str,
         act: Callable[[EntryProgress, Context, Any], T],
-        subject: Message,
+        subject: object,
     ) -> T | None:
         before = progress.transactions, progress.messages_left, progress.work
+        sessions = context.sessions
         try:
             if not self._is_on:
                 raise Declined("off")
@@ -94,7 +109,7 @@ class StraightPath:
             return answer
         self._paths[name, reason] += 1
         progress.transactions, progress.messages_left, progress.work = before
-        context.start_over(progress.used)
+        context.start_over(progress.used, sessions)
         return None
 
 
@@ -108,6 +123,12 @@ def _execute(progress: EntryProgress, context: Context, request: Message) -> byt
     if ownership.may_have_objects(raw):
         raise Declined("stored value")
     return handler.run(progress, context, request)
+
+
+def _move(progress: EntryProgress, context: Context, woken: tuple[Run, int]) -> bool:
+    context.unload(TASK_RUNS)
+    workflows.wake(*woken)
+    return True
 
 
 def _delete(progress: EntryProgress, context: Context, timer: Timer) -> bool:

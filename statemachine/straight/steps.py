@@ -113,7 +113,7 @@ class TaskStep:
         if permits or queue:
             task_run.permits.extend(permits)
             task_run.queue, route = queue, linked(context, CallRoute, *self._called, len(permits), queue)
-        FirstAttempt(context, route, task_run, prefix, keys.wf_run_text(run), guid, context.now_ms).schedule()
+        FirstAttempt.of(context, route, task_run, prefix, keys.wf_run_text(run), guid, context.now_ms).schedule()
         node_run.task.task_run_id.CopyFrom(id)
         context.store(NODE_RUNS, prefix + node_run_part(thread, position), node_run)
         counts.add(context, self._count, 1)

@@ -7,24 +7,27 @@ scheduler's own part can take its place within the same transaction.
 
 from functools import partial
 
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
+from konik.statemachine.context import Context
 from konik.statemachine.engines.python import scheduler
 from konik.statemachine.engines.python.live import timeouts, transitions
 from konik.statemachine.engines.python.live.control import blocks
 from konik.statemachine.engines.python.live.history import pruning
-from konik.statemachine.engines.python.live.scheduling import threads
+from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
-from konik.statemachine.plan.compiled import NodePlan
-from konik.statemachine.runs import failures
+from konik.statemachine.plan.compiled import PYTHON, NodePlan
+from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import timestamp
 from konik.statemachine.storage.tables import NODE_RUNS, node_run_part
-from konik.statemachine.straight import steps
+from konik.statemachine.straight import guards, steps
 from konik.statemachine.straight.guards import Declined
 from konik.statemachine.straight.links import linked
 from konik.statemachine.straight.steps import TaskStep
@@ -32,10 +35,28 @@ from konik.statemachine.values import work
 from konik.statemachine.values.expressions.evaluate import evaluate
 
 
-def begin(run: Run) -> None:
-    """Runs a new run's code up to its first step."""
+def ordinary_run(context: Context, id: WfRunId, number: int) -> Run | None:
+    """Returns the run of a woken thread if `wake` can move that, as after an event, a timer or a child workflow.
+
+    A thread at a task may cancel that call, and so lower the count of the queue that its next call raises. A long
+    computation would decline at the end of each slice.
+    """
+    run = wf_runs.find(context, id)
+    if run is None or run.plan.semantics is not PYTHON or run.plan.is_task:
+        return None
+    if not guards.RUNNING_WORKFLOW.fits(context.txn.get(run.prefix + keys.PART_WF_RUN) or b""):
+        return None
+    if context.failing_step or wakeups.contains(run, wakeups.COMPUTING, number):
+        return None
+    thread = run.active_thread(number)
+    step = None if thread is None else run.find_node_run(number, thread.current_node_position)
+    return None if step is None or step.HasField("task") else run
+
+
+def wake(run: Run, thread: int = 0) -> None:
+    """Moves a thread as the scheduler does, but starts its next task from a template."""
     run.start_task = _start_task
-    scheduler.wake(run, 0)
+    scheduler.wake(run, thread)
 
 
 def on_success(run: Run, thread: int, output: VariableValue) -> None:
