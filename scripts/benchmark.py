@@ -34,7 +34,7 @@ SCALING = scaling.Settings(
 
 def write_manual(sections: dict[str, str]) -> None:
     for name, text in sections.items():
-        page = README if name == "headline" else PAGE
+        page = README if name.endswith("headline") else PAGE
         page.write_text(tables.rewritten(page.read_text(), name, text, is_shared=name in SHARED_SECTIONS))
 
 

@@ -27,6 +27,8 @@ from konik.sdk.errors import KonikError
 KEY_WRITES_RATIO_MAX = 1.0
 INSTRUCTIONS_RATIO_MAX = 1.05
 TIME_RATIO_MAX = 1.1
+SAGA_RATIO_MAX = 0.75
+"""Against 0.5.0."""
 MEMORY_RATIO_MAX = 1.1
 WORKER_RATIO_MAX = 1.05
 PAUSE_RATIO_MAX = 1.0
@@ -143,7 +145,8 @@ def for_manual(results: Results, settings: Settings) -> dict[str, str]:
 
     found = _one_partition_for_manual(results, settings) if results.samples else {}
     if results.sagas:
-        found["saga"] = _saga(results.sagas[Subject.CHECKOUT])
+        saga = _saga(results.sagas[Subject.CHECKOUT])
+        found |= {"saga": markdown(saga), "saga headline": markdown(saga[:3])}
     if results.tls:
         found["tls"] = section(("With TLS", "Without"), _security_rows(results))
     if rows := [row for row in _release_rows(results) if row.ratio_max is not None]:
@@ -182,20 +185,18 @@ def _sizes_for_manual(results: Results, settings: Settings, sizes: Collection[in
     return "\n\n".join((_conditions(settings), markdown(lines), _warm_up(results, settings)))
 
 
-def _saga(reports: Sequence[Report]) -> str:
+def _saga(reports: Sequence[Report]) -> list[list[str]]:
     def figure(read: Callable[[Any], float]) -> float:
         return median(map(read, reports))
 
     orders, tasks = figure(attrgetter("workflows_per_s")), figure(attrgetter("tasks_per_s"))
-    return markdown(
-        [
-            ["Order saga", "Result"],
-            ["Completed", f"{orders:.0f} orders, or {tasks:.0f} tasks, per second"],
-            ["CPU per task, over all three nodes", f"{figure(SAGA_CPU.read):.2f} ms"],
-            ["CPU per task, worker", f"{figure(lambda each: each.client_cpu_ms_per_task['worker']):.2f} ms"],
-            ["CPU per task, client", f"{figure(lambda each: each.client_cpu_ms_per_task['client']):.2f} ms"],
-        ]
-    )
+    return [
+        ["Order saga", "Result"],
+        ["Completed", f"{orders:.0f} orders, or {tasks:.0f} tasks, per second"],
+        ["CPU per task, over all three nodes", f"{figure(SAGA_CPU.read):.2f} ms"],
+        ["CPU per task, worker", f"{figure(lambda each: each.client_cpu_ms_per_task['worker']):.2f} ms"],
+        ["CPU per task, client", f"{figure(lambda each: each.client_cpu_ms_per_task['client']):.2f} ms"],
+    ]
 
 
 def partitions_for_manual(rounds: Sequence[scaling.Results]) -> dict[str, str]:
@@ -299,7 +300,7 @@ def _release_rows(results: Results) -> list[Row]:
         (results.samples, P50, TIME_RATIO_MAX),
         (results.samples, P99, None),
         (results.samples, MEMORY, MEMORY_RATIO_MAX),
-        (results.sagas, SAGA_CPU, TIME_RATIO_MAX),
+        (results.sagas, SAGA_CPU, SAGA_RATIO_MAX),
         *((results.job_cpu_ms, metric, TIME_RATIO_MAX) for metric in JOB_CPU),
         *((results.worker_cpu_ms, metric, WORKER_RATIO_MAX) for metric in WORKER_CPU),
         (results.pauses_ms, PAUSE, PAUSE_RATIO_MAX),

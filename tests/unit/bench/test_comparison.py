@@ -168,7 +168,7 @@ def test_no_size_may_be_slower_than_in_the_release():
 
 def test_the_manual_gets_the_checkouts_figures_without_targets():
     page, sections = PAGE.read_text(), tables.for_manual(results(), SETTINGS)
-    for name in sections.keys() - {"headline"}:
+    for name in sections.keys() - {"headline", "saga headline"}:
         assert not any(word in tables.rewritten(page, name, sections[name]) for word in ("Target", "≤", "missed"))
     new = tables.rewritten(page, "one partition", sections["one partition"])
     assert new.count("| Throughput |") == 1
@@ -178,8 +178,9 @@ def test_the_manual_gets_the_checkouts_figures_without_targets():
         tables.rewritten("# Performance", "headline", "")
 
 
-def test_the_readme_repeats_figures_of_the_manual():
-    headline = README.read_text().partition("<!-- benchmark: headline -->")[2].partition("<!-- end -->")[0].strip()
+@pytest.mark.parametrize("name", ["headline", "saga headline"])
+def test_the_readme_repeats_figures_of_the_manual(name):
+    headline = README.read_text().partition(f"<!-- benchmark: {name} -->")[2].partition("<!-- end -->")[0].strip()
     assert headline and headline in PAGE.read_text()
 
 
