@@ -22,7 +22,7 @@ FIGURES: Final[dict[str, str]] = {
     "apply_backlog": "Committed entries that are not applied here yet.",
     "entries_applied_total": "Log entries applied by this process.",
     "commands_applied_total": "Commands applied by this process.",
-    "apply_paths_total": "Commands and timers applied on the straight path, or on the general path with the reason.",
+    "apply_paths_total": "Commands, timers and wake-ups on the straight path, or on the general path with the reason.",
     "apply_seconds": "How long it took to apply each entry.",
     "commit_seconds": "How long it took from proposing an entry, as leader, to applying it here.",
     "entry_commands": "Commands per entry that this node proposed as leader.",

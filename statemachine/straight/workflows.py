@@ -15,7 +15,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.engines.python import scheduler
 from konik.statemachine.engines.python.live import timeouts, transitions
 from konik.statemachine.engines.python.live.control import blocks
-from konik.statemachine.engines.python.live.history import pruning
+from konik.statemachine.engines.python.live.history import node_runs, pruning
 from konik.statemachine.engines.python.live.scheduling import threads, wakeups
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
@@ -70,12 +70,12 @@ def _leave_task(output: VariableValue, run: Run, number: int) -> list[int]:
     key = run.prefix + node_run_part(0, thread.current_node_position)
     try:
         node_run = steps.waiting(context, key)
-        step = run.plan.entrypoint.nodes[node_run.node_name]
-        if step.node.compensates:
-            raise Declined("compensation")
     except Declined:
         return scheduler.move(run, number)
+    step = run.plan.entrypoint.nodes[node_run.node_name]
     steps.complete(context, key, node_run, timestamp(context.now_ms))
+    if step.node.compensates:
+        node_runs.record_compensation(At(run, thread, node_run, step), None)
     if transitions.continue_at(run, thread, step.edges[0].sink, output, None):
         return []
     return scheduler.finish_turn(run, thread)

@@ -4,6 +4,10 @@ from tests.mutants.mutant import Mutant
 
 PACKAGE = "konik.statemachine.programs."
 RANDOM_CHANGES = "unit/statemachine/programs/storage/test_packed.py::test_random_changes_of_results_match_python[0]"
+LATE_ITEMS = (
+    "unit/statemachine/programs/storage/test_packed.py"
+    "::test_restoring_the_items_of_a_page_late_changes_neither_bytes_nor_fuel[34]"
+)
 
 MUTANTS = (
     Mutant(
@@ -25,6 +29,20 @@ MUTANTS = (
         PACKAGE + "storage.heap",
         "content.changed.add(number)",
         "pass",
+        "unit/statemachine/programs/storage/test_packed.py::test_a_change_of_a_record_inside_a_stored_page_is_kept",
+    ),
+    Mutant(
+        "a page that only the commit loads is stored as earlier releases store it",
+        PACKAGE + "storage.heap",
+        "is_page=not self._is_committing",
+        "is_page=True",
+        LATE_ITEMS,
+    ),
+    Mutant(
+        "an item of a page is restored once",
+        PACKAGE + "values.pages",
+        "value = self.pages[number][offset] = self._restore(value)",
+        "value = self._restore(value)",
         "unit/statemachine/programs/storage/test_packed.py::test_a_change_of_a_record_inside_a_stored_page_is_kept",
     ),
     Mutant(

@@ -6,6 +6,7 @@ from konik.api.pb.enums_pb2 import COMPLETED
 from konik.sdk import Workflow
 from konik.statemachine.machine import Machine
 from konik.statemachine.runs.tasks.task_runs import Task
+from konik.statemachine.runs.wf_runs import WAKE_THREAD
 from konik.statemachine.straight import starts
 from tests.samples import sample
 from tests.straight import programs
@@ -56,6 +57,15 @@ CLUSTERS = "tenant", "principal", "tracing", "partitions", "change_feed"
 @pytest.mark.parametrize("case", [case for case in CASES if case.program in BASIC and case.name in CLUSTERS], ids=str)
 def test_in_each_kind_of_cluster(case):
     assert_straight(case.play())
+
+
+@pytest.mark.parametrize("program", [programs.sleeping, programs.waiting, programs.parent], ids=lambda each: each.name)
+def test_a_thread_that_a_timer_an_event_or_a_child_wakes(program):
+    site = Site(program)
+    site.register()
+    site.start()
+    site.finish()
+    assert site.wf_run.status == COMPLETED and site.engine.machine.paths[WAKE_THREAD.name, ""]
 
 
 def test_a_batch_of_jobs():

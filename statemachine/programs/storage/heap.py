@@ -262,6 +262,8 @@ class Heap:
     def _restore_items(self, address: int, layout: list[int] | None, content: list[Any]) -> list[Value] | PagedList:
         if layout is not None:
             return self._paged(address, layout[0], layout[1])
+        if list not in map(type, content[0]):  # It has no reference.
+            return self._values(content[0])
         items = self._values(content[0], is_page=True)
         if Reference not in map(type, items):
             return [self._load_postponed(each) if type(each) is dict else each for each in items]

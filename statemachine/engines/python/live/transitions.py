@@ -17,7 +17,7 @@ from konik.statemachine.engines.python.live.sessions import recording, slices
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.live.steps import STEPS, batches
 from konik.statemachine.engines.python.live.switches import attempts
-from konik.statemachine.plan.compiled import NodePlan
+from konik.statemachine.plan.compiled import NodePlan, ThreadPlan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.runs import failures, switch_rules
 from konik.statemachine.runs.failures import NodeFailed
@@ -181,13 +181,13 @@ def continue_at(
 
     Returns whether `Run.start_task` has started the step.
     """
-    nodes = run.thread_plan(thread).nodes
-    rule = None if thread.number or waited_ms else switch_rules.covering(run.context, run.plan)
+    plan, number = run.thread_plan(thread), thread.number
+    rule = None if number or waited_ms else switch_rules.covering(run.context, run.plan)
     heads = _NO_HEADS if rule is None else attempts.heads(run, rule)
     while True:
-        with evaluator(run, thread.number) as programs:
+        with evaluator(run, number) as programs:
             programs.host.step_output, programs.host.failure, programs.host.waited_ms = output, caught, waited_ms
-            node, failure = _session(run, thread, programs, nodes[name], clause, heads)
+            node, failure = _session(run, thread, programs, plan, name, clause, heads)
             if clause is not None and failure is None and _has_left(run, thread, clause, node):
                 break
             target = None
@@ -223,7 +223,7 @@ def continue_at(
         failures.shorten(failure, run.plan)
         name, output, caught, clause = sink, None, failure, None
     assert clause is not None
-    at = enter(run, thread, nodes[clause])
+    at = enter(run, thread, plan.nodes[clause])
     fail(at, thread.pending_failure)
     catch(at, clause)
     return False
@@ -238,17 +238,23 @@ def _is_outside(names: frozenset[str], name: str) -> bool:
 
 
 def _session(
-    run: Run, thread: ThreadRun, programs: Evaluator, node: NodePlan, clause: str | None, heads: frozenset[str]
+    run: Run,
+    thread: ThreadRun,
+    programs: Evaluator,
+    plan: ThreadPlan,
+    name: str,
+    clause: str | None,
+    heads: frozenset[str],
 ) -> tuple[NodePlan, Failure | None]:
     """Runs consecutive programs. Returns the node at which they stop, and its failure if it is one that has failed."""
-    if node.kind != "nop":
+    if (node := plan.nodes[name]).kind != "nop":
         return node, None
     guards = None if clause is None else partial(run.plan.programs.clauses[thread.thread_spec_name].guards, clause)
     if heads:  # There are none while a failure is pending, so there is no clause either.
         guards = partial(_is_outside, heads)
     is_discarded = thread.aborted and discarding.is_discarded(run, thread)
-    work = partial(flow.advance, run.thread_plan(thread).nodes, node, guards, is_discarded)
-    given = run.plan.programs, thread.thread_spec_name, node.name, clause, heads, is_discarded, run.wf_run.masked
+    work = partial(flow.advance, plan.nodes, node, guards, is_discarded)
+    given = run.plan.programs, plan.name, name, clause, heads, is_discarded, run.wf_run.masked
     node, failure, logger = slices.compute(run, thread.number, programs, work, given)
     if failure is None and logger is not None:
         at = enter(run, thread, logger)

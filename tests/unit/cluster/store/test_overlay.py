@@ -56,6 +56,19 @@ def test_a_scan_is_sorted_and_complete_also_after_changes_behind_an_earlier_scan
     assert list(overlay.scan_back(start, stop)) == expected[::-1]
 
 
+def test_each_range_of_the_table_of_runs_follows_every_change() -> None:
+    parts = [b"rtenant\0%b\0%c" % (run, part) for run in (b"a", b"ab") for part in b"\x04\x06\x11\x12"]
+    keys = [part + tail for part in parts for tail in (b"", b"\0\x06", b"x", b"y")]
+    overlay, draw = Overlay(), random.Random(0)
+    for _ in range(500):
+        apply(overlay, [(draw.choice(("put", "put_tombstone", "forget")), key, b"") for key in draw.sample(keys, 3)])
+        start = draw.choice([b"r", *keys])
+        stop = draw.choice((start + b"\xff", draw.choice(keys), b"s"))
+        expected = sorted(pair for pair in overlay.pairs.items() if start <= pair[0] < stop and pair[1] is not None)
+        assert overlay.first_key(start, stop) == (expected[0][0] if expected else stop)
+        assert list(overlay.scan(start, stop)) == expected == list(overlay.scan_back(start, stop))[::-1]
+
+
 def test_a_scan_sorts_its_own_range_at_once_and_the_rest_of_many_keys_in_portions(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

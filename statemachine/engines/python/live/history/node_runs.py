@@ -68,7 +68,7 @@ def _end(at: At, failure: Failure | None) -> None:
             _end_batch(at, failure)
         external_events.stop_waiting(at)
     if at.plan.node.compensates:
-        _record_compensation(at, failure)
+        record_compensation(at, failure)
 
 
 def _end_batch(at: At, failure: Failure | None) -> None:
@@ -80,7 +80,8 @@ def _end_batch(at: At, failure: Failure | None) -> None:
         at.node_run.external_event.returned_batch = True
 
 
-def _record_compensation(at: At, failure: Failure | None) -> None:
+def record_compensation(at: At, failure: Failure | None) -> None:
+    """Counts a finished compensation in the WfRun, and lists it."""
     wf_run = at.run.wf_run
     if failure is None:
         wf_run.compensations_succeeded += 1

@@ -7,7 +7,7 @@ import pytest
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.programs.session import Session
-from konik.statemachine.programs.storage.packing import OPENINGS_MAX
+from konik.statemachine.programs.storage.packing import OPENINGS_MAX, Packing
 from konik.statemachine.values.text import json_text
 from tests.samples import sample
 from tests.unit.statemachine.programs.harness import MODULE, PythonRun, described, linked
@@ -110,6 +110,24 @@ def test_random_changes_of_results_match_python(seed):
     assert run.step("a, b, c, r, kept = 0, 0, 0, 0, 0") == 0
     check_reference_counts(run)
     assert [key for key in run.host.cells if key[:1] in b"ot"] == []
+
+
+@pytest.mark.parametrize("size", [3, 34])
+def test_restoring_the_items_of_a_page_late_changes_neither_bytes_nor_fuel(size, monkeypatch):
+    def history():
+        run, random = PythonRun(), Random(size)
+        for name in TYPES:
+            run.session(receive(run, name, python_value(name, size)))
+        # The second `pop` leaves one page, which only the commit loads.
+        for change in ["a.pop()", "a.pop()", *random.sample(CHANGES, len(CHANGES))]:
+            session = Session(MODULE, run.host)
+            session.run(linked(f"n = {random.randrange(80)}\n{change}"), 0)
+            session.commit()
+            yield session.meter.used, dict(run.host.cells)
+
+    late = list(history())
+    monkeypatch.setattr(Packing, "postpone_item", Packing.load_item)
+    assert late == list(history())
 
 
 def test_a_short_result_is_stored_inside_its_name():
