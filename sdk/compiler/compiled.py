@@ -42,7 +42,6 @@ from konik.sdk.compiler.constructs.python import blocks, calls, imports, members
 from konik.sdk.compiler.constructs.steps import compensation, deadlines, forms, restarts
 from konik.sdk.compiler.constructs.steps.concurrency import exit_step
 from konik.sdk.compiler.earlier import attempts
-from konik.sdk.compiler.ir import Place, Thread, Variable
 from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
 from konik.sdk.compiler.target import CURRENT, Feature, Target
 from konik.sdk.compiler.translation import zones
@@ -418,7 +417,7 @@ class Assembler:
         self._to, self._inputs = to, to.inputs
         self._tree = to.context.calls[0].tree
         self._has_decimals = False
-        self._used = defaultdict[Thread, set[str]](set)
+        self._used = defaultdict[ir.Thread, set[str]](set)
 
     def request(self, name: str) -> PutWfSpecRequest:
         threads = self._to.threads
@@ -456,7 +455,7 @@ class Assembler:
                 variable.name = unique(variable.name, taken)
                 taken.add(variable.name)
 
-    def _definition(self, variable: Variable) -> ThreadVarDef:
+    def _definition(self, variable: ir.Variable) -> ThreadVarDef:
         declared = ThreadVarDef(access_level=PRIVATE_VAR)
         definition, parameter = declared.var_def, self._inputs.get(variable)
         definition.name = variable.name
@@ -477,7 +476,7 @@ class Assembler:
         definition.type_def.masked = self._to.masking.is_masked(variable)
         return declared
 
-    def _write_nodes(self, thread: Thread, spec: ThreadSpec) -> None:
+    def _write_nodes(self, thread: ir.Thread, spec: ThreadSpec) -> None:
         is_masked = self._to.masking.is_masked
         if thread.deadline is not None:
             spec.deadline.program = self._json(tree.Encode(thread.deadline, "datetime"), [])
@@ -517,16 +516,16 @@ class Assembler:
             node.places.extend(f"{PurePath(place.file).name}:{place.line}" for place in places)
             spec.nodes[name].CopyFrom(node)
 
-    def _json(self, code: walker.Code, places: list[Place]) -> str:
+    def _json(self, code: walker.Code, places: list[ir.Place]) -> str:
         """A program names places by their index in `places`, so that its text does not change when lines move."""
 
         def lowered(part: tree.Node) -> tree.Node | tree.Literal:
-            if isinstance(part, Variable):
+            if isinstance(part, ir.Variable):
                 if part.thread is None:
                     return tree.Local(part.name)
                 self._used[part.thread].add(part.name)
                 return tree.Var(part.name)
-            if isinstance(part, Place):
+            if isinstance(part, ir.Place):
                 places.append(part)
                 return tree.SetPlace(len(places) - 1)
             return ir.lowered(part)

@@ -4,7 +4,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog, ir
 
 DEQUE_MUTATORS = frozenset({"appendleft", "extendleft", "popleft", "rotate"})
@@ -33,7 +32,7 @@ def branches_of(step: ir.Step, threads: Sequence[ir.Thread]) -> list[ir.Thread]:
 
 
 class Mutation(NamedTuple):
-    receiver: Expression
+    receiver: tree.Expression
     member: str
     """The method that makes the change, such as `append` or `__setitem__`, or the field that is assigned."""
 
@@ -90,7 +89,7 @@ def has_effects(code: walker.Code, functions: Functions) -> bool:
     return any(not name.startswith("%local") for name in names) or may_mutate(code, functions)
 
 
-def draws(code: walker.Code, functions: Functions) -> bool:
-    """Whether the code can draw a random value."""
+def is_repeatable(code: walker.Code, functions: Functions) -> bool:
+    """Whether the code has no effects, and draws no random value."""
     calls = (each for each in _nodes_with_calls(code, functions) if isinstance(each, tree.BuiltInCall))
-    return any(each.name.startswith(("random.", "uuid.uuid4")) for each in calls)
+    return not has_effects(code, functions) and not any(x.name.startswith(("random.", "uuid.uuid4")) for x in calls)

@@ -12,9 +12,8 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import stored
-from konik.api.programs.tree import Assignable, Expression, Statement
 
-Block = list[Statement]
+Block = list[tree.Statement]
 
 
 @dataclass(eq=False)
@@ -32,7 +31,7 @@ class Thread:
     has_steps: bool = False
     deadline: "Variable | None" = None
     """The variable with the workflow's `deadline=`."""
-    awaited: Expression = None
+    awaited: tree.Expression = None
     """For an asyncio task: the condition until which it stays at a failed step."""
     undo_stack: "Variable | None" = None
     """The list of the compensations that are due if the thread fails. None if it can have none."""
@@ -60,7 +59,7 @@ class Thread:
 
 
 @dataclass(eq=False)
-class Variable(tree.Computation, Assignable):
+class Variable(tree.Computation, tree.Assignable):
     """A name of the workflow, or a temporary. Temporaries that are never live together may share a name."""
 
     name: str
@@ -81,7 +80,7 @@ class Variable(tree.Computation, Assignable):
 class Wrapper(tree.Computation):
     """An expression with a note for a later pass, which may replace `code`. Only `code` is stored."""
 
-    code: Expression
+    code: tree.Expression
 
     def parts(self) -> Sequence[object]:
         return (self.code,)
@@ -108,7 +107,7 @@ class Constant(Wrapper):
 class Output(tree.StepOutput):
     """The expression for the output of a step, which may be computed from what the step was `given`."""
 
-    given: Sequence[Expression]
+    given: Sequence[tree.Expression]
     annotation: Any
 
     def parts(self) -> Sequence[object]:
@@ -119,7 +118,7 @@ class Output(tree.StepOutput):
 
 
 @dataclass(frozen=True)
-class Place(Statement):
+class Place(tree.Statement):
     """The source of the statements that follow."""
 
     file: str
@@ -132,7 +131,7 @@ class Argument:
     """A field of a step's node, and the expression that fills it when the thread arrives."""
 
     field: VariableAssignment
-    code: Expression
+    code: tree.Expression
     type: Any
     """The description of the type that the value is encoded as."""
     is_maskable: bool = False
@@ -145,10 +144,10 @@ class Permit:
     """What a task or a block asks of a limit. Each option is a literal, or an expression that keeps its value."""
 
     limit: str
-    options: tuple[tuple[str, Expression], ...]
+    options: tuple[tuple[str, tree.Expression], ...]
 
 
-class Compound(Statement):
+class Compound(tree.Statement):
     """A statement that `graph.py` can turn into graph nodes. Passes change it in place, and not with `rewrite`."""
 
     def parts(self) -> Sequence[object]:
@@ -164,7 +163,7 @@ class Step(Compound):
     refuse: Callable[[str], Exception] = AssertionError
     """Makes an error at the step's line. The steps that the compiler adds have none."""
     arguments: list[Argument] = field(default_factory=list)
-    shielded_if: Expression = None
+    shielded_if: tree.Expression = None
     """The condition under which the step is clean-up. It is no argument, because no data flows from it to the step."""
     is_asyncio_sleep: bool = False
 
@@ -175,14 +174,14 @@ class Step(Compound):
 
 @dataclass
 class If(Compound):
-    test: Expression
+    test: tree.Expression
     then: Block
     otherwise: Block = field(default_factory=list)
 
 
 @dataclass
 class While(Compound):
-    test: Expression
+    test: tree.Expression
     body: Block
     otherwise: Block = field(default_factory=list)
     before: Block = field(default_factory=list)
@@ -191,8 +190,8 @@ class While(Compound):
 
 @dataclass
 class For(Compound):
-    target: Assignable
-    iterable: Expression
+    target: tree.Assignable
+    iterable: tree.Expression
     iterator: Variable
     """Keeps the position while the body waits at a step."""
     body: Block
@@ -248,16 +247,16 @@ class Inlined(Compound):
 
 
 @dataclass
-class Return(Statement):
+class Return(tree.Statement):
     function: Inlined
 
 
-def call(name: str, *arguments: Expression) -> Expression:
+def call(name: str, *arguments: tree.Expression) -> tree.Expression:
     """A call of a built-in function."""
     return tree.BuiltInCall(name, arguments)
 
 
-def method(receiver: Expression, name: str, *arguments: Expression) -> Expression:
+def method(receiver: tree.Expression, name: str, *arguments: tree.Expression) -> tree.Expression:
     return tree.MethodCall(receiver, name, arguments)
 
 
@@ -267,13 +266,13 @@ DISPLAYS: dict[str, type[tree.Display]] = {"list": tree.ListDisplay, "tuple": tr
 CANCELLATIONS = ("Aborted", "DeadlineReached")
 
 
-def is_cancellation(*errors: Variable) -> Expression:
+def is_cancellation(*errors: Variable) -> tree.Expression:
     """Whether one of the exceptions is an abort or a deadline."""
     tests = [tree.IsInstance(each, [f"exception:{name}" for name in CANCELLATIONS]) for each in errors]
     return tests[0] if len(tests) == 1 else tree.OrOp(tests)
 
 
-def last_of(*expressions: Expression) -> Expression:
+def last_of(*expressions: tree.Expression) -> tree.Expression:
     """Evaluates the expressions in order and gives the last one."""
     return expressions[0] if len(expressions) == 1 else tree.Item(tree.TupleDisplay(expressions), -1)
 
@@ -282,7 +281,7 @@ def is_literal(code: walker.Code) -> TypeGuard[tree.Literal]:
     return code is None or isinstance(code, bool | int | float | str)
 
 
-def is_lazy(code: Expression) -> bool:
+def is_lazy(code: tree.Expression) -> bool:
     """Whether the expression gives an iterator that runs code of the workflow, and so cannot be stored."""
     match code:
         case tree.Comprehension("generator") | tree.BuiltInCall("map" | "filter"):
@@ -302,16 +301,16 @@ def is_class(code: walker.Code) -> bool:
             return False
 
 
-def is_lambda(code: Expression) -> bool:
+def is_lambda(code: tree.Expression) -> bool:
     return isinstance(code, tree.LambdaExpression)
 
 
-def built(code: walker.C) -> walker.C | Expression:
+def built(code: walker.C) -> walker.C | tree.Expression:
     """The expression that builds the value, whether or not that is a constant."""
     return code.code if isinstance(code, Constant) else code
 
 
-def fresh(code: Expression, kept: Container[int] = ()) -> Expression:
+def fresh(code: tree.Expression, kept: Container[int] = ()) -> tree.Expression:
     """A constant's code for an object that is made again each time. `kept` has the `id` of parts that are not."""
     return walker.rewrite(code, lambda x: x.code if isinstance(x, Constant) and id(x.value) not in kept else x)
 
@@ -336,7 +335,7 @@ def root_of(code: walker.Code) -> Variable | None:
     return owner if isinstance(owner, Variable) else None
 
 
-def blocks_of(statement: Statement) -> list[Block]:
+def blocks_of(statement: tree.Statement) -> list[Block]:
     """The blocks that are directly nested in a statement."""
     match statement:
         case If():
@@ -354,14 +353,14 @@ def blocks_of(statement: Statement) -> list[Block]:
             return []
 
 
-def targets_of(statement: Statement) -> list[Assignable]:
+def targets_of(statement: tree.Statement) -> list[tree.Assignable]:
     """The targets of a `for` loop, or of the `except` clauses of a `try`."""
     if isinstance(statement, Try):
         return [each.target for each in statement.handlers if each.target is not None]
     return [statement.target] if isinstance(statement, For) else []
 
 
-def expressions_of(statement: Statement) -> list[Expression | Statement]:
+def expressions_of(statement: tree.Statement) -> list[tree.Expression | tree.Statement]:
     """The expressions of a statement, without those of its nested blocks. A simple statement stands for its own."""
     match statement:
         case If(test=test) | While(test=test):
@@ -378,10 +377,10 @@ def expressions_of(statement: Statement) -> list[Expression | Statement]:
             return [statement]
 
 
-def statements_in(code: walker.Code) -> Iterator[Statement]:
+def statements_in(code: walker.Code) -> Iterator[tree.Statement]:
     """The statements of blocks, at any depth."""
     nodes = walker.walk(code, descend=lambda node: isinstance(node, Compound))
-    return (each for each in nodes if isinstance(each, Statement))
+    return (each for each in nodes if isinstance(each, tree.Statement))
 
 
 def lowered(node: tree.Node) -> tree.Node | tree.Literal:

@@ -154,10 +154,8 @@ def reads(node: ast.AST, name: str) -> bool:
 def heading_of(statement: ast.stmt) -> str:
     """A statement without its nested blocks, in a form that does not depend on the user's layout."""
     match statement:
-        case ast.If(test=test):
-            return f"if {ast.unparse(test)}:"
-        case ast.While(test=test):
-            return f"while {ast.unparse(test)}:"
+        case ast.If(test=test) | ast.While(test=test):
+            return f"{type(statement).__name__.lower()} {ast.unparse(test)}:"
         case ast.For(target=target, iter=iterable):
             return f"for {ast.unparse(target)} in {ast.unparse(iterable)}:"
         case ast.With(items=items) | ast.AsyncWith(items=items):

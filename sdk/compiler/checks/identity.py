@@ -13,7 +13,6 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Any
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.ir import Constant, Variable
 from konik.sdk.compiler.source import Source
@@ -76,7 +75,7 @@ class Identities:
         return found & self._values.keys()
 
     def _follow(self, node: tree.Node, function: str | None) -> None:
-        kept: Sequence[Expression] = []
+        kept: Sequence[tree.Expression] = []
         match node:
             case tree.Assign(target, value) | tree.Let(target, value):
                 self._store(target, self._objects(value))
@@ -113,7 +112,7 @@ class Identities:
             if id(node) not in self._constant_codes and not isinstance(node, tree.BuiltInCall | tree.MethodCall):
                 self._placed |= objects
 
-    def _store(self, target: Assignable, objects: Objects) -> None:
+    def _store(self, target: tree.Assignable, objects: Objects) -> None:
         match target:
             case Variable():
                 self._held[target] |= objects
@@ -126,7 +125,7 @@ class Identities:
                 self._contained |= objects
                 self._inserted |= objects
 
-    def _objects(self, code: Expression) -> Objects:
+    def _objects(self, code: tree.Expression) -> Objects:
         match code:
             case Constant():
                 return {id(code.value)} if id(code.value) in self._values else {_MADE}
@@ -219,7 +218,7 @@ class Identities:
                 self._refuse_copies(use, one, other)
         return is_noticed
 
-    def _refuse_copies(self, use: Use, constant: Expression, other: Expression) -> None:
+    def _refuse_copies(self, use: Use, constant: tree.Expression, other: tree.Expression) -> None:
         """A value that crosses a step is a copy, so whether the sender had the module's object is lost."""
         ids = {each for each in self._objects(constant) if isinstance(each, int)}
         if use.operation is Operation.IDENTITY:

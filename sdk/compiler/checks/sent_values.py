@@ -8,9 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.translator import Translator
@@ -58,15 +56,15 @@ class Values:
         self._to, self._inputs = to, to.inputs
         self.types = ModuleTypes(to.module.classes)
         self.steps: list[ir.Step] = []
-        self._assigned = defaultdict[Variable, list[Expression]](list)
-        self._assigned_fields = defaultdict[Variable, dict[str, Expression]](dict)
+        self._assigned = defaultdict[ir.Variable, list[tree.Expression]](list)
+        self._assigned_fields = defaultdict[ir.Variable, dict[str, tree.Expression]](dict)
         for node in (node for thread in to.threads for node in walker.walk_values(thread.body)):
             match node:
                 case ir.Step():
                     self.steps.append(node)
-                case tree.Assign(Variable() as variable, value) | tree.Let(Variable() as variable, value):
+                case tree.Assign(ir.Variable() as variable, value) | tree.Let(ir.Variable() as variable, value):
                     self._assigned[variable].append(value)
-                case tree.Assign(tree.Attribute(Variable() as variable, field), value):
+                case tree.Assign(tree.Attribute(ir.Variable() as variable, field), value):
                     self._assigned_fields[variable][field] = value
                 case _:
                     pass
@@ -80,7 +78,7 @@ class Values:
             seen.add(key)
             yield each
             match ir.built(each):
-                case Variable() as variable if variable not in self._inputs and len(self._assigned[variable]) == 1:
+                case ir.Variable() as variable if variable not in self._inputs and len(self._assigned[variable]) == 1:
                     pending += self._assigned[variable]
                 case ir.Sensitivity(inner) | tree.Let(_, inner) | tree.SharedConstant(_, inner):
                     pending.append(inner)
@@ -94,7 +92,7 @@ class Values:
                     pass
 
     def type_of(self, code: walker.Code) -> Annotation:
-        if isinstance(code, Variable):
+        if isinstance(code, ir.Variable):
             return code.type
         return narrowing.class_of(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
 
@@ -134,7 +132,7 @@ class Values:
         """Describes where the value has entered the run without a mask, and how to add one."""
         for each in () if self._to.masking.is_masked(code) else self.origins(code, None, seen):
             match each:
-                case Variable() if each in self._inputs:
+                case ir.Variable() if each in self._inputs:
                     yield f"the input {each.name!r}. Mask that parameter or its field"
                 case str() if each:
                     yield "the compiled code. Read a secret in a @task"
@@ -152,7 +150,7 @@ class Values:
         fields = record_of(kind).fields
         for each in self.origins(code, kind, seen):
             given = dict.fromkeys(fields, each.given) if isinstance(each, ir.Output) else _fields_set_by(each)
-            if isinstance(each, Variable):
+            if isinstance(each, ir.Variable):
                 given = self._assigned_fields[each]
             for name in given.keys() & fields.keys():
                 if schema.is_masked(fields[name].type):
@@ -161,7 +159,7 @@ class Values:
                     yield f"{kind.__name__}.{name}"
 
 
-def _fields_set_by(code: walker.Code) -> Mapping[str, Expression]:
+def _fields_set_by(code: walker.Code) -> Mapping[str, tree.Expression]:
     match ir.built(code):
         case tree.New(_, fields) | tree.Restore(_, fields) | tree.Validate(_, fields):
             return dict(fields)

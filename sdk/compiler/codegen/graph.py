@@ -12,9 +12,7 @@ from dataclasses import dataclass, field
 
 from konik.api.pb.wf_spec_pb2 import EntrypointNode, FailureEdge, Node, NopNode
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.ir import Block, Place, Variable
 
 STATEMENT_DEPTH_MAX = 24
 """A compound statement that is nested deeper becomes several nodes, so that a long `elif` chain fits into programs."""
@@ -26,7 +24,7 @@ class _Catch:
     """Where some failures lead. The edges get their sink when the handler is generated."""
 
     classes: list[str]
-    only_if: Variable | None = None
+    only_if: ir.Variable | None = None
     edges: list[FailureEdge] = field(default_factory=list)
 
 
@@ -35,21 +33,21 @@ class GraphNode:
     """A node, with the parts that are serialised once all variables have their names."""
 
     node: Node
-    place: Place | None
+    place: ir.Place | None
     catches: tuple[_Catch, ...] = ()
-    program: Block | None = None
+    program: ir.Block | None = None
     arguments: list[ir.Argument] = field(default_factory=list)
-    shielded_if: Expression = None
+    shielded_if: tree.Expression = None
 
 
 @dataclass
 class _Tail:
     node: GraphNode
-    statements: Block | None = None
+    statements: ir.Block | None = None
     """The branch of the node's program that ends here. None for a step."""
     label: str = ""
     depth: int = 0
-    place: Place | None = None
+    place: ir.Place | None = None
     """The last place that `statements` has announced."""
 
 
@@ -66,7 +64,7 @@ class _Target:
 class _Final:
     """A `finally` clause is generated once. Each way into it records where to continue afterwards."""
 
-    reason: Variable
+    reason: ir.Variable
     tails: list[_Tail] = field(default_factory=list)
     targets: list[_Target] = field(default_factory=list)
 
@@ -81,7 +79,7 @@ def nodes_of(thread: ir.Thread) -> dict[str, GraphNode]:
     return generator.nodes
 
 
-def _is_one_program(statement: Statement, in_loop: bool = False) -> bool:
+def _is_one_program(statement: tree.Statement, in_loop: bool = False) -> bool:
     """Whether the statement can stay whole inside a program."""
     match statement:
         case ir.Step() | ir.Inlined() | ir.Return():
@@ -105,7 +103,7 @@ class _Generator:
         entrypoint = GraphNode(Node(entrypoint=EntrypointNode()), None)
         self.nodes = {"0-entrypoint-ENTRYPOINT": entrypoint}
         self._tails = [_Tail(entrypoint)]
-        self._place: Place | None = None
+        self._place: ir.Place | None = None
         self._catches: tuple[_Catch, ...] = ()
         self._loops: list[tuple[_Target, _Target]] = []
         self._functions: dict[ir.Inlined, _Target] = {}
@@ -114,15 +112,15 @@ class _Generator:
         self._programs = Counter[str]()
         self._program_catches: dict[GraphNode, tuple[_Catch, ...]] = {}
 
-    def block(self, block: Block) -> None:
+    def block(self, block: ir.Block) -> None:
         for statement in block:
             if self._tails:
                 self._statement(statement)
 
-    def _statement(self, statement: Statement) -> None:
+    def _statement(self, statement: tree.Statement) -> None:
         is_shallow = not ir.blocks_of(statement)
         match statement:
-            case Place():
+            case ir.Place():
                 self._place = statement
             case tree.RaiseError():
                 self._append(statement)
@@ -186,7 +184,7 @@ class _Generator:
         self._tails, self._program_catches[added] = [_Tail(added, added.program)], self._catches
         return name
 
-    def _append(self, statement: Statement) -> _Tail:
+    def _append(self, statement: tree.Statement) -> _Tail:
         """Adds a statement to the open program, or to a new one if there is none in this scope."""
         tail = self._tails[0]
         is_open = len(self._tails) == 1 and self._program_catches.get(tail.node) == self._catches
@@ -201,13 +199,13 @@ class _Generator:
         tail.statements.append(statement)
         return tail
 
-    def _branch(self, statement: Statement, branch: Block, label: str = "") -> _Tail:
+    def _branch(self, statement: tree.Statement, branch: ir.Block, label: str = "") -> _Tail:
         """Appends a statement that may enter `branch`, and gives the tail of that. The other case continues in line."""
         tail = self._append(statement)
         return _Tail(tail.node, branch, label, tail.depth + 1, tail.place)
 
-    def _fork(self, test: Expression, label: str = "") -> _Tail:
-        branch: Block = []
+    def _fork(self, test: tree.Expression, label: str = "") -> _Tail:
+        branch: ir.Block = []
         return self._branch(tree.If(test, branch), branch, label)
 
     # Control flow
@@ -240,7 +238,7 @@ class _Generator:
     def _loop_test(self, loop: ir.While | ir.For) -> list[_Tail]:
         """Starts a round, and gives the tails on which the loop is finished."""
         if isinstance(loop, ir.For):
-            exhausted: Block = []
+            exhausted: ir.Block = []
             return [self._branch(tree.Advance(loop.target, loop.iterator, exhausted), exhausted, "done")]
         self.block(loop.before)
         # `while True:` ends only by a jump, so it needs no edge for a false test.
@@ -309,7 +307,7 @@ class _Generator:
                 joined += self._tails
         self._tails = joined
 
-    def _enter(self, catch: _Catch, label: str, target: Variable | None) -> bool:
+    def _enter(self, catch: _Catch, label: str, target: ir.Variable | None) -> bool:
         """Starts the program that the failure edges lead to. False if no node has such an edge."""
         self._tails = []
         if not catch.edges:

@@ -13,7 +13,6 @@ from typing import Any
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Assignable, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.steps.deadlines import DEADLINE_REACHED
 from konik.sdk.compiler.ir import Variable
@@ -37,7 +36,7 @@ class _Line:
     """A simple statement, or the `_head` of another one."""
     parents: dict["_Line", int]
     """The enclosing statements, the outermost first, each with the number of its block."""
-    statement: Statement | None = None
+    statement: tree.Statement | None = None
     reads: set[object] = field(default_factory=set)
     writes: set[object] = field(default_factory=set)
     """Variables, names of events, and the lines whose course this one decides."""
@@ -195,7 +194,7 @@ class _Slicer:
                 case _:
                     self._add(statement, parents)
 
-    def _add(self, statement: Statement, parents: dict[_Line, int]) -> None:
+    def _add(self, statement: tree.Statement, parents: dict[_Line, int]) -> None:
         self._lines.append(line := _Line(code := _head(statement, parents), parents, statement, self._reads(code)))
         line.writes.update(self._writes(code), (each for each in parents if _decides(line, each)))
         line.writes.update(*map(_bound_by, ir.targets_of(statement)))
@@ -235,7 +234,9 @@ class _Slicer:
         for node in walker.walk(code):
             if isinstance(node, tree.Assign | tree.Let | tree.Delete):
                 yield from _bound_by(node.target)
-            elif effects.may_mutate(self._called(node), self._to.module.functions):
+            elif isinstance(node, tree.Computation) and effects.may_mutate(
+                self._called(node), self._to.module.functions
+            ):
                 yield from (ir.MODULE, *self._to.masking.changed_by(node))
             for mutation in effects.mutations_of(node):
                 yield from self._to.masking.changed_by(mutation.receiver)
@@ -281,7 +282,7 @@ def _fields_read(code: walker.Code, record: Variable, passed: Sequence[walker.Co
     return [""] if code is record else [name for each in parts for name in _fields_read(each, record, passed)]
 
 
-def _bound_by(target: Assignable) -> list[Variable]:
+def _bound_by(target: tree.Assignable) -> list[Variable]:
     """The variables that an assignment binds. One to an item or an attribute of a variable is a mutation instead."""
     return walker.find(target, Variable) if isinstance(target, Variable) or not ir.root_of(target) else []
 
@@ -290,7 +291,7 @@ def _is_undo(code: walker.Code) -> bool:
     return isinstance(code, Variable) and code.name.startswith("%undo-")
 
 
-def _runs_late(statement: Statement | None) -> bool:
+def _runs_late(statement: tree.Statement | None) -> bool:
     return isinstance(statement, ir.For | ir.While) or (isinstance(statement, ir.Try) and statement.final is not None)
 
 
@@ -314,7 +315,7 @@ def _decides(line: _Line, parent: _Line) -> bool:
             return False
 
 
-def _head(statement: Statement, parents: Mapping[_Line, int]) -> walker.Code:
+def _head(statement: tree.Statement, parents: Mapping[_Line, int]) -> walker.Code:
     """What the digest covers of a statement. The lists are no programs, and stored digests depend on their shapes."""
     match statement:
         case ir.Step(node=node):

@@ -29,9 +29,7 @@ def _changed_by(node: ast.AST) -> list[str]:
     match node:
         case ast.Nonlocal(names=names):
             return names
-        case ast.NamedExpr(target=ast.Name(id=name)) | ast.Name(id=name, ctx=ast.Del()):
-            return [name]
-        case ast.ExceptHandler(name=str(name)):
+        case ast.NamedExpr(target=ast.Name(id=name)) | ast.Name(name, ast.Del()) | ast.ExceptHandler(name=str(name)):
             return [name]
         case _:
             return []

@@ -14,7 +14,6 @@ from itertools import chain
 from typing import NamedTuple, get_args
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.ir import Block, Output, Sensitivity, Thread, Variable, root_of
 from konik.sdk.compiler.translation.module import Module, content_type
@@ -43,7 +42,7 @@ class Masking:
     """Variables whose annotation is masked, or has a masked field."""
     names: dict[Variable, str] = field(default_factory=dict)
     """The declared variables whose mask is not a record field's, each with its name in a migration's report."""
-    arguments: list[tuple[str, Expression]] = field(default_factory=list)
+    arguments: list[tuple[str, tree.Expression]] = field(default_factory=list)
     """What the masked parameters of tasks and child workflows are given, each with its parameter's description."""
     _assignments: list[_Flow] = field(default_factory=list)
     _mutations: list[_Flow] = field(default_factory=list)
@@ -57,12 +56,12 @@ class Masking:
     def on_assignment(self, variable: Variable, value: walker.Code) -> None:
         self._assignments.append(_Flow(variable, value))
 
-    def on_mutation(self, receiver: Expression, value: walker.Code) -> None:
+    def on_mutation(self, receiver: tree.Expression, value: walker.Code) -> None:
         """The object of `receiver` may keep something of `value`."""
         root, is_deep = root_of(receiver), not isinstance(receiver, Variable)
         self._mutations += [_Flow(each, value, is_deep) for each in ([root] if root else _mutable_in(receiver))]
 
-    def on_argument(self, parameter: str, annotation: Annotation, value: Expression) -> None:
+    def on_argument(self, parameter: str, annotation: Annotation, value: tree.Expression) -> None:
         if is_masked_whole(annotation):
             self.arguments.append((parameter, value))
 
@@ -129,7 +128,7 @@ class Masking:
             case _:
                 return []
 
-    def changed_by(self, receiver: Expression) -> Iterable[Variable]:
+    def changed_by(self, receiver: tree.Expression) -> Iterable[Variable]:
         """The variables through which a change of the object of `receiver` may be seen, or their origins."""
         return self._changed(_Flow(each, None, receiver is not each) for each in _mutable_in(receiver))
 
@@ -189,7 +188,7 @@ class Masking:
 
     def _add_calls(self, parts: list[tree.Form], module: Module) -> None:
         """A function that changes the object of a parameter may store any of its arguments there."""
-        pending: list[tuple[Variable, Expression, list[Expression]]] = []
+        pending: list[tuple[Variable, tree.Expression, list[tree.Expression]]] = []
         for call in filter(None, map(_as_call, parts)):
             for function in (module.functions[id] for id in self.called(call) if id in module.functions):
                 positional = [call.receiver, *call.arguments] if isinstance(call, tree.MethodCall) else call.arguments
@@ -213,7 +212,7 @@ class Masking:
 
         def touched(block: Block) -> Iterator[walker.Code]:
             yield from _codes(block)
-            for step in _steps(block):
+            for step in walker.find(block, ir.Step):
                 for branch in effects.branches_of(step, threads):
                     yield from touched(branch.body)
                 yield from [_SECRET] if fails_masked(step) else ()
@@ -222,7 +221,7 @@ class Masking:
         for each in (each for each in ir.statements_in(blocks) if isinstance(each, ir.Try)):
             if targets := [handler.target for handler in each.handlers if handler.target is not None]:
                 # The exception of an interrupt handler is raised at any step.
-                handlers = [thread.body for thread in threads if thread.is_handler and any(_steps(each.body))]
+                handlers = [it.body for it in threads if it.is_handler and walker.contains(each.body, ir.Step)]
                 sources = [code for block in (each.body, *handlers) for code in touched(block)]
                 self._assignments += [_Flow(target, sources) for target in targets]
                 found.update(targets)
@@ -244,18 +243,14 @@ def holds_mask(kind: type) -> bool:
         return False
 
 
-def _steps(block: Block) -> Iterator[ir.Step]:
-    return (each for each in ir.statements_in(block) if isinstance(each, ir.Step))
-
-
-def _codes(block: tree.Block) -> Iterator[Expression | Statement]:
+def _codes(block: tree.Block) -> Iterator[tree.Expression | tree.Statement]:
     """The expressions and simple statements of a block, at any depth."""
     for statement in ir.statements_in(block):
         yield from ir.expressions_of(statement)
         yield from statement.cause if isinstance(statement, tree.RaiseError) else ()
 
 
-def _arguments(code: tree.Node) -> list[Expression]:
+def _arguments(code: tree.Node) -> list[tree.Expression]:
     """The receiver and the arguments of a call. Empty for another expression."""
     match code:
         case tree.BuiltInCall(_, positional, keywords) | tree.FunctionCall(_, positional, keywords):

@@ -15,7 +15,6 @@ from zoneinfo import ZoneInfo
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.ir import DISPLAYS, Constant, as_json, call
 from konik.sdk.compiler.target import CURRENT, Feature, Target
@@ -128,12 +127,12 @@ class Module:
             "content": self.describe(content_type(kind)) if is_failure else None,
         }
 
-    def constant(self, value: Any) -> Expression:
+    def constant(self, value: Any) -> tree.Expression:
         """An expression that gives an equal value. Raises NotData."""
         code = self._built(value)
         return code if isinstance(value, IMMUTABLE) else Constant(code, value, id(value) in self.changing)
 
-    def _built(self, value: Any) -> Expression:
+    def _built(self, value: Any) -> tree.Expression:
         kind = type(cast(object, value))
         if kind is int and value.bit_length() >= catalog.INT_BITS_MAX:
             raise NotData(f"an integer of more than {catalog.INT_BITS_MAX - 1} bits")
@@ -148,9 +147,7 @@ class Module:
             items = sorted(map(self.constant, value), key=_item_order)
             return call(kind.__name__, tree.ListDisplay(items))
         if kind in (dict, MappingProxyType, Counter):
-            entries = tree.DictDisplay(
-                [tree.Pair(self.constant(key), self.constant(item)) for key, item in value.items()]
-            )
+            entries = tree.DictDisplay([tree.Pair(*map(self.constant, each)) for each in value.items()])
             return call("collections.Counter", entries) if kind is Counter else entries
         if kind is defaultdict:
             raise NotData("a defaultdict of the module")
@@ -163,7 +160,7 @@ class Module:
         except (TaskSignatureError, NotData) as error:
             return self._encoded(value, str(error))
 
-    def _encoded(self, value: object, problem: str) -> Expression:
+    def _encoded(self, value: object, problem: str) -> tree.Expression:
         """A value that programs cannot build, such as one of a `convert` class, is stored as it would travel."""
         try:
             if schema.round_trip_problem(type(value)) is not None:
@@ -180,12 +177,12 @@ class Module:
         sent = to_value(value, declared)
         return sent if sent != without_unset(sent) and self.target.has(Feature.UNSET_FIELDS) else defined
 
-    def with_unset(self, fields: dict[str, Expression], given: Container[str]) -> dict[str, Expression]:
+    def with_unset(self, fields: dict[str, tree.Expression], given: Container[str]) -> dict[str, tree.Expression]:
         """Returns the fields for a new pydantic model, in which only those that are `given` count as set."""
         unset = " ".join(name for name in fields if name not in given)
         return {**fields, tree.UNSET_KEY: unset} if unset and self.target.has(Feature.UNSET_FIELDS) else fields
 
-    def _instance(self, value: object) -> Expression:
+    def _instance(self, value: object) -> tree.Expression:
         kind = type(value)
         if isinstance(value, enum.Flag):
             return tree.MemberByValue(self.class_id(kind), value.value)
@@ -199,21 +196,16 @@ class Module:
             return call("zoneinfo.ZoneInfo", value.key)
         zone = value.tzinfo if isinstance(value, datetime | time) else None
         keywords = {"fold": 1} if isinstance(value, datetime | time) and value.fold else {}
-        if (
-            type(value) is time
-            and isinstance(zone, ZoneInfo)
-            and zone.key in time_zones.names()
-            and self.target.has(Feature.CORRECTIONS)
-        ):
-            return tree.BuiltInCall(
-                "datetime.time", [*_clock_fields(value)[:-1], call("zoneinfo.ZoneInfo", zone.key)], keywords
-            )
+        is_named = isinstance(zone, ZoneInfo) and zone.key in time_zones.names()
+        if type(value) is time and is_named and self.target.has(Feature.CORRECTIONS):
+            fields = [*_clock_fields(value)[:-1], call("zoneinfo.ZoneInfo", str(zone))]
+            return tree.BuiltInCall("datetime.time", fields, keywords)
         if kind not in _CONSTRUCTORS or isinstance(zone, ZoneInfo):  # It is stored as it travels, with its fold.
             raise NotData(f"this {kind.__name__}")
         name = kind.__name__ if kind is range else f"{kind.__module__}.{kind.__name__}"
         return tree.BuiltInCall(name, list(map(self.constant, _CONSTRUCTORS[kind](value))), keywords)
 
-    def _record(self, value: object) -> Expression:
+    def _record(self, value: object) -> tree.Expression:
         """Its constructor has run, and neither a run nor a worker may change it by running that again."""
         kind = type(value)
         record, shape = record_of(kind), shape_of(kind, Dialect.JSON)
@@ -230,10 +222,8 @@ class Module:
         has_place_for_mark = shape.form == "object" and kind not in STRUCTS
         is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
         # `new` validates a model, which could change or refuse the fields that this object already has.
-        if is_final or (
-            is_model
-            and (record.validator is not None or (self.target.has(Feature.CORRECTIONS) and not _is_valid(value)))
-        ):
+        is_checked = self.target.has(Feature.CORRECTIONS)
+        if is_final or (is_model and (record.validator is not None or (is_checked and not _is_valid(value)))):
             return tree.Restore(id, fields, is_final)
         return tree.New(id, fields)
 
@@ -260,7 +250,7 @@ def digested_json(code: object, lowered: Callable[[tree.Node], object]) -> bytes
     return json.dumps(json.loads(json.dumps(code, default=lowered), object_hook=released)).encode()
 
 
-def _item_order(item: Expression) -> str:
+def _item_order(item: tree.Expression) -> str:
     """A set's own order changes with the hash seed. Fingerprints depend on this one."""
     return repr(json.loads(json.dumps(item, default=as_json)))
 

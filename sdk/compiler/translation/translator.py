@@ -27,7 +27,6 @@ from konik.api.pb.wf_spec_pb2 import InterruptDef, Node
 from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import catalog, effects, ir
-from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.source import Source, heading_of
 from konik.sdk.compiler.target import Target
 from konik.sdk.compiler.translation.call_flows import CallFlows, Region, Regions
@@ -115,7 +114,7 @@ class Activation:
     tree: Definition
     inlined: ir.Inlined | None = None
     """None for a function of the module."""
-    result: Variable | None = None
+    result: ir.Variable | None = None
     returns: Annotation = None
     site: tuple[ast.AST, Source] | None = None
     """The call of an inlined function."""
@@ -126,9 +125,9 @@ class Context:
     """What surrounds the code that is being translated."""
 
     scope: Scope
-    thread: Thread | None
+    thread: ir.Thread | None
     """None inside a function of the module."""
-    block: Block
+    block: ir.Block
     """Receives the statements that are emitted."""
     calls: tuple[Activation, ...]
     """The functions that are being translated, outermost first."""
@@ -139,9 +138,9 @@ class Context:
     """The body of the enclosing parallel loop, which `continue` leaves."""
     is_conditional: bool = False
     regions: Regions = ()
-    handled: Variable | None = None
+    handled: ir.Variable | None = None
     """The exception of the enclosing `except` clause."""
-    deadline: Variable | None = None
+    deadline: ir.Variable | None = None
     """The earliest deadline of the enclosing `timeout` blocks."""
     blocks: tuple[tuple[ir.Permit, ...], ...] = ()
     """The permits of the enclosing `with limit:` blocks of this thread, outermost first."""
@@ -150,7 +149,7 @@ class Context:
     is_racing: bool = False
     """Whether it is inside an option of `first`."""
     is_shielded: bool = False
-    cancellations: tuple[Variable, ...] = ()
+    cancellations: tuple[ir.Variable, ...] = ()
     """The exceptions of the enclosing `except` clauses that can catch a cancellation."""
     awaited: ast.expr | None = None
     raced: tuple[ast.expr, ...] = ()
@@ -162,7 +161,7 @@ class Context:
 class Access(NamedTuple):
     """A read or a change of a variable, for the checks of concurrent code."""
 
-    variable: Variable
+    variable: ir.Variable
     node: ast.AST
     source: Source
     is_change: bool
@@ -193,7 +192,7 @@ class Restart(NamedTuple):
     inputs: dict[str, Expression]
     expressions: dict[str, Expression]
     """The expressions that have computed the `inputs`."""
-    read: set[Variable]
+    read: set[ir.Variable]
     """The variables that the arguments name."""
     left: ir.Inlined
     place: ir.Place | None
@@ -211,8 +210,8 @@ class Translator:
     envelopes: Envelopes = field(default_factory=Envelopes)
     omissions: Omissions = field(default_factory=Omissions)
     definitions: Definitions = field(default_factory=Definitions)
-    threads: list[Thread] = field(default_factory=list)
-    inputs: dict[Variable, Parameter] = field(default_factory=dict)
+    threads: list[ir.Thread] = field(default_factory=list)
+    inputs: dict[ir.Variable, Parameter] = field(default_factory=dict)
     interrupts: list[InterruptDef] = field(default_factory=list)
     restarts: list[Restart] = field(default_factory=list)
     accesses: list[Access] = field(default_factory=list)
@@ -282,7 +281,7 @@ class Translator:
         """Reports code that is probably wrong, where a refusal would also hit correct programs."""
         self.warnings.add(((source or self.context.scope.source).file, getattr(node, "lineno", 1), message))
 
-    def require_thread(self) -> Thread:
+    def require_thread(self) -> ir.Thread:
         """The current thread. Steps need one, and a function of the module has none."""
         if self.context.thread is None:
             raise NeedsInlining
@@ -298,13 +297,13 @@ class Translator:
         self.context.block.extend(statements)
 
     @contextmanager
-    def collecting(self, **changes: Any) -> Generator[Block]:
+    def collecting(self, **changes: Any) -> Generator[ir.Block]:
         """Collects what is emitted meanwhile in a block of its own."""
-        block: Block = []
+        block: ir.Block = []
         with self.within(block=block, **changes):
             yield block
 
-    def nested(self, body: Sequence[ast.stmt], **changes: Any) -> Block:
+    def nested(self, body: Sequence[ast.stmt], **changes: Any) -> ir.Block:
         """Translates statements that a run may skip or repeat."""
         with self.collecting(is_conditional=True, **changes) as block:
             self.statements(body)
@@ -420,10 +419,10 @@ class Translator:
         found = self.constant_at(node)
         return None if found is None else found.value
 
-    def call(self, function: object, at: ast.AST, *arguments: Variable) -> Computed:
+    def call(self, function: object, at: ast.AST, *arguments: ir.Variable) -> Computed:
         """Translates a call that the source does not spell out, such as that of a default factory."""
         name = str(getattr(function, "__name__", "factory"))
-        names: dict[str, Variable | Known] = {name: Known(function)}
+        names: dict[str, ir.Variable | Known] = {name: Known(function)}
         names |= {f"%{index}": each for index, each in enumerate(arguments)}
         called, *given = (ast.copy_location(ast.Name(each, ast.Load()), at) for each in names)
         node = ast.copy_location(ast.Call(called, list(given), []), at)
@@ -438,7 +437,7 @@ class Translator:
         match operand:
             case Known() | Computed(code=tree.StepOutput() | ir.Sensitivity(code=tree.StepOutput())):
                 pass
-            case Computed(code=Variable(name=name)) if name.startswith("%"):
+            case Computed(code=ir.Variable(name=name)) if name.startswith("%"):
                 pass
             case Computed():
                 self.emit(tree.Do(operand.code))
@@ -473,7 +472,7 @@ class Translator:
             found.append(operand)
         return found
 
-    def conditional(self, translate: Callable[[], Operand], node: ast.AST) -> tuple[Block, Computed]:
+    def conditional(self, translate: Callable[[], Operand], node: ast.AST) -> tuple[ir.Block, Computed]:
         """Translates an expression that a run may skip. Returns its steps and its value."""
         with self.collecting(is_conditional=True) as steps:
             found = translate()
@@ -489,22 +488,22 @@ class Translator:
 
     # Variables
 
-    def temporary(self, type: Annotation = None, is_lasting: bool = False) -> Variable:
+    def temporary(self, type: Annotation = None, is_lasting: bool = False) -> ir.Variable:
         """A hidden variable. Unless it is lasting, it is valid until the end of the current statement."""
         thread = self.context.thread
         if thread is None or is_lasting:
-            return Variable(f"%kept-{next(self.numbers)}", thread, type, is_lasting=True)
+            return ir.Variable(f"%kept-{next(self.numbers)}", thread, type, is_lasting=True)
         thread.slots += 1
-        return Variable(f"%{thread.name}-{thread.slots}" if thread.parent else f"%{thread.slots}", thread, type)
+        return ir.Variable(f"%{thread.name}-{thread.slots}" if thread.parent else f"%{thread.slots}", thread, type)
 
-    def local(self, type: Annotation = None) -> Variable:
+    def local(self, type: Annotation = None) -> ir.Variable:
         """A hidden variable that is valid within one expression."""
-        return Variable(f"%local-{next(self.numbers)}", None, type)
+        return ir.Variable(f"%local-{next(self.numbers)}", None, type)
 
     def store_locals(self, scope: Scope) -> None:
         """Turns the locals of an expression's scope into temporaries, because the expression has steps."""
         for variable in scope.names.values():
-            if isinstance(variable, Variable):
+            if isinstance(variable, ir.Variable):
                 variable.thread = self.context.thread
 
     def save(self, operand: Operand, is_lasting: bool = False) -> Operand:
@@ -519,14 +518,14 @@ class Translator:
         self.assign(temporary, operand.code)
         return Computed(temporary, operand.type, is_unvalidated=operand.is_unvalidated)
 
-    def assign(self, variable: Variable, code: Expression) -> None:
+    def assign(self, variable: ir.Variable, code: Expression) -> None:
         self.emit(tree.Assign(self.bind(variable, code), code))
 
-    def let(self, variable: Variable, code: Expression) -> Expression:
+    def let(self, variable: ir.Variable, code: Expression) -> Expression:
         """An assignment as an expression."""
         return tree.Let(self.bind(variable, code), code)
 
-    def bind(self, variable: Variable, code: Expression, *, replaces: bool = False) -> Variable:
+    def bind(self, variable: ir.Variable, code: Expression, *, replaces: bool = False) -> ir.Variable:
         """Records that the variable receives the value of `code`, or a part of it.
 
         `replaces` says that the following code cannot see the variable's earlier values.
@@ -538,7 +537,7 @@ class Translator:
         variable.origin = ir.root_of(code) if not is_immutable(variable.type) else None
         return variable
 
-    def access(self, variable: Variable, node: ast.AST, is_change: bool = False) -> None:
+    def access(self, variable: ir.Variable, node: ast.AST, is_change: bool = False) -> None:
         self.accesses.append(Access(variable, node, self.context.scope.source, is_change))
 
     def mutate(self, receiver: Expression, given: walker.Code, node: ast.AST) -> None:
@@ -546,7 +545,7 @@ class Translator:
         self.masking.on_mutation(receiver, given)
         self.call_flows.on_mutation(receiver, given, self.context.regions)
         self.omissions.on_store(ir.root_of(receiver), given)
-        variable, seen = ir.root_of(receiver), set[Variable]()
+        variable, seen = ir.root_of(receiver), set[ir.Variable]()
         # An alias shares its object with the variable that it came from, so that one is changed too.
         while variable is not None and variable not in seen and not is_immutable(variable.type):
             if variable is ir.MODULE:
@@ -646,7 +645,7 @@ def _has_certain_type(operand: Operand) -> bool:
     if isinstance(operand, Known):
         return True
     match ir.built(operand.code):
-        case Variable(is_annotated=is_annotated):
+        case ir.Variable(is_annotated=is_annotated):
             return is_annotated
         case ir.Sensitivity() | tree.StepOutput() | tree.FString() | tree.ListDisplay() | tree.DictDisplay():
             return True

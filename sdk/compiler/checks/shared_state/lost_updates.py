@@ -10,9 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import effects, ir
-from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.translation.translator import Translator
 
 
@@ -60,7 +58,7 @@ _Values = dict[tuple[str, ir.Thread | None], _Value]
 """The value of each variable, by its name and its thread."""
 
 
-def writes_of(thread: ir.Thread, shared: Container[Variable], to: Translator) -> list[Write]:
+def writes_of(thread: ir.Thread, shared: Container[ir.Variable], to: Translator) -> list[Write]:
     flow = _Flow(shared, thread.own_item, to)
     flow.run(thread.body)
     return flow.writes
@@ -88,8 +86,8 @@ def _may_be_equal(one: object, other: object) -> bool:
 
 @dataclass
 class _Flow:
-    shared: Container[Variable]
-    own_item: Variable | None
+    shared: Container[ir.Variable]
+    own_item: ir.Variable | None
     to: Translator
     place: ir.Place | None = None
     writes: list[Write] = field(default_factory=list)
@@ -119,7 +117,7 @@ class _Flow:
                 case _:
                     self._compound(statement)
 
-    def _compound(self, statement: Statement) -> None:
+    def _compound(self, statement: tree.Statement) -> None:
         if isinstance(statement, ir.For):
             self._assign(statement.target, self._part(self._value(statement.iterable), _Key.ANY))
         else:
@@ -146,9 +144,9 @@ class _Flow:
 
     def _value(self, code: walker.Code) -> _Value:
         match code:
-            case Variable() if code in self.shared:
+            case ir.Variable() if code in self.shared:
                 return _Value(frozenset({(code,)}))
-            case Variable():
+            case ir.Variable():
                 return self.values.get((code.name, code.thread), _Value())
             case ir.Sensitivity():
                 return self._value(code.code)
@@ -175,13 +173,13 @@ class _Flow:
             case _:
                 return _Value(reads=self._reads(walker.children(code)))
 
-    def _call(self, id: str, arguments: Mapping[str, Expression]) -> _Value:
+    def _call(self, id: str, arguments: Mapping[str, tree.Expression]) -> _Value:
         given: _Values = {(name, None): self._value(code) for name, code in arguments.items()}
         reads = frozenset(read for value in given.values() for read in value.used())
         _Flow(self.shared, None, self.to, self.place, self.writes, given).run(self.to.module.functions[id].body)
         return _Value(reads=reads)
 
-    def _key(self, code: Expression) -> object:
+    def _key(self, code: tree.Expression) -> object:
         if code is self.own_item and code is not None:
             return _Key.OWN
         # A negative index can name the same item as any other index, depending on the length.
@@ -193,9 +191,9 @@ class _Flow:
 
     def _assign(self, target: tree.Node, value: _Value) -> None:
         match target:
-            case Variable() if target in self.shared:
+            case ir.Variable() if target in self.shared:
                 self._write([(target,)], value.used())
-            case Variable():
+            case ir.Variable():
                 references = {_Read(path, is_deep=False) for path in value.paths}
                 self.values[target.name, target.thread] = _Value(value.paths, value.reads | references)
             case tree.Attribute(owner, key) | tree.Item(owner, key):
@@ -206,7 +204,7 @@ class _Flow:
             case _:
                 pass
 
-    def _store(self, owner: Expression, key: object, reads: frozenset[_Read]) -> None:
+    def _store(self, owner: tree.Expression, key: object, reads: frozenset[_Read]) -> None:
         """Writes into a shared object, or into a collection of the branch, which then carries the reads."""
         paths, root = self._part(self._value(owner), key).paths, ir.root_of(owner)
         self._write(paths, reads)

@@ -16,7 +16,6 @@ from konik.api.programs import tree, walker
 from konik.api.programs.serialization import stored
 from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import effects, ir
-from konik.sdk.compiler.ir import Block, Thread, Variable
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.source_files import SourceLost, definitions_of, is_stub
 
@@ -25,7 +24,7 @@ _PATHS_MAX = 32
 """The most aliases that one value keeps. Each `node = node.next` under a condition would double them."""
 
 
-_ENCODER = json.JSONEncoder(default=lambda node: stored(tree.Var(node.name) if isinstance(node, Variable) else node))
+_ENCODER = json.JSONEncoder(default=lambda node: stored(tree.Var(node.name) if isinstance(node, ir.Variable) else node))
 
 
 @dataclass(frozen=True)
@@ -50,8 +49,8 @@ class Site:
 
     number: int
     statement: Statement = field(compare=False)
-    block: Block = field(compare=False)
-    thread: Thread = field(compare=False)
+    block: ir.Block = field(compare=False)
+    thread: ir.Thread = field(compare=False)
 
 
 class Read(NamedTuple):
@@ -92,7 +91,7 @@ class _Value(NamedTuple):
         return self._replace(reads=frozenset(each._replace(has_yielded=True) for each in self.reads))
 
 
-_Values = dict[tuple[str, Thread | None], _Value]
+_Values = dict[tuple[str, ir.Thread | None], _Value]
 
 
 def code_of(path: Path) -> Expression:
@@ -133,7 +132,7 @@ class Flow:
                 self._values, self._output = {}, _Value()
                 self._run(thread.body, thread)
 
-    def _run(self, block: Block, thread: Thread) -> None:
+    def _run(self, block: ir.Block, thread: ir.Thread) -> None:
         for statement in block:
             # A round of a loop sees the values of the one before it.
             for _ in range(2 if isinstance(statement, ir.For | ir.While) else 1):
@@ -141,7 +140,7 @@ class Flow:
                     self._site = self._sites.setdefault(id(statement), Site(len(self._sites), statement, block, thread))
                 self._statement(statement, thread)
 
-    def _statement(self, statement: Statement, thread: Thread) -> None:
+    def _statement(self, statement: Statement, thread: ir.Thread) -> None:
         match statement:
             case ir.Step():
                 self._step(statement, thread)
@@ -170,7 +169,7 @@ class Flow:
             if self._values.setdefault(name, value) is not value:
                 self._values[name] = value.joined(self._values[name])
 
-    def _step(self, step: ir.Step, thread: Thread) -> None:
+    def _step(self, step: ir.Step, thread: ir.Thread) -> None:
         # Coroutines take turns at `asyncio.sleep` in Python too, so what they lose there is Python's result.
         if step.is_asyncio_sleep and thread.is_asyncio:
             return
@@ -204,11 +203,11 @@ class Flow:
             return False
         return any(isinstance(each, ast.Await | ast.AsyncWith | ast.AsyncFor) for each in nodes)
 
-    def _adopted(self, value: _Value, branches: Sequence[Thread], start: Site) -> _Value:
+    def _adopted(self, value: _Value, branches: Sequence[ir.Thread], start: Site) -> _Value:
         """What a branch has read before a step counts as read by its parent, at the start of the branches."""
 
         def is_outside(path: Path) -> bool:
-            return not any(each.thread in branches for each in walker.find(code_of(path), Variable))
+            return not any(each.thread in branches for each in walker.find(code_of(path), ir.Variable))
 
         reads = set(value.reads)
         for read in (each for each in value.reads if each.is_stale and each.site.thread in branches):
@@ -229,7 +228,7 @@ class Flow:
         match code:
             case str() | int() | None | ir.Constant():
                 return _Value()
-            case Variable():
+            case ir.Variable():
                 found, path = self._values.get((code.name, code.thread), _Value()), (_part("root", code),)
                 if code in self._contested:
                     found = found._replace(reads=found.reads | {Read(self._site, path)})
@@ -255,7 +254,7 @@ class Flow:
                 return self._read(self._located(owner), "item", key)
             case tree.Attribute(owner, name):
                 return self._member(owner, "properties", name, [], {})
-            case tree.MethodCall(Variable(thread=Thread() as thread) as stack) if stack is thread.undo_stack:
+            case tree.MethodCall(ir.Variable(thread=ir.Thread() as thread) as stack) if stack is thread.undo_stack:
                 # No code of the user reads it, and a guard would hide these statements from the engine.
                 return self._computed(code.arguments)
             case tree.MethodCall(owner, name, arguments, keywords):
@@ -330,15 +329,15 @@ class Flow:
 
     def _repeatable(self, code: Expression) -> Expression:
         """The expression in terms of the thread's variables. Raises unless it gives the same value each time."""
-        if effects.has_effects(code, self._to.module.functions) or effects.draws(code, self._to.module.functions):
+        if not effects.is_repeatable(code, self._to.module.functions):
             raise _NotRepeatable
         return walker.rewrite(code, self._resolved)
 
     def _resolved(self, node: tree.Node) -> tree.Node | tree.Literal:
         match node:
-            case Variable(thread=None) if path := self._value(node).path:
+            case ir.Variable(thread=None) if path := self._value(node).path:
                 return code_of(path)
-            case Variable(thread=None) | tree.StepOutput() | tree.BranchIndex():
+            case ir.Variable(thread=None) | tree.StepOutput() | tree.BranchIndex():
                 raise _NotRepeatable
             case _:
                 return node.code if isinstance(node, ir.Wrapper) else node
@@ -350,7 +349,7 @@ class Flow:
         match target:
             case tree.Item(results, tree.BranchIndex()):  # The result of a branch has a place of its own.
                 self._keep(results, value.reads)
-            case Variable():
+            case ir.Variable():
                 path = (_part("root", target),)
                 self._exposed.update([] if is_new else [path])
                 if target in self._contested:
@@ -371,7 +370,7 @@ class Flow:
                 pass
 
     def _is_unaliased(self, value: _Value) -> bool:
-        return len(value.path) == 1 and isinstance(value.path[0].code, Variable) and value.path not in self._exposed
+        return len(value.path) == 1 and isinstance(value.path[0].code, ir.Variable) and value.path not in self._exposed
 
     def _expose(self, value: _Value) -> None:
         """The value is kept, and may hold any object that it was computed from."""
@@ -397,7 +396,7 @@ class Flow:
 
     def _keep(self, owner: Expression, reads: frozenset[Read]) -> None:
         """A collection that is built bit by bit carries the reads of its items."""
-        if isinstance(owner, Variable):
+        if isinstance(owner, ir.Variable):
             self._join([{(owner.name, owner.thread): self._value(owner)._replace(reads=reads)}])
 
 

@@ -17,7 +17,6 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.shared_state.stale_writes import WHOLE, Flow, Part, Path, Read, Site, Write, code_of
 from konik.sdk.compiler.ir import Block, Thread, Variable
@@ -75,7 +74,7 @@ def add_guards(to: Translator) -> None:
     for source, watch in watches.items():
         after[source.site] += watch.start()
         for site, parts in flow.changes.items():
-            if _is_own(site.thread, source.site.thread) and any(_may_change(each, source) for each in parts):
+            if source.site.thread in _lineage(site.thread) and any(_may_change(each, source) for each in parts):
                 before[site] += watch.check()
                 after[site] += watch.refresh()
     for site in after:
@@ -93,7 +92,7 @@ def add_guards(to: Translator) -> None:
 def _sources(write: Write) -> Iterator[tuple[_Source, Read]]:
     if any(not each.is_stale and each.path == write.path for each in write.reads):
         return  # It builds on the present value.
-    stale = [each for each in write.reads if each.is_stale and _is_own(write.site.thread, each.site.thread)]
+    stale = [each for each in write.reads if each.is_stale and each.site.thread in _lineage(write.site.thread)]
     is_copied, last = any(each.aliases & write.aliases for each in stale), write.path[-1]
     for read in stale:
         if not read.aliases and _may_be_same(read.path[-1], last):
@@ -119,10 +118,6 @@ def _may_change(changed: Part | None, source: _Source) -> bool:
 def _lineage(thread: Thread) -> list[Thread]:
     """The thread and those that wait for it, up to the workflow's body or a handler."""
     return [thread, *([] if thread.is_handler or thread.parent is None else _lineage(thread.parent))]
-
-
-def _is_own(thread: Thread, reader: Thread) -> bool:
-    return reader in _lineage(thread)
 
 
 def _is_contested(source: _Source, flow: Flow, *, counts_coroutines: bool = True) -> bool:
@@ -157,20 +152,17 @@ def _augend(site: Site, source: _Source) -> Variable | None:
             return None
 
 
-def _is_plain_read(code: Expression) -> bool:
+def _is_plain_read(code: tree.Expression) -> bool:
     if isinstance(code, ir.Sensitivity):
         return isinstance(code.code, tree.Attribute)
-    return (
-        code.name == "get"
-        if isinstance(code, tree.MethodCall)
-        else isinstance(code, Variable | tree.Attribute | tree.Item)
-    )
+    is_lookup = isinstance(code, tree.MethodCall) and code.name == "get"
+    return is_lookup or isinstance(code, Variable | tree.Attribute | tree.Item)
 
 
 # The code of a guard
 
 
-def _quietly(*statements: Statement) -> ir.Try:
+def _quietly(*statements: tree.Statement) -> ir.Try:
     """A guard evaluates paths that the workflow itself may never reach, and a switch drops its variables."""
     return ir.Try(list(statements), [ir.Handler(["Exception"], None, [])])
 
@@ -187,15 +179,15 @@ def _add_functions(to: Translator) -> None:
         to.module.functions[id] = tree.FunctionDefinition(["one", "other"], [tree.Return(result)])
 
 
-def _differs(one: Expression, other: Expression) -> Expression:
+def _differs(one: tree.Expression, other: tree.Expression) -> tree.Expression:
     return tree.FunctionCall("%differs", [], {"one": one, "other": other})
 
 
-def _item(owner: Expression, key: Expression) -> Expression:
+def _item(owner: tree.Expression, key: tree.Expression) -> tree.Expression:
     return tree.FunctionCall("%item", [], {"one": owner, "other": key})
 
 
-def _owner(path: Path) -> Expression:
+def _owner(path: Path) -> tree.Expression:
     """The object that has the place. True stands for the owner of a variable."""
     return code_of(path[:-1]) if len(path) > 1 else True
 
@@ -213,14 +205,14 @@ class _Watch:
         self._has_key = self._last.kind == "item" and self._last != WHOLE
         self._is_active = tree.Compare("is not", self.owner, None)
 
-    def value(self) -> Expression:
+    def value(self) -> tree.Expression:
         if self._last.kind == "root":
             return self._last.code
         if self._last == WHOLE:
             return ir.call("copy.copy", self.owner)
         return _item(self.owner, self.key) if self._has_key else self._last.of(self.owner)
 
-    def _note(self) -> Statement:
+    def _note(self) -> tree.Statement:
         value = self.owner if self.source.is_any_key else self.value()
         copied = tree.Choose(tree.IsInstance(value, _COLLECTIONS), ir.call("copy.copy", value), value)
         return tree.Assign(self.seen, copied if self.source.is_copied or self.source.is_any_key else value)
@@ -231,7 +223,7 @@ class _Watch:
         noted = [tree.Assign(self.owner, owner), tree.Assign(self.key, key), tree.Assign(self.is_changed, False)]
         return [ir.Try([*noted, self._note()], [ir.Handler(["Exception"], None, [tree.Assign(self.owner, None)])])]
 
-    def has_changed(self) -> Expression:
+    def has_changed(self) -> tree.Expression:
         seen = _item(self.seen, self.key) if self.source.is_any_key else self.seen
         # Merely reading a missing key of a defaultdict stores an empty value.
         is_real = tree.OrOp([tree.Compare("is not", seen, None), self.value()]) if self._has_key else True
@@ -245,7 +237,7 @@ class _Watch:
     def refresh(self) -> Block:
         return [_quietly(ir.If(self._is_active, [self._note()]))]
 
-    def is_at(self, path: Path) -> Expression:
+    def is_at(self, path: Path) -> tree.Expression:
         is_owner = tree.AndOp([self._is_active, tree.Compare("is", self.owner, _owner(path))])
         if not self._has_key or path[-1] == WHOLE:
             return is_owner
@@ -253,7 +245,7 @@ class _Watch:
         return tree.AndOp([is_owner, tree.Compare("==", key, path[-1].code)])
 
 
-def _guard(site: Site, path: Path, watch: _Watch, to: Translator, *, only_warns: bool) -> tuple[Block, Statement]:
+def _guard(site: Site, path: Path, watch: _Watch, to: Translator, *, only_warns: bool) -> tuple[Block, tree.Statement]:
     """Returns the code before the write, which detects a lost update, and the code after it, which reports that."""
     name = f"%write-{next(to.numbers)}"
     is_lost, present = (to.bind(Variable(f"{name}-{each}", site.thread), watch.seen) for each in ("lost", "present"))
@@ -274,7 +266,7 @@ def _guard(site: Site, path: Path, watch: _Watch, to: Translator, *, only_warns:
     return before, ir.If(tree.AndOp([is_lost, matters]), [_report(path[-1], to, only_warns=only_warns)])
 
 
-def _report(written: Part, to: Translator, *, only_warns: bool) -> Statement:
+def _report(written: Part, to: Translator, *, only_warns: bool) -> tree.Statement:
     if written.kind == "root" and isinstance(written.code, Variable):
         return tree.WriteLog(logging.WARNING, _LOST.format(repr(written.code.name)))
     place = f".{written.code}" if written.kind == "attribute" else "this item"

@@ -75,8 +75,8 @@ class TaskSite(CallSite):
     """The part of that thread that makes the call."""
     task: Variable = field(init=False)
     """The variable in which that thread has its task."""
-    clause: ir.Handler = field(init=False)
-    """Keeps the exception of `code` in the task."""
+    clauses: list[ir.Handler] = field(init=False)
+    """They keep the exception of `code` in the task."""
     setup: ir.Inlined = field(default_factory=ir.Inlined)
     """Runs when its scope is entered, if it is the scope's first site."""
     listing: tree.Do = field(init=False)
@@ -211,7 +211,7 @@ def _new(kind: type, site: CallSite, fields: dict[str, Expression], to: Translat
 def _translate_task(site: TaskSite, created: Variable, to: Translator) -> None:
     """The thread keeps its exception for the `await`. Tasks start in the order of their creation."""
     start = len(to.accesses)
-    with concurrency.new_thread(concurrency.next_name(to), to) as site.thread:
+    with concurrency.new_thread(to) as site.thread:
         task, error = to.temporary(), to.temporary()
         to.emit(tree.Assign(task, tree.Item(site.queue, tree.BranchIndex())))
         has_turn = tree.AndOp([tree.Attribute(task, "_previous"), latest_waiter(to)])
@@ -224,8 +224,8 @@ def _translate_task(site: TaskSite, created: Variable, to: Translator) -> None:
             result = to.code(to.save(found := _run(site, task, to)), site.node)
             to.emit(tree.Do(ir.method(outcome, "extend", tree.TupleDisplay([result, None]))))
         failed: ir.Block = [tree.Do(ir.method(outcome, "extend", tree.TupleDisplay([None, error])))]
-        site.task, site.clause = task, ir.Handler(["Exception"], error, failed)
-        to.emit(ir.Try(site.code, [site.clause]))
+        site.task, site.clauses = task, [ir.Handler(["Exception"], error, failed)]
+        to.emit(ir.Try(site.code, site.clauses))
         to.emit(tree.Do(method(task, "_on_finished", site.node, to)))
     site.returns = type_of(found)
     to.masking.on_assignment(created, tree.TupleDisplay([result, error]))
@@ -322,10 +322,8 @@ def await_value(node: ast.expr, to: Translator) -> Operand:
             ir.If(_is_from(value, site), [*body, ir.Return(selection)]),
         ]
         types.append(type_of(returned))
-    selection.body += [
-        *filter(None, [to.context.place]),
-        tree.RaiseError(tree.NewException(to.class_id(Unsupported, node), [_UNTRACED])),
-    ]
+    untraced = tree.NewException(to.class_id(Unsupported, node), [_UNTRACED])
+    selection.body += [*filter(None, [to.context.place]), tree.RaiseError(untraced)]
     to.emit(selection)
     to.announce()
     return Computed(result, common(types))

@@ -36,8 +36,7 @@ def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
     given = bind(inspect.signature(kind), arguments_of(node, to), node, to)
     size = to.code(to.save(given.get("value", Known(1))), node)
     if not isinstance(size, int) or size < 0:
-        error = tree.NewException(to.class_id(ValueError, node), ["Semaphore initial value must be >= 0"])
-        to.emit(ir.If(tree.Compare("<", size, 0), [tree.RaiseError(error)]))
+        to.raise_if(tree.Compare("<", size, 0), ValueError, "Semaphore initial value must be >= 0", node)
     fields = {"_free": size, "_tickets": ir.call("collections.deque")}
     return Computed(tree.New(to.class_id(Semaphore, node), fields), kind)
 

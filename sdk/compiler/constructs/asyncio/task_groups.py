@@ -97,15 +97,14 @@ def block(item: ast.withitem, translate_body: Callable[[], None], to: Translator
     to.has_shared_objects = True  # The arguments of its tasks may be one object.
     calls, earlier = to.temporary(), scope.names.get(target.id)
     to.assign(calls, tree.ListDisplay([]))
-    with concurrency.new_thread(concurrency.next_name(to), to) as thread:
+    with concurrency.new_thread(to) as thread:
         group = TaskGroup(calls, thread)
         scope.names[target.id] = Known(group)
         scope.expired.pop(target.id, None)
         translate_body()
     _refuse_late_steps(thread.body, {id(each.listing) for each in group.sites}, has_tasks=False)
-    concurrency.group_step(
-        [thread.name], "create-tasks", call, to
-    ).node.start_multiple_threads.group.is_task_group = True
+    step = concurrency.group_step([thread.name], "create-tasks", call, to)
+    step.node.start_multiple_threads.group.is_task_group = True
     if group.sites:
         _run_tasks(group, call, to)
     del scope.names[target.id]
@@ -136,7 +135,7 @@ def _ends_thread(step: ir.Step) -> bool:
 def _run_tasks(group: TaskGroup, node: ast.Call, to: Translator) -> None:
     """All tasks share a ThreadSpec, so that they start in the order of their creation. Each selects its own site."""
     branches: list[sharing.Branch] = []
-    with concurrency.new_thread(concurrency.next_name(to), to) as thread:
+    with concurrency.new_thread(to) as thread:
         entry, selection = to.temporary(), ir.Inlined()
         to.emit(tree.Assign(entry, tree.Item(group.calls, tree.BranchIndex())))
         for number, site in enumerate(group.sites):

@@ -50,32 +50,41 @@ def start_tasks(to: Translator) -> None:
     for scope in scopes:
         _set_rivals(scope, to)
         for site in scope.sites:
-            if not abandoned_tasks.warn_if_abandoned(site, scope, to) and _is_failure_final(site, scope, to):
+            if not abandoned_tasks.warn_if_abandoned(site, scope, to) and to.target.has(Feature.DEFERRED_FAILURES):
                 _defer_failure(site, scope, to)
         for branch in scope.branches if scope.tallies else ():
             abandoned_tasks.count_after_failed_groups(branch.body, branch, scope, to)
 
 
-def _is_failure_final(site: TaskSite, scope: TaskScope, to: Translator) -> bool:
-    """Whether no code can react to the exception of a task before an `await` of it has ended the whole scope."""
-    if not to.target.has(Feature.DEFERRED_FAILURES) or site.kind is not Future or scope.tallies:
-        return False
-    called = {x.name for x in to.members if getattr(getattr(x.node, "func", None), "attr", None) == x.name}
-    has_finally = any(isinstance(x, ir.Try) and x.final for x in effects.nodes_with_branches(site.code, to.threads))
-    if called & {"done", "exception", "result"} or has_finally or site.thread.compensations:
-        return False
-    paths = (path for each in scope.branches for path in abandoned_tasks.paths_in(each.body, to))
-    waits = (path for path in paths if any(path[-1] is each.step for each in site.waits))
-    return not any(isinstance(each, ir.Try) for path in waits for each in path)
-
-
 def _defer_failure(site: TaskSite, scope: TaskScope, to: Translator) -> None:
-    """Lets the task's thread fail at its step, where it can be rescued, instead of passing its exception on.
+    """Lets the task's thread fail at its step, where it can be rescued, if no code of the scope could react to that.
 
     The engine keeps the failed thread there until the task is awaited. It then fails the scope, as a branch of gather()
-    would. If the scope closes first, the thread catches its exception after all, and needs a turn for that.
+    would. If the scope closes first, the thread catches its exception after all, and needs a turn for that. It still
+    passes on the classes that an `except` around an `await` names.
     """
-    site.clause.only_if = scope.is_closed
+    called = {x.name for x in to.members if getattr(getattr(x.node, "func", None), "attr", None) == x.name}
+    if (
+        site.kind is not Future
+        or scope.tallies
+        or site.thread.compensations
+        or called & {"done", "exception", "result"}
+    ):
+        return
+    if any(isinstance(x, ir.Try) and x.final for x in effects.nodes_with_branches(site.code, to.threads)):
+        return
+    caught = list[str]()
+    for *outer, last in (path for each in scope.branches for path in abandoned_tasks.paths_in(each.body, to)):
+        for each in outer if any(last is wait.step for wait in site.waits) else ():
+            if isinstance(each, ir.Try):
+                caught += ["Exception"] if each.final or each.has_cleanup else []
+                caught += (name for clause in each.handlers for name in clause.classes or ["Exception"])
+            # After a caught failure of gather(), its other tasks would still count as awaited.
+            if "Exception" in caught or (caught and isinstance(each, ir.Step)):
+                return
+    (clause,) = site.clauses
+    site.clauses[:0] = [replace(clause, classes=sorted(set(caught)), body=[*clause.body])] if caught else []
+    clause.only_if = scope.is_closed
     site.thread.awaited = tree.OrOp([scope.is_closed, tree.UnaryOp("not", tree.Attribute(site.task, "_is_unawaited"))])
     if scope.is_last:
         return

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.known_keywords import keywords_in
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand
@@ -121,7 +120,7 @@ def bind_for_step(function: Callable[..., object], node: ast.Call, to: Translato
     return bind(inspect.signature(function), for_step(arguments_of(node, to), to), node, to)
 
 
-def _is_path(code: Expression) -> bool:
+def _is_path(code: tree.Expression) -> bool:
     match code:
         case ir.Sensitivity(code=tree.Attribute(owner)):
             return _is_path(owner)

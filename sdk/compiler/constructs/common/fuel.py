@@ -4,9 +4,7 @@ A failure edge starts a session of its own. The engine meters those, so other ru
 """
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.ir import Block
 from konik.sdk.compiler.translation.translator import Translator
 
 
@@ -16,13 +14,13 @@ def renewal(to: Translator) -> ir.Try:
     return ir.Try([tree.RaiseError(error)], [ir.Handler(["StopIteration"], None, [])], needs_edges=True)
 
 
-def resumed(block: Block, progress: Expression, to: Translator) -> Block:
+def resumed(block: ir.Block, progress: tree.Expression, to: Translator) -> ir.Block:
     """Starts the block again when it runs out of fuel, unless that happens twice at the same `progress`.
 
     Repeating an interrupted part of the block must be harmless.
     """
     reached, error = to.temporary(), to.temporary()
     is_stuck = tree.Compare("==", reached, progress)
-    again: Block = [ir.If(is_stuck, [tree.RaiseError(error)]), tree.Assign(reached, progress)]
+    again: ir.Block = [ir.If(is_stuck, [tree.RaiseError(error)]), tree.Assign(reached, progress)]
     attempt = ir.Try([*block, tree.Break()], [ir.Handler(["LimitExceeded"], error, again)], needs_edges=True)
     return [tree.Assign(reached, None), ir.While(True, [attempt])]

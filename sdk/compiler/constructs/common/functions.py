@@ -9,7 +9,6 @@ from types import FunctionType
 from typing import Any
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
 from konik.sdk.compiler.constructs.common.names import declare, nested_hints
@@ -184,7 +183,7 @@ def _inline_expression(
 ) -> Operand:
     """A function that only returns an expression stays an expression, so it can be a sort key."""
     scope = new_scope(closure.scope.source, closure.tree, closure.scope, None, prefix=f"%{next(to.numbers)}.")
-    assignments: list[Expression] = []
+    assignments: list[tree.Expression] = []
     for name, operand in bound.items():
         if isinstance(operand, Known) and _stays_known(operand, name, scope, closure.tree, to):
             scope.names[name] = operand

@@ -8,11 +8,9 @@ from contextlib import suppress
 from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
 from konik.sdk.compiler.constructs.common import tables
-from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.module import content_type
@@ -76,7 +74,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
         annotation = next(iter(get_args(unwrapped(owner.type))), None)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
     # A field's own annotation then decides its mask, so one masked field does not mask the record's other fields.
-    if is_field and isinstance(owner.code, Variable | ir.Sensitivity) and not is_masked_whole(owner.type):
+    if is_field and isinstance(owner.code, ir.Variable | ir.Sensitivity) and not is_masked_whole(owner.type):
         return Computed(ir.Sensitivity(code, schema.is_masked(annotation)), annotation)
     return Computed(code, annotation)
 
@@ -170,7 +168,7 @@ def subscript(node: ast.Subscript, to: Translator) -> tuple[Operand, Operand]:
 # Targets
 
 
-def target(node: ast.expr, given: Expression, annotation: Annotation, to: Translator) -> Assignable:
+def target(node: ast.expr, given: tree.Expression, annotation: Annotation, to: Translator) -> tree.Assignable:
     """The target of an assignment that receives `given`, a value of the annotation's type."""
     match node:
         case ast.Name():
@@ -189,7 +187,7 @@ def target(node: ast.expr, given: Expression, annotation: Annotation, to: Transl
 
 
 def part_target(
-    node: ast.expr, owner: Operand, index: Operand | None, given: Expression, to: Translator
+    node: ast.expr, owner: Operand, index: Operand | None, given: tree.Expression, to: Translator
 ) -> tree.Item | tree.Attribute | tree.OwnAttribute:
     """An attribute or item as a target."""
     if isinstance(owner, Known):
@@ -237,7 +235,7 @@ def _is_initialized(node: ast.Attribute, to: Translator) -> bool:
     return True
 
 
-def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -> Variable:
+def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -> ir.Variable:
     """The variable of a name that is being assigned."""
     scope = to.context.scope.owner_of(name)
     if scope is None:
@@ -257,7 +255,7 @@ def assigned(name: str, annotation: Annotation, node: ast.AST, to: Translator) -
     return variable
 
 
-def declare(variable: Variable, annotation: Annotation, to: Translator, function: str = "") -> None:
+def declare(variable: ir.Variable, annotation: Annotation, to: Translator, function: str = "") -> None:
     """`function` has the variable. By default it is the helper that is being translated, if any."""
     variable.type, variable.is_annotated = annotation, True
     if schema.is_masked(annotation):
@@ -274,7 +272,7 @@ def one_meaning(name: str) -> str:
     )
 
 
-def loop_target(node: ast.expr, iterable: Operand, code: Expression, to: Translator) -> Assignable:
+def loop_target(node: ast.expr, iterable: Operand, code: tree.Expression, to: Translator) -> tree.Assignable:
     """The target of a `for`."""
     annotation = type_of(tables.as_value(iterable, node, to))
     hint = iterable.value if isinstance(iterable, Known) and isinstance(iterable.value, enum.EnumType) else None
@@ -282,7 +280,7 @@ def loop_target(node: ast.expr, iterable: Operand, code: Expression, to: Transla
     return to.pure(node, lambda: target(node, code, hint or element_of(annotation), to), message)
 
 
-def iterable_code(operand: Operand, node: ast.AST, to: Translator) -> Expression:
+def iterable_code(operand: Operand, node: ast.AST, to: Translator) -> tree.Expression:
     """Like `Translator.code`, where an enum class stands for its members, and a table of functions is a value."""
     if isinstance(operand, Known) and isinstance(operand.value, enum.EnumType):
         refuse_metaclass(operand.value, "__iter__", node, to)

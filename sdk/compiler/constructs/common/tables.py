@@ -11,7 +11,7 @@ from functools import partial
 from types import MappingProxyType
 from typing import Any, ClassVar, cast
 
-from konik.api.programs import tree
+from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.target import Feature
@@ -65,11 +65,8 @@ def _type_for(functions: dict[str, object], to: Translator) -> type:
 
 
 def _is_function(value: object) -> bool:
-    return isinstance(value, Task | Callee | Closure) or inspect.isfunction(value) or _is_plain_built_in(value)
-
-
-def _is_plain_built_in(value: object) -> bool:
-    return inspect.isbuiltin(value) and inspect.ismodule(value.__self__)
+    is_built_in = inspect.isbuiltin(value) and inspect.ismodule(value.__self__)
+    return isinstance(value, Task | Callee | Closure) or inspect.isfunction(value) or is_built_in
 
 
 def _leaves(value: Any, path: str) -> Iterator[tuple[str, object]]:
@@ -167,13 +164,13 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
         for each in (function, position):
             each.name, each.thread = to.local().name, None
         prelude = to.let(function, chosen.code), tree.AndOp([is_missing, arguments.code]), to.let(position, which)
-        return Computed(ir.last_of(*prelude, _expression(position, [each.code for _, each in branches], 0)), hint)
+        return Computed(ir.last_of(*prelude, _search(position, [each.code for _, each in branches], tree.Choose)), hint)
     result = to.temporary(hint)
     to.assign(function, chosen.code)
     to.emit(ir.If(is_missing, [*before, tree.Do(arguments.code)]))
     to.assign(position, which)
     blocks = [[*steps, tree.Assign(to.bind(result, each.code), each.code)] for steps, each in branches]
-    to.emit(*_statements(position, blocks, 0))
+    to.emit(*_search(position, blocks, lambda test, one, other: [ir.If(test, one, other)]))
     return Computed(result, hint)
 
 
@@ -186,16 +183,9 @@ def _arguments_alone(node: ast.Call, to: Translator) -> Operand:
     return Computed(tree.TupleDisplay([each.code for each in found if isinstance(each, Computed)]))
 
 
-def _expression(position: Expression, codes: Sequence[Expression], start: int) -> Expression:
+def _search(position: Expression, found: Sequence[walker.C], choose: Callable[..., walker.C], at: int = 0) -> walker.C:
     """A binary search, because a chain would exceed the nesting of a program."""
-    if (half := len(codes) // 2) == 0:
-        return codes[0]
-    lower, upper = _expression(position, codes[:half], start), _expression(position, codes[half:], start + half)
-    return tree.Choose(tree.Compare("<", position, start + half), lower, upper)
-
-
-def _statements(position: Expression, blocks: Sequence[ir.Block], start: int) -> ir.Block:
-    if (half := len(blocks) // 2) == 0:
-        return blocks[0]
-    lower, upper = _statements(position, blocks[:half], start), _statements(position, blocks[half:], start + half)
-    return [ir.If(tree.Compare("<", position, start + half), lower, upper)]
+    if (half := len(found) // 2) == 0:
+        return found[0]
+    lower, upper = _search(position, found[:half], choose, at), _search(position, found[half:], choose, at + half)
+    return choose(tree.Compare("<", position, at + half), lower, upper)

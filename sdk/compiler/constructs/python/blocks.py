@@ -25,7 +25,6 @@ from konik.sdk.compiler.translation.operands import Closure, Known
 from konik.sdk.compiler.translation.translator import Activation, Translator, expression, statement
 from konik.sdk.language import primitives
 from konik.sdk.language.limits import Limit
-from konik.sdk.language.primitives import Event, Request
 from konik.sdk.values.markers import marking_of
 from konik.sdk.values.typedefs import masks_result
 
@@ -108,8 +107,8 @@ def _(node: ast.FunctionDef | ast.AsyncFunctionDef, to: Translator) -> None:
     statements.bind_known(node.name, Known(Closure(node, to.context.scope)), node, to)
 
 
-def _is_event(value: object) -> TypeGuard[Event[Any]]:
-    return isinstance(value, Event)
+def _is_event(value: object) -> TypeGuard[primitives.Event[Any]]:
+    return isinstance(value, primitives.Event)
 
 
 def _pauses(call: ast.Call, to: Translator) -> bool:
@@ -137,7 +136,7 @@ def _interrupt(
     if any(each.external_event_def_id.name == event.name for each in to.interrupts):
         raise to.refuse(event_node, f"{event.name} already has a handler. Merge the two")
     waits.define(event, event_node, to)
-    replies, reply = isinstance(found.value, Request), getattr(event, "reply", NoneType)
+    replies, reply = isinstance(found.value, primitives.Request), getattr(event, "reply", NoneType)
     hints = names.nested_hints(node, to)
     taken, returned = hints.get(parameters[0]) if parameters else None, hints.get("return")
     if marking_of(taken) and not marking_of(event.content):
@@ -145,7 +144,7 @@ def _interrupt(
     if is_masked_whole(returned) and not is_masked_whole(reply):
         to.warn(node, f"the mask on the result of {node.name} has no effect. Put it on the reply of {event.name}")
     start = len(to.accesses)
-    with concurrency.new_thread(f"interrupt-{event.name}", to, is_handler=True) as thread:
+    with concurrency.new_thread(to, handler=f"interrupt-{event.name}") as thread:
         thread.rivals = [] if pauses else [thread]
         scope, body = functions.new_scope(context.scope.source, node, context.scope, thread), ir.Inlined()
         for content in map(scope.variable, parameters):

@@ -11,7 +11,6 @@ from typing import Any
 from uuid import UUID
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs.common import tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
@@ -31,7 +30,7 @@ from konik.sdk.resources import time_zones
 
 _CONVERSIONS = frozenset({"decimal.Decimal", "float", "int", "len", "str"})
 _STAYS_LAZY = frozenset({"enumerate", "filter", "iter", "map", "zip"})
-_STOPS_AT: dict[str, Callable[[Expression], Expression] | None] = {
+_STOPS_AT: dict[str, Callable[[tree.Expression], tree.Expression] | None] = {
     "any": lambda item: item,
     "all": lambda item: tree.UnaryOp("not", item),
     "next": None,
@@ -187,13 +186,13 @@ def _use_method(call: tree.MethodCall, of: Annotation, given: list[Operand], nod
         to.use(Operation.DEEP_COPY, node, owner.type)
 
 
-def _use_order(items: list[Annotation], named: Mapping[str, Expression], node: ast.Call, to: Translator) -> None:
+def _use_order(items: list[Annotation], named: Mapping[str, tree.Expression], node: ast.Call, to: Translator) -> None:
     to.use(Operation.ORDER, node, *(items if named.get("key") is None else [None]))
 
 
 def _arguments(
     name: str, node: ast.Call, before: list[Operand], to: Translator
-) -> tuple[list[Expression], list[Operand], list[Expression], dict[str, Expression]]:
+) -> tuple[list[tree.Expression], list[Operand], list[tree.Expression], dict[str, tree.Expression]]:
     """The code of the operands `before`, the arguments, and the code of the positional ones and of the keywords."""
     keywords = keywords_of(node, to)
     nodes = [each.value if isinstance(each, ast.Starred) else each for each in node.args]

@@ -16,7 +16,6 @@ from typing import Any
 from uuid import UUID
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_groups
 from konik.sdk.compiler.constructs.common import functions, names, tables
@@ -55,7 +54,6 @@ from konik.sdk.compiler.types import IMMUTABLE, class_of, hints_of, is_exception
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import primitives
 from konik.sdk.language.limits import Limit
-from konik.sdk.language.primitives import Callee, Event, WorkflowEvent
 from konik.sdk.language.tasks import Task
 from konik.sdk.values.records import is_record
 
@@ -175,11 +173,11 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         return _INTRINSICS[function](node, to)
     if isinstance(function, Hashable) and function in _INTRINSIC_METHODS:
         return _INTRINSIC_METHODS[function](receiver, node, to)
-    if isinstance(receiver, Callee) and function.__name__ == "options":
+    if isinstance(receiver, primitives.Callee) and function.__name__ == "options":
         return tasks.child_options(called, node, to)
     if tasks.is_task(called):
         return tasks.call_task(called, node, to)
-    if isinstance(called, Callee):
+    if isinstance(called, primitives.Callee):
         return declared_results.checked(tasks.call_child(called, node, to), called, node, to)
     if isinstance(called, Limit):
         return permits.call(called, node, to)
@@ -341,8 +339,8 @@ def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:
 
 def _getter(getter: Any, node: ast.Call, to: Translator) -> Operand:
     (item,) = _exactly(1, node, to)
-    found: list[Expression] = []
-    keys, first = getter.__reduce__()[1], list[Expression]()
+    found: list[tree.Expression] = []
+    keys, first = getter.__reduce__()[1], list[tree.Expression]()
     # A getter with several keys reads its argument several times, and Python evaluates it once.
     if len(keys) > 1 and isinstance(item, Computed) and not isinstance(item.code, ir.Variable):
         first.append(to.let(once := to.local(item.type), item.code))
@@ -409,11 +407,11 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     **{each: partial(semaphores.construct, each) for each in semaphores.CLASSES},
 }
 _INTRINSIC_METHODS: dict[object, Callable[[Any, ast.Call, Translator], Operand]] = {
-    Event[Any].wait: waits.wait_for_event,
-    Event[Any].collect: batches.collect,
-    Event[Any].send: sends.send,
-    Event[Any].interrupt: sends.interrupt,
+    primitives.Event[Any].wait: waits.wait_for_event,
+    primitives.Event[Any].collect: batches.collect,
+    primitives.Event[Any].send: sends.send,
+    primitives.Event[Any].interrupt: sends.interrupt,
     task_groups.TaskGroup.create_task: task_groups.TaskGroup.create_task,
-    WorkflowEvent[Any].throw: waits.throw,
+    primitives.WorkflowEvent[Any].throw: waits.throw,
     Task[Any].options: tasks.options,
 }

@@ -8,7 +8,6 @@ import typing
 from functools import cache
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.constructs.common.names import refuse_metaclass
 from konik.sdk.compiler.ir import call
@@ -18,7 +17,7 @@ from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.values.records import is_record
 from konik.sdk.values.schema import is_own_class
 
-_SAMPLES: dict[type, Expression] = {
+_SAMPLES: dict[type, tree.Expression] = {
     int: 0,
     float: 0.0,
     str: "",
@@ -42,7 +41,7 @@ def is_users_class(kind: object) -> typing.TypeGuard[type]:
     return isinstance(kind, type) and kind is not enum.Enum and (is_record(kind) or issubclass(kind, enum.Enum))
 
 
-def class_code(operand: Operand, node: ast.AST, to: Translator) -> Expression:
+def class_code(operand: Operand, node: ast.AST, to: Translator) -> tree.Expression:
     """Like `Translator.code`, where the operand may also be a class."""
     if isinstance(operand, Known) and isinstance(kind := operand.value, type):
         if is_users_class(kind) or issubclass(kind, BaseException):
@@ -66,7 +65,7 @@ def classes_in(operand: Operand, node: ast.AST, to: Translator) -> list[type]:
     return found
 
 
-def is_instance(code: Expression, classes: list[type], node: ast.AST, to: Translator) -> Computed:
+def is_instance(code: tree.Expression, classes: list[type], node: ast.AST, to: Translator) -> Computed:
     return Computed(tree.IsInstance(code, [_class_name(each, node, to) for each in classes]), bool)
 
 

@@ -18,14 +18,12 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.asyncio import awaitables
 from konik.sdk.compiler.constructs.common.names import iterable_code, loop_target
 from konik.sdk.compiler.constructs.steps import concurrency
-from konik.sdk.compiler.ir import Block
 from konik.sdk.compiler.source import bindings_of
-from konik.sdk.compiler.translation.operands import Computed, Known, Operand, Scope, type_of
+from konik.sdk.compiler.translation.operands import Computed, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import generic
 
-Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
 _CLASSES: dict[type, Any] = {ast.ListComp: list, ast.SetComp: set, ast.DictComp: dict, ast.GeneratorExp: list}
 
 
@@ -33,17 +31,17 @@ _CLASSES: dict[type, Any] = {ast.ListComp: list, ast.SetComp: set, ast.DictComp:
 class _Clause:
     """One `for` of a comprehension. Its iterable and each of its conditions come with their steps."""
 
-    steps: Block
+    steps: ir.Block
     iterable: Expression
     target: Assignable
-    conditions: list[tuple[Block, Expression]]
+    conditions: list[tuple[ir.Block, Expression]]
 
 
 @dataclass
 class _Parts:
     scope: Scope
     clauses: list[_Clause]
-    steps: Block
+    steps: ir.Block
     element: list[Expression]
     """The key and the value for a dict, otherwise one expression."""
     type: Any
@@ -60,7 +58,7 @@ class _Parts:
         element = tree.Pair(*self.element) if kind == "dict" else self.element[0]
         return Computed(tree.Comprehension(kind, element, clauses), self.type)
 
-    def as_loop(self, body: Block, to: Translator) -> Block:
+    def as_loop(self, body: ir.Block, to: Translator) -> ir.Block:
         """Loops that run `body` for each element."""
         to.store_locals(self.scope)
         block = [*self.steps, *body]
@@ -71,7 +69,7 @@ class _Parts:
         return block
 
 
-def _translate(node: Comprehension, to: Translator) -> _Parts:
+def _translate(node: concurrency.Comprehension, to: Translator) -> _Parts:
     outer = to.context.scope
     first = expression_or_generator(node.generators[0].iter, to)  # Python evaluates it in the enclosing scope
     bindings = bindings_of(each.target for each in node.generators)
@@ -116,7 +114,7 @@ def expression_or_generator(node: ast.expr, to: Translator) -> Operand:
     return _collect(node, "generator", to) if isinstance(node, ast.GeneratorExp) else expression(node, to)
 
 
-def _collect(node: Comprehension, kind: str, to: Translator, is_exhausted: bool = False) -> Operand:
+def _collect(node: concurrency.Comprehension, kind: str, to: Translator, is_exhausted: bool = False) -> Operand:
     if concurrency.is_parallel(node.generators[0].iter, to):
         return concurrency.parallel_comprehension(node, kind, to)
     parts = _translate(node, to)
@@ -132,7 +130,7 @@ def _collect(node: Comprehension, kind: str, to: Translator, is_exhausted: bool 
     to.call_flows.on_mutation(result, parts.element, to.context.regions)
     if kind == "dict":
         key = to.temporary()
-        add: Block = [tree.Assign(key, parts.element[0]), tree.Assign(tree.Item(result, key), parts.element[1])]
+        add: ir.Block = [tree.Assign(key, parts.element[0]), tree.Assign(tree.Item(result, key), parts.element[1])]
     else:
         add = [tree.Do(ir.method(result, "add" if kind == "set" else "append", *parts.element))]
     add += awaitables.after_listing(node.elt, result, to) if isinstance(node, ast.ListComp) else []
@@ -159,10 +157,11 @@ def before_arguments(
     with to.collecting() as steps:
         others = to.operands(nodes[1:], translate)
     to.emit(*block[:-1])
-    is_changed = not all(map(_is_inert, others)) and to.may_mutate(block)
+    active = [x.code for x in others if isinstance(x, Computed) and x.make is None and not ir.is_lambda(x.code)]
+    may_raise = not all(isinstance(each, ir.Variable | ir.Sensitivity) for each in active)
     # Here the order can be observed. Python takes the generator's iterator, evaluates the others, and then runs the
     # loop.
-    if steps or to.has_effects(*others) or is_changed or any(map(_may_raise, others)):
+    if steps or to.has_effects(*others) or may_raise or (active and to.may_mutate(block)):
         loop.iterable = to.code(to.save(Computed(ir.call("iter", loop.iterable))), nodes[0])
         to.emit(*steps)
         others = list(map(to.save, others))
@@ -175,16 +174,7 @@ def _is_collected(code: Expression) -> bool:
     return isinstance(code, ir.Variable) or (isinstance(code, tree.BuiltInCall) and code.name == "iter")
 
 
-def _is_inert(operand: Operand) -> bool:
-    return isinstance(operand, Known) or operand.make is not None or ir.is_lambda(operand.code)
-
-
-def _may_raise(operand: Operand) -> bool:
-    is_name = isinstance(operand, Computed) and isinstance(operand.code, ir.Variable | ir.Sensitivity)
-    return not is_name and not _is_inert(operand)
-
-
-def feed(block: Block, collected: Expression, receiver: Expression, method: str) -> bool:
+def feed(block: ir.Block, collected: Expression, receiver: Expression, method: str) -> bool:
     """Makes the loop that collects a generator call the method with each item instead. False if it has no loop."""
     for body in (inner for each in ir.statements_in(block) for inner in ir.blocks_of(each)):
         match body:

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from contextlib import nullcontext
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import Arguments
 from konik.sdk.compiler.constructs.python import classes, initializers, members
@@ -47,7 +46,7 @@ def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to
     return Computed(tree.NewException(to.class_id(kind, node), [to.code(each, node) for each in given]), kind)
 
 
-def _instance(operand: Operand, node: ast.expr, to: Translator) -> Expression:
+def _instance(operand: Operand, node: ast.expr, to: Translator) -> tree.Expression:
     """`raise ValueError` raises an instance."""
     if isinstance(operand, Known) and isinstance(operand.value, type) and issubclass(operand.value, BaseException):
         return construct(operand.value, Arguments([], {}), node, to).code

@@ -6,7 +6,6 @@ import types
 from typing import Any
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of
 from konik.sdk.compiler.constructs.common.functions import call_function, is_users
@@ -57,7 +56,7 @@ def construct(kind: type[BaseException], arguments: Arguments, node: ast.AST, to
     initializer = own_initializer(kind)
     assert initializer is not None
     to.module.initializers |= {vars(base)["__init__"]: base for base in _initializers(kind)}
-    error, first = to.local(kind), list[Expression]()
+    error, first = to.local(kind), list[tree.Expression]()
 
     def once(operand: Operand) -> Operand:
         if not isinstance(operand, Computed):

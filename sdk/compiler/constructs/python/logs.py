@@ -13,7 +13,6 @@ from pathlib import PurePath
 from typing import Any, cast
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, saved
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
@@ -209,11 +208,11 @@ def _entries(keywords: Keywords, node: ast.AST, to: Translator) -> list[tree.Pai
     return entries
 
 
-def _unpacked(fields: Expression) -> tree.Pair:
+def _unpacked(fields: tree.Expression) -> tree.Pair:
     return tree.Pair(tree.Star(fields), None)
 
 
-def _field(operand: Operand, node: ast.AST, to: Translator) -> Expression:
+def _field(operand: Operand, node: ast.AST, to: Translator) -> tree.Expression:
     if isinstance(operand, Known) and isinstance(operand.value, PurePath):
         return str(operand.value)
     if isinstance(operand, Known) and not to.module.is_data(operand.value):
@@ -289,8 +288,8 @@ def _write(
         parts, tree.TupleDisplay([ir.call("str", message), *values, *([tree.DictDisplay(entries)] if entries else [])])
     )
     template, fields = tree.Item(parts, 0), tree.Item(parts, -1)
-    rest: Expression = tree.Item(parts, tree.SliceIndex(1, -1 if entries else None, None))
-    texts: list[Expression] = [template]
+    rest: tree.Expression = tree.Item(parts, tree.SliceIndex(1, -1 if entries else None, None))
+    texts: list[tree.Expression] = [template]
     if braces is not None and (values or braces):
         named = {name: tree.Item(fields, name) for name in braces}
         texts.insert(0, tree.MethodCall(template, "format", [tree.Star(rest)], named))
@@ -310,7 +309,7 @@ def _write(
 _LISTER = "%log fields"
 
 
-def _listed(fields: Expression, to: Translator) -> Expression:
+def _listed(fields: tree.Expression, to: Translator) -> tree.Expression:
     """The text ` name=value` for each field. A value that a run cannot print, such as a sealed one, shows as `…`."""
     given, text, name = (ir.Variable(each, None) for each in ("fields", "text", "name"))
 

@@ -14,7 +14,6 @@ from types import DynamicClassAttribute, FunctionType
 from typing import Any
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.checks.class_options import FURTHER_OPERATORS, OPERATORS
 from konik.sdk.compiler.constructs.common.functions import function_id, is_users
@@ -232,7 +231,7 @@ def _enum_property(kind: type[enum.Enum], name: str, getter: Any, to: Translator
     return _getter(kind, name, tree.Item(table, tree.Attribute(Variable("self", None, kind), "name")), to)
 
 
-def _constant(kind: type, name: str, value: object, to: Translator) -> Expression:
+def _constant(kind: type, name: str, value: object, to: Translator) -> tree.Expression:
     try:
         return to.module.constant(value)
     except NotData as error:
@@ -242,7 +241,7 @@ def _constant(kind: type, name: str, value: object, to: Translator) -> Expressio
         ) from None
 
 
-def _getter(kind: type, name: str, result: Expression, to: Translator) -> str:
+def _getter(kind: type, name: str, result: tree.Expression, to: Translator) -> str:
     return to.module.add_function(f"{kind.__name__}.{name}", ["self"], tree.Return(result))
 
 

@@ -12,7 +12,6 @@ from itertools import accumulate, pairwise
 from typing import Any
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
 from konik.sdk.compiler.constructs.common import tables
@@ -194,7 +193,7 @@ def _formatted(node: ast.JoinedStr, operands: list[Any]) -> str:
     return text
 
 
-def _printable(operand: Operand, node: ast.FormattedValue, to: Translator) -> Expression:
+def _printable(operand: Operand, node: ast.FormattedValue, to: Translator) -> tree.Expression:
     """An object of the module that a run cannot hold, such as a path, can still be part of a string."""
     is_plain = node.conversion == -1 and node.format_spec is None
     if isinstance(operand, Known) and is_plain and not callable(operand.value) and not to.module.is_data(operand.value):
@@ -264,7 +263,7 @@ def _(node: ast.UnaryOp, to: Translator) -> Operand:
 # Conditions
 
 
-def truth(operand: Operand, node: ast.AST, to: Translator) -> Expression:
+def truth(operand: Operand, node: ast.AST, to: Translator) -> tree.Expression:
     """An expression that is true if the operand is. Here it may also be an object that a run cannot hold."""
     is_static = isinstance(operand, Known) and not to.module.is_data(operand.value)
     return to.is_true(operand, node) if isinstance(operand, Known) and is_static else to.code(operand, node)
@@ -313,7 +312,7 @@ def _comparison(left: Operand, op: ast.cmpop, right: Operand, node: ast.Compare,
 
 
 def use_comparison(
-    symbol: str, types: tuple[Annotation, Annotation], codes: list[Expression], node: ast.AST, to: Translator
+    symbol: str, types: tuple[Annotation, Annotation], codes: list[tree.Expression], node: ast.AST, to: Translator
 ) -> None:
     if symbol.endswith("in"):
         container = class_of(types[1])

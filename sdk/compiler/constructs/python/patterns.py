@@ -5,11 +5,9 @@ from collections.abc import Sequence
 from functools import partial
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import names
 from konik.sdk.compiler.constructs.python import classes, operators, sequences
-from konik.sdk.compiler.ir import Block
 from konik.sdk.compiler.source import bindings_of, reads
 from konik.sdk.compiler.translation.operands import Computed, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression, statement
@@ -30,7 +28,7 @@ def _(node: ast.Match, to: Translator) -> None:
             conditions = [partial(_as_operand, subject, case.pattern, to)]
             conditions += [partial(expression, case.guard, to)] if case.guard else []
             test = to.code(operators.short_circuit("and", conditions, case.pattern, to), node)
-            otherwise: Block = []
+            otherwise: ir.Block = []
             to.emit(ir.If(test, to.nested(case.body), otherwise))
         rest = otherwise
 
@@ -69,7 +67,7 @@ def _is_read_elsewhere(variable: ir.Variable, to: Translator) -> bool:
     return False
 
 
-def _matches(subject: Computed, pattern: ast.pattern, to: Translator) -> Expression:
+def _matches(subject: Computed, pattern: ast.pattern, to: Translator) -> tree.Expression:
     match pattern:
         case ast.MatchValue():
             value = expression(pattern.value, to)
@@ -93,18 +91,15 @@ def _matches(subject: Computed, pattern: ast.pattern, to: Translator) -> Express
             return _instance(subject, pattern, to)
 
 
-def _capture(name: str | None, value: Computed, node: ast.AST, to: Translator) -> Expression:
+def _capture(name: str | None, value: Computed, node: ast.AST, to: Translator) -> tree.Expression:
     """Binds the name. The result is true whatever the value is, because a tuple with an item is true."""
     return True if name is None else tree.TupleDisplay([to.let(names.assigned(name, value.type, node, to), value.code)])
 
 
-def _sequence(subject: Computed, patterns: Sequence[ast.pattern], to: Translator) -> Expression:
+def _sequence(subject: Computed, patterns: Sequence[ast.pattern], to: Translator) -> tree.Expression:
     star = next((index for index, each in enumerate(patterns) if isinstance(each, ast.MatchStar)), None)
-    tests: list[Expression] = [sequences.is_sequence(subject.code)]
-    length = ir.call("len", subject.code)
-    tests.append(
-        tree.Compare("==", length, len(patterns)) if star is None else tree.Compare(">=", length, len(patterns) - 1)
-    )
+    symbol, count = ("==", len(patterns)) if star is None else (">=", len(patterns) - 1)
+    tests = [sequences.is_sequence(subject.code), tree.Compare(symbol, ir.call("len", subject.code), count)]
     for index, each in enumerate(patterns):
         if isinstance(each, ast.MatchStar):
             # A star at the end would give the stop index 0, which means an empty slice and not the rest.
@@ -116,9 +111,9 @@ def _sequence(subject: Computed, patterns: Sequence[ast.pattern], to: Translator
     return tree.AndOp(tests)
 
 
-def _mapping(subject: Computed, pattern: ast.MatchMapping, to: Translator) -> Expression:
+def _mapping(subject: Computed, pattern: ast.MatchMapping, to: Translator) -> tree.Expression:
     keys = [to.value(each) for each in pattern.keys]
-    tests: list[Expression] = [tree.IsInstance(subject.code, ["dict"])]
+    tests: list[tree.Expression] = [tree.IsInstance(subject.code, ["dict"])]
     tests += [tree.Compare("in", key, subject.code) for key in keys]
     for key, each in zip(keys, pattern.patterns, strict=True):
         tests.append(_matches(Computed(tree.Item(subject.code, key), item_of(subject.type, None)), each, to))
@@ -130,7 +125,7 @@ def _mapping(subject: Computed, pattern: ast.MatchMapping, to: Translator) -> Ex
     return tree.AndOp(tests)
 
 
-def _instance(subject: Computed, pattern: ast.MatchClass, to: Translator) -> Expression:
+def _instance(subject: Computed, pattern: ast.MatchClass, to: Translator) -> tree.Expression:
     kinds = classes.classes_in(expression(pattern.cls, to), pattern.cls, to)
     if len(kinds) != 1:
         raise to.refuse(pattern.cls, "a class pattern names one class. Join several patterns with `|`")

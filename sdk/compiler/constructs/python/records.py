@@ -107,11 +107,9 @@ def check_envelopes(kind: type, given: Mapping[str, Operand], node: ast.AST, to:
         if name in given:
             if (problem := mismatch(type_of(given[name]), field.type)) is not None:
                 raise to.refuse(node, f"{kind.__name__}.{name} {problem}")
-        elif (
-            schema.has_sealed_default(field)
-            or field.default is not MISSING
-            and schema.has_content(field.default, field.type)
-        ):
+            continue
+        has_content = field.default is not MISSING and schema.has_content(field.default, field.type)
+        if has_content or schema.has_sealed_default(field):
             raise to.refuse(
                 node,
                 f"{kind.__name__}.{name} is Stored or Sealed, and a workflow cannot store or seal its default. Pass "
@@ -221,9 +219,8 @@ def _add_validators(kind: Any, given: list[str], node: ast.AST, to: Translator) 
     error_class = to.class_id(sys.modules["pydantic"].ValidationError, node)
     invalid = tree.RaiseError(tree.NewException(error_class, [f"1 validation error for {kind.__name__}"]))
     restored = tree.Assign(made, tree.Restore(to.class_id(kind, node), fields, True))
-    body = ir.Try(
-        [restored, *checks, tree.Return(made)], [ir.Handler(["ValueError", "AssertionError"], None, [invalid])]
-    )
+    handler = ir.Handler(["ValueError", "AssertionError"], None, [invalid])
+    body = ir.Try([restored, *checks, tree.Return(made)], [handler])
     return to.module.add_function(f"{kind.__name__}.validators", ["given"], body)
 
 

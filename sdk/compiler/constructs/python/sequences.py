@@ -7,7 +7,6 @@ language version, so the patterns are widened once the whole workflow is transla
 from dataclasses import dataclass
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.translation.translator import Translator
 
@@ -16,15 +15,15 @@ _DEQUE = "collections.deque"
 
 @dataclass
 class _Widenable(ir.Wrapper):
-    with_deques: Expression
+    with_deques: tree.Expression
 
 
-def is_sequence(subject: Expression) -> Expression:
+def is_sequence(subject: tree.Expression) -> tree.Expression:
     classes = "list", "tuple", "range"
     return _Widenable(tree.IsInstance(subject, classes), tree.IsInstance(subject, (*classes, _DEQUE)))
 
 
-def sliced(subject: Expression, bounds: tree.SliceIndex) -> Expression:
+def sliced(subject: tree.Expression, bounds: tree.SliceIndex) -> tree.Expression:
     """The items for a starred name. A deque has no slices."""
     return _Widenable(tree.Item(subject, bounds), tree.Item(ir.call("list", subject), bounds))
 

@@ -3,7 +3,6 @@
 import ast
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Assignable, Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.shared_state import sharing
 from konik.sdk.compiler.constructs.common import names
@@ -55,8 +54,8 @@ def store(node: ast.expr, operand: Operand, value: ast.AST, to: Translator) -> N
 
 
 def _target(
-    node: ast.expr, given: Expression, annotation: Annotation, to: Translator
-) -> tuple[ir.Block, Assignable, ir.Block]:
+    node: ast.expr, given: tree.Expression, annotation: Annotation, to: Translator
+) -> tuple[ir.Block, tree.Assignable, ir.Block]:
     """A target, between the statements before and after its assignment.
 
     Python unpacks a value first, and then assigns its parts from left to right. If one of their targets has a step,
@@ -116,7 +115,7 @@ def _(node: ast.AugAssign, to: Translator) -> None:
     with to.collecting() as steps:
         added = expression(node.value, to)
     value, has_step, first_access = to.code(added, node.value), to.steps > steps_before, len(to.accesses)
-    target: Assignable
+    target: tree.Assignable
     if isinstance(node.target, ast.Name):
         before = expression(node.target, to)
     else:
@@ -138,7 +137,7 @@ def _(node: ast.AugAssign, to: Translator) -> None:
     to.emit(tree.Assign(target, code))  # pyright: ignore[reportPossiblyUnboundVariable]
 
 
-def _part(node: ast.expr, value: Expression, to: Translator) -> tuple[Assignable, Operand]:
+def _part(node: ast.expr, value: tree.Expression, to: Translator) -> tuple[tree.Assignable, Operand]:
     """An attribute or item as a target, and its current value."""
     if isinstance(node, ast.Attribute):
         owner = to.save(expression(node.value, to))

@@ -5,7 +5,6 @@ import inspect
 from typing import Any
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import config_of, differences
 from konik.sdk.compiler.constructs.common.arguments import Arguments
@@ -71,7 +70,7 @@ def _record(kind: type, positional: list[Operand], entries: list[tree.Pair], nod
     return Computed(ir.last_of(*first, to.code(made, node)), kind)
 
 
-def _model(kind: Any, keywords: Expression, node: ast.Call, to: Translator) -> Operand:
+def _model(kind: Any, keywords: tree.Expression, node: ast.Call, to: Translator) -> Operand:
     record = record_of(kind)
     causes = [each.cause for each in differences(kind) if Operation.CONSTRUCTION in each.operations]
     causes += [record.validator] if record.validator else []

@@ -15,12 +15,10 @@ from datetime import timedelta
 from typing import Any
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, saved
 from konik.sdk.compiler.constructs.steps import waits
 from konik.sdk.compiler.constructs.steps.deadlines import due
-from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, is_none
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import generic
@@ -65,11 +63,11 @@ def collect(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     return Computed(batch, generic(list, event.content))
 
 
-def _due(time: Operand, node: ast.AST, to: Translator) -> Expression:
+def _due(time: Operand, node: ast.AST, to: Translator) -> tree.Expression:
     return None if is_none(time) else due(time, node, to)
 
 
-def _shorten(time: Variable, other: Variable | None, to: Translator) -> None:
+def _shorten(time: ir.Variable, other: ir.Variable | None, to: Translator) -> None:
     """Sets `time` to the earlier of the two. Either may hold None."""
     if other is not None:
         is_later = tree.OrOp([tree.Compare("is", time, None), tree.AndOp([other, tree.Compare(">", time, other)])])

@@ -14,7 +14,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.constructs.common import fuel, names, tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
@@ -77,7 +76,7 @@ class Binder:
     def values(self) -> list[Computed]:
         return [value for _, value in self._values]
 
-    def restore(self, codes: Sequence[Expression]) -> None:
+    def restore(self, codes: Sequence[tree.Expression]) -> None:
         """Takes the `values` from these expressions, in the branch.
 
         Masks flow past the expressions, so that one masked argument does not mask all others.
@@ -269,10 +268,8 @@ def active_parts(coroutine: ast.expr, to: Translator) -> Iterator[ast.expr]:
                     yield from active_parts(argument, to)
                 elif not is_inert(argument, to):
                     yield argument
-        case _ if not is_inert(coroutine, to):
-            yield coroutine
         case _:
-            pass
+            yield from () if is_inert(coroutine, to) else [coroutine]
 
 
 def active_parts_of_item(node: ast.ListComp | ast.GeneratorExp, to: Translator) -> list[ast.expr]:

@@ -17,10 +17,8 @@ from itertools import chain, count, repeat
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.steps import tasks
-from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.translation.module import unique
 from konik.sdk.compiler.translation.operands import NONE, Known, Operand
 from konik.sdk.compiler.translation.translator import Translator
@@ -50,24 +48,24 @@ class _Compensation:
         return task.name, timing, task.queue, task.permits, blank.queue, blank.permits, locks
 
 
-def _computed_options(configured: tasks.Configured, locks: _Blocks) -> list[Expression]:
+def _computed_options(configured: tasks.Configured, locks: _Blocks) -> list[tree.Expression]:
     """Returns the queue and the options of permits, as far as they are not literals."""
     asked = [*configured.permits, *(each for block in locks for each in block)]
     codes = [configured.queue, *(code for each in asked for _, code in each.options)]
     return [code for code in codes if not ir.is_literal(code)]
 
 
-def _with_options(configured: tasks.Configured, codes: Iterator[Expression]) -> tasks.Configured:
+def _with_options(configured: tasks.Configured, codes: Iterator[tree.Expression]) -> tasks.Configured:
     """Replaces the call's own `_computed_options`."""
     queue = _replaced(configured.queue, codes)
     return replace(configured, queue=queue, permits=_with_codes(configured.permits, codes))
 
 
-def _with_codes(asked: Iterable[ir.Permit], codes: Iterator[Expression]) -> tuple[ir.Permit, ...]:
+def _with_codes(asked: Iterable[ir.Permit], codes: Iterator[tree.Expression]) -> tuple[ir.Permit, ...]:
     return tuple(ir.Permit(x.limit, tuple((name, _replaced(code, codes)) for name, code in x.options)) for x in asked)
 
 
-def _replaced(code: Expression, codes: Iterator[Expression]) -> Expression:
+def _replaced(code: tree.Expression, codes: Iterator[tree.Expression]) -> tree.Expression:
     return code if ir.is_literal(code) else next(codes)
 
 
@@ -95,15 +93,9 @@ def undo(node: ast.Call, to: Translator) -> Operand:
 
 def _locks(blocks: Iterable[Iterable[ir.Permit]], to: Translator) -> _Blocks:
     """Returns the locks of the blocks that have any, with their keys and no other options."""
-    found = (
-        tuple(
-            ir.Permit(each.limit, tuple(option for option in each.options if option[0] == "key"))
-            for each in block
-            if is_lock(to.definitions.limits[each.limit].settings)
-        )
-        for block in blocks
-    )
-    return tuple(filter(None, found))
+    locks = ([each for each in block if is_lock(to.definitions.limits[each.limit].settings)] for block in blocks)
+    keyed = ([ir.Permit(x.limit, tuple(it for it in x.options if it[0] == "key")) for x in block] for block in locks)
+    return tuple(tuple(block) for block in keyed if block)
 
 
 def _under_locks(configured: tasks.Configured, node: ast.AST, to: Translator) -> tuple[tasks.Configured, _Blocks]:
@@ -123,18 +115,18 @@ def _under_locks(configured: tasks.Configured, node: ast.AST, to: Translator) ->
     return replace(configured, task=task, permits=tuple(asked)), tuple(filter(None, blocks))
 
 
-def _owner(thread: Thread) -> Thread:
+def _owner(thread: ir.Thread) -> ir.Thread:
     """An interrupt handler pushes onto the workflow's stack, because its failure is the workflow's."""
     return thread.parent if thread.is_handler and thread.parent else thread
 
 
-def _stack(thread: Thread) -> Variable:
+def _stack(thread: ir.Thread) -> ir.Variable:
     if thread.undo_stack is None:
-        thread.undo_stack = Variable(f"%undo-{thread.name}", thread)
+        thread.undo_stack = ir.Variable(f"%undo-{thread.name}", thread)
     return thread.undo_stack
 
 
-def _register(compensation: _Compensation, thread: Thread) -> str:
+def _register(compensation: _Compensation, thread: ir.Thread) -> str:
     """Gives the call's key. The thread and its ancestors may all have to run it."""
     lineage = [thread]
     while lineage[-1].parent is not None:
@@ -150,12 +142,12 @@ def _register(compensation: _Compensation, thread: Thread) -> str:
     return key
 
 
-def guard(thread: Thread, exit: ir.Step, to: Translator) -> None:
+def guard(thread: ir.Thread, exit: ir.Step, to: Translator) -> None:
     """Ends the thread's body with `exit`, and adds the unwinding if it can have compensations."""
     if not thread.compensations:
         thread.body.append(exit)
         return
-    stack, error = _stack(thread), Variable(f"%failure-{thread.name}", thread)
+    stack, error = _stack(thread), ir.Variable(f"%failure-{thread.name}", thread)
     body = list(thread.body)
     if thread.parent is not None:
         above = _stack(_owner(thread.parent))
@@ -166,8 +158,8 @@ def guard(thread: Thread, exit: ir.Step, to: Translator) -> None:
     thread.body = [tree.Assign(stack, tree.ListDisplay([])), ir.Try([*body, exit], [handler])]
 
 
-def _unwinding(thread: Thread, stack: Variable, to: Translator) -> ir.While:
-    entry = to.bind(Variable(f"%compensation-{thread.name}", thread), stack)
+def _unwinding(thread: ir.Thread, stack: ir.Variable, to: Translator) -> ir.While:
+    entry = to.bind(ir.Variable(f"%compensation-{thread.name}", thread), stack)
     calls: ir.Block = []
     *_, last = thread.compensations
     # The context is that of the group, whose locks the threads above hold while this one compensates.
@@ -178,7 +170,7 @@ def _unwinding(thread: Thread, stack: Variable, to: Translator) -> ir.While:
             None if code is None else tree.Item(entry, at) for at, code in ((1, given.retries), (2, given.timeout))
         )
         items = (tree.Item(entry, at) for at in count(_FIRST_ARGUMENT))
-        arguments: list[Expression] = [next(items) for _ in each.call.arguments]
+        arguments: list[tree.Expression] = [next(items) for _ in each.call.arguments]
         call = tasks.TaskCall(_with_options(replace(given, retries=retries, timeout=timeout), items), arguments)
         locks = tuple(_with_codes(block, items) for block in each.locks)[inherited:]
         with to.collecting(thread=thread, is_shielded=True, deadline=None, blocks=locks) as block:

@@ -21,25 +21,27 @@ from konik.sdk.compiler.constructs.steps import bound_calls, compensation
 from konik.sdk.compiler.constructs.steps.asyncio_waits import after_waiters
 from konik.sdk.compiler.constructs.steps.deadlines import awaited
 from konik.sdk.compiler.earlier.call_lists import CallList
-from konik.sdk.compiler.ir import Thread, Variable
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.types import class_of, common, generic
 from konik.sdk.language import primitives
 
+Comprehension = ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp
+_Outcome = Callable[[ast.expr], Operand]
 _LOOP_SIGNATURE = Signature(
     [Parameter("items", Parameter.POSITIONAL_ONLY), Parameter("limit", Parameter.KEYWORD_ONLY, default=None)]
 )
 
 
 @contextmanager
-def new_thread(name: str, to: Translator, is_handler: bool = False) -> Generator[Thread]:
+def new_thread(to: Translator, handler: str = "") -> Generator[ir.Thread]:
     """Translates into a child of the current thread. Its failures and time limits are the business of the parent."""
-    thread = Thread(name, to.require_thread(), is_handler=is_handler)
+    name = handler or f"parallel-{sum(each.name.startswith('parallel-') for each in to.threads) + 1}"
+    thread = ir.Thread(name, to.require_thread(), is_handler=bool(handler))
     to.threads.append(thread)
     changes = {"can_return": False, "in_loop": False, "item": None, "deadline": None, "is_shielded": False}
-    blocks = {"blocks": (), "outer_blocks": () if is_handler else (*to.context.outer_blocks, *to.context.blocks)}
+    blocks = {"blocks": (), "outer_blocks": () if handler else (*to.context.outer_blocks, *to.context.blocks)}
     with to.within(thread=thread, block=thread.body, is_conditional=True, cancellations=(), **blocks, **changes):
         to.announce()
         yield thread
@@ -53,10 +55,6 @@ def exit_step(to: Translator) -> ir.Step:
     return ir.Step(f"{to.steps}-exit-EXIT", Node(exit=ExitNode()))
 
 
-def next_name(to: Translator) -> str:
-    return f"parallel-{sum(each.name.startswith('parallel-') for each in to.threads) + 1}"
-
-
 # A fixed number of branches
 
 
@@ -66,46 +64,40 @@ def group_step(threads: Sequence[str], label: str, node: ast.AST, to: Translator
     return to.step(label, group, node)
 
 
-def _branches(bodies: Sequence[Callable[[], None]], to: Translator) -> tuple[list[str], list[sharing.Branch]]:
-    """Translates each body into a thread. Returns their names, and what they share."""
-    threads, branches = list[str](), list[sharing.Branch]()
-    for body in bodies:
-        start = len(to.accesses)
-        with new_thread(next_name(to), to) as thread:
-            body()
-        threads.append(thread.name)
-        branches.append(sharing.Branch(thread, sharing.accesses_since(start, thread, to)))
-    return threads, branches
+@contextmanager
+def branch(branches: list[sharing.Branch], to: Translator, items: ir.Variable | None = None) -> Generator[ir.Thread]:
+    """Translates into a new thread, and adds it to the branches. With `items`, it runs once for each of those."""
+    start = len(to.accesses)
+    with new_thread(to) as thread:
+        yield thread
+    accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not items]
+    branches.append(sharing.Branch(thread, accesses, is_repeated=items is not None))
 
 
 def parallel_block(call: ast.Call, body: Sequence[ast.stmt], to: Translator) -> None:
     """`with parallel():` runs each statement in a thread."""
     if call.args or call.keywords:
         raise to.refuse(call, "`with parallel():` takes no arguments. For items, write `for item in parallel(items):`")
-    threads, branches = _branches([partial(to.statements, [each]) for each in body], to)
+    branches: list[sharing.Branch] = []
+    for each in body:
+        with branch(branches, to):
+            to.statements([each])
     sharing.refuse_sequences(body, branches, sharing.check(branches, to))
-    group_step(threads, "parallel", call, to)
+    group_step([each.thread.name for each in branches], "parallel", call, to)
 
 
 def valued_branches(
-    values: Sequence[Callable[[], Operand]],
-    label: str,
-    node: ast.AST,
-    to: Translator,
-    *,
-    is_asyncio: bool = False,
-) -> tuple[ir.Step, list[Variable]]:
+    values: Sequence[Callable[[], Operand]], label: str, node: ast.AST, to: Translator, *, is_asyncio: bool = False
+) -> tuple[ir.Step, list[ir.Variable]]:
     """Branches that each store a value in the parent thread."""
-    results = [to.temporary() for _ in values]
-
-    def branch(result: Variable, value: Callable[[], Operand]) -> None:
-        to.assign(result, to.code(found := value(), node))
-        result.type = type_of(found)
-
-    threads, branches = _branches([partial(branch, *each) for each in zip(results, values, strict=True)], to)
+    results, branches = [to.temporary() for _ in values], list[sharing.Branch]()
+    for result, value in zip(results, values, strict=True):
+        with branch(branches, to):
+            to.assign(result, to.code(found := value(), node))
+            result.type = type_of(found)
     sharing.check(branches, to, is_asyncio=is_asyncio)
     with after_waiters(node, to, is_asyncio=is_asyncio):
-        return group_step(threads, label, node, to), results
+        return group_step([each.thread.name for each in branches], label, node, to), results
 
 
 def gather(node: ast.Call, to: Translator) -> Operand:
@@ -128,14 +120,12 @@ def gather(node: ast.Call, to: Translator) -> Operand:
             return Computed(tree.ListDisplay([]), list)
         case [ast.Starred(value=ast.Name() as name)] if isinstance(stored := to.object_at(name), CallList):
             with stored.as_comprehension(to) as each:
-                items = each.generators[0].iter
-                return _collect(each, items, None, lambda: [outcome(each.elt)], "list", to, is_asyncio=True)
+                return _gather_each(each, outcome, to)
         case [ast.Starred(value=ast.ListComp() | ast.GeneratorExp() as each)]:
             if not bound_calls.active_parts_of_item(each, to):
-                items = each.generators[0].iter
-                return _collect(each, items, None, lambda: [outcome(each.elt)], "list", to, is_asyncio=True)
+                return _gather_each(each, outcome, to)
         case [ast.Starred(value=bound_calls.Name() as values)]:
-            return _gather_values(values, outcome, to)
+            return _gather_each(_over(values, f"%call-{len(to.threads)}"), outcome, to)
         case [bound_calls.Calls()]:
             pass
         case given if any(isinstance(each, ast.Starred | bound_calls.Calls) for each in given):
@@ -159,33 +149,32 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     return found
 
 
-def _gather_values(values: ast.expr, outcome: Callable[[ast.expr], Operand], to: Translator) -> Operand:
-    name = f"%call-{len(to.threads)}"
-    call, target = (ast.copy_location(ast.Name(name, each), values) for each in (ast.Load(), ast.Store()))
-    comprehension = ast.copy_location(ast.ListComp(call, [ast.comprehension(target, values, [], 0)]), values)
-    return _collect(comprehension, values, None, lambda: [outcome(call)], "list", to, is_asyncio=True)
+def _gather_each(calls: ast.ListComp | ast.GeneratorExp, outcome: _Outcome, to: Translator) -> Operand:
+    return _collect(calls, calls.generators[0].iter, None, lambda: [outcome(calls.elt)], "list", to, is_asyncio=True)
 
 
-def _gather_items(calls: bound_calls.Calls, outcome: Callable[[ast.expr], Operand], to: Translator) -> Operand:
+def _over(items: ast.expr, name: str, *, skips_none: bool = False) -> ast.ListComp:
+    """Returns `[name for name in items]`."""
+    item = ast.Name(name, ast.Load())
+    tests: list[ast.expr] = [ast.Compare(item, [ast.IsNot()], [ast.Constant(None)])] if skips_none else []
+    found = ast.ListComp(item, [ast.comprehension(ast.Name(name, ast.Store()), items, tests, 0)])
+    return ast.fix_missing_locations(ast.copy_location(found, items))
+
+
+def _gather_items(calls: bound_calls.Calls, outcome: _Outcome, to: Translator) -> Operand:
     """An item that a condition has left out still has a thread, so that the runs of earlier releases can move."""
-    row, target = (
-        ast.copy_location(ast.Name(f"%row-{len(to.threads)}", each), calls) for each in (ast.Load(), ast.Store())
-    )
-    is_kept = ast.copy_location(ast.Compare(row, [ast.IsNot()], [ast.copy_location(ast.Constant(None), row)]), row)
-    clause = ast.comprehension(target, calls.rows, [is_kept] if calls.has_gaps else [], 0)
 
-    def element() -> list[Operand]:
+    def of_row(row: ast.expr) -> Operand:
         to.context.scope.bindings.update(calls.binder.own)
         calls.binder.restore([tree.Item(to.value(column), to.value(row)) for column in calls.columns])
-        return [outcome(calls.call)]
+        return outcome(calls.call)
 
-    comprehension = ast.copy_location(ast.ListComp(calls.call, [clause]), calls)
     for name, stand_in in calls.last_values.items():
         variable = to.value(stand_in)
         assert isinstance(variable, ir.Variable)
         calls.scope.names[name] = variable
     with to.collecting() as block:
-        results = _collect(comprehension, calls.rows, None, element, "list", to, is_asyncio=True)
+        results = _gather_each(_over(calls.rows, f"%row-{len(to.threads)}", skips_none=calls.has_gaps), of_row, to)
     end = next(index for index, each in enumerate(block) if walker.contains(each, ir.Step))
     to.emit(*fuel.resumed(block[:end], 0, to), *block[end:])  # The arguments may have left little fuel.
     return results
@@ -208,19 +197,17 @@ def _fan_out(
     to: Translator,
     *,
     is_asyncio: bool = False,
-) -> Generator[Variable]:
+) -> Generator[ir.Variable]:
     """Translates the body of a thread that runs once for each item. Gives the variable with the list of items."""
     to.require_thread()
     iterable, at_once = [*to.operands([items, *filter(None, [limit])]), NONE][:2]
     listed, outer = to.temporary(), to.context.scope
     code = names.iterable_code(iterable, items, to)
     to.assign(listed, code if isinstance(items, bound_calls.Name) and items.is_own_list else ir.call("list", code))
-    at_once, start = to.save(at_once), len(to.accesses)
-    if isinstance(at_once, Known) and not (
-        at_once.value is None or isinstance(at_once.value, int) and at_once.value > 0
-    ):
+    at_once, branches = to.save(at_once), list[sharing.Branch]()
+    if isinstance(at_once, Known) and (most := at_once.value) is not None and not (isinstance(most, int) and most > 0):
         raise to.refuse(limit or items, "the limit must be None, or a whole number of at least 1")
-    with new_thread(next_name(to), to) as thread:
+    with branch(branches, to, listed) as thread:
         with to.within(scope=Scope(outer.source, bindings, outer, thread, outer.prefix and f"%{thread.name}.")):
             item = tree.Item(listed, tree.BranchIndex())
             to.emit(tree.Assign(own := names.loop_target(target, iterable, item, to), item))
@@ -229,8 +216,7 @@ def _fan_out(
     # Only these collections have no equal items, so only then does `d[item] = …` write a different key in each branch.
     if is_distinct and isinstance(target, ast.Name) and bindings[target.id] == 1 and isinstance(own, ir.Variable):
         thread.own_item = own
-    accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not listed]
-    sharing.check([sharing.Branch(thread, accesses, is_repeated=True)], to, is_asyncio=is_asyncio)
+    sharing.check(branches, to, is_asyncio=is_asyncio)
     group = Node(start_multiple_threads={"thread_spec_name": thread.name, "group": {"starts_all": is_asyncio}})
     with after_waiters(items, to, is_asyncio=is_asyncio):
         step = to.step("parallel", group, items)
@@ -247,15 +233,12 @@ def parallel_loop(node: ast.For, to: Translator) -> None:
         )
     assert isinstance(node.iter, ast.Call)
     given, outer = bind_syntax(_LOOP_SIGNATURE, node.iter, to), to.context.scope
-    own = bindings_of([node.target])
-    for name in bindings_of(node.body).keys() - own.keys():
+    bindings = bindings_of([node.target, *node.body])
+    for name in bindings.keys() - bindings_of([node.target]).keys():
         owner = outer.owner_of(name)
         # A name that already has a value before the loop, or belongs to an outer function, is not the item's own.
         if owner is not None and (name in owner.names and name not in owner.expired or owner is not outer):
-            own[name] = 0  # it stays the enclosing scope's, so all items share it
-    bindings = Counter(
-        {name: count for name, count in bindings_of([node.target, *node.body]).items() if own.get(name) != 0}
-    )
+            del bindings[name]  # it stays the enclosing scope's, so all items share it
     with _fan_out(node.target, given["items"], given.get("limit"), bindings, to):
         body = ir.Inlined()
         with to.within(block=body.body, item=body):
@@ -265,9 +248,7 @@ def parallel_loop(node: ast.For, to: Translator) -> None:
         outer.expired[name] = f"each item of the parallel loop has its own {name!r}. {sharing.COLLECT}"
 
 
-def parallel_comprehension(
-    node: ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp, kind: str, to: Translator
-) -> Operand:
+def parallel_comprehension(node: Comprehension, kind: str, to: Translator) -> Operand:
     call = node.generators[0].iter
     assert isinstance(call, ast.Call)
     given = bind_syntax(_LOOP_SIGNATURE, call, to)
@@ -276,7 +257,7 @@ def parallel_comprehension(
 
 
 def _collect(
-    node: ast.ListComp | ast.SetComp | ast.DictComp | ast.GeneratorExp,
+    node: Comprehension,
     items: ast.expr,
     limit: ast.expr | None,
     element: Callable[[], list[Operand]],

@@ -13,11 +13,9 @@ from datetime import UTC, datetime, timedelta
 from typing import cast
 
 from konik.api.programs import tree, walker
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import bind_syntax
 from konik.sdk.compiler.constructs.steps import bound_calls
-from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.types import class_of
@@ -26,7 +24,7 @@ from konik.sdk.language.primitives import BLOCK_TIMED_OUT, NotInTime
 DEADLINE_REACHED = "DeadlineReached"
 
 
-def due(time: Operand, node: ast.AST, to: Translator) -> Expression:
+def due(time: Operand, node: ast.AST, to: Translator) -> tree.Expression:
     """The timestamp at which a wait ends, for a timedelta, a number of seconds or a datetime. None stays None."""
     kind = class_of(type_of(time))
     if kind is not None and not issubclass(kind, timedelta | datetime | int | float):
@@ -68,11 +66,11 @@ def time_limit(time: Operand, node: ast.AST, to: Translator) -> Generator[None]:
 
 
 @contextmanager
-def cleanup_after(caught: Variable, to: Translator) -> Generator[None]:
+def cleanup_after(caught: ir.Variable, to: Translator) -> Generator[None]:
     """Translates an `except` clause that can catch a cancellation. If it has caught one, its steps are clean-up."""
     outer = to.context.deadline
     # Without a slot of its own, so that a clause without steps changes no other name.
-    deadline = outer and Variable(f"{caught.name}-deadline", caught.thread)
+    deadline = outer and ir.Variable(f"{caught.name}-deadline", caught.thread)
     with to.collecting(deadline=deadline, cancellations=(*to.context.cancellations, caught)) as body:
         yield
     if deadline is not None and deadline in walker.find(body, ir.Variable):

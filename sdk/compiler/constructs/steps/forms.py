@@ -10,7 +10,6 @@ from typing import Any, Final, TypeGuard, TypeVar, get_args
 from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, UserTaskNode
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, bind_for_step, for_step
 from konik.sdk.compiler.constructs.steps import shown_values, tasks, waits
@@ -36,13 +35,13 @@ _COLLECTIONS: Final = (list, tuple, set, frozenset, dict)
 
 @dataclass(frozen=True)
 class _Reminder:
-    delay_seconds: Expression
+    delay_seconds: tree.Expression
     call: tasks.TaskCall
 
 
 @dataclass(frozen=True)
 class _Escalation:
-    delay_seconds: Expression
+    delay_seconds: tree.Expression
     user: Operand
     group: Operand
 

@@ -14,7 +14,6 @@ from typing import Any, cast, get_args
 
 from konik.api.pb.wf_spec_pb2 import AcquireNode, Node
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, saved
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, type_of
@@ -48,14 +47,14 @@ def _has_several_texts(annotation: Annotation) -> bool:
     return is_ambiguous or any(map(_has_several_texts, get_args(annotation)))
 
 
-def _plain(name: str, code: Expression) -> Expression:
+def _plain(name: str, code: tree.Expression) -> tree.Expression:
     """Makes a string of a key or a share, and an int of a member of an int enum."""
     if name in RANGES:
         return tree.UnaryOp("+", code)
     return tree.Choose(tree.Compare("is", code, None), "", ir.call("str", code))
 
 
-def _of_constant(permit: Permit, node: ast.AST, to: Translator) -> dict[str, Expression]:
+def _of_constant(permit: Permit, node: ast.AST, to: Translator) -> dict[str, tree.Expression]:
     """Returns the options that differ from their defaults, and adds the limit to the workflow's definitions."""
     limit, to.needs["a Limit"] = permit.limit, 3
     if to.definitions.limits.setdefault(limit.name, limit.definition()) != limit.definition():

@@ -13,12 +13,10 @@ from types import NoneType
 from typing import Any, cast
 
 from konik.api.programs import tree
-from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.shared_state import sharing
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.steps import bound_calls, concurrency, waits
-from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.source import bindings_of, parameters_of
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
@@ -40,7 +38,7 @@ class Functions:
     """Calls one of them. It uses only the names of `constants` and `bound`."""
     constants: dict[str, Known]
     bound: list[str]
-    values: Variable
+    values: ir.Variable
     """A list with one tuple for each function, which has the values of `bound`."""
 
 
@@ -57,7 +55,7 @@ def first(node: ast.Call, to: Translator) -> Operand:
     if all(each.type is NoneType for each in results):
         waits.warn_if_used(node, "To tell which has won, write `lambda: stop.wait(key) or True`", to)
     winner = to.local()
-    chosen: Expression = results[-1]  # only the winner's variable has a value
+    chosen: tree.Expression = results[-1]  # only the winner's variable has a value
     for index in reversed(range(len(results) - 1)):
         chosen = tree.Choose(tree.Compare("==", winner, index), results[index], chosen)
     return Computed(ir.last_of(to.let(winner, tree.StepOutput("int")), chosen), common(each.type for each in results))
@@ -179,22 +177,18 @@ def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: 
     if 1 not in counts:
         to.raise_if(tree.UnaryOp("not", ir.call("any", tree.TupleDisplay(counts))), ValueError, NO_OPTIONS, node)
     to.assign(results, tree.DictDisplay([]))
-    threads, branches, types = list[str](), list[sharing.Branch](), list[Annotation]()
+    branches, types = list[sharing.Branch](), list[Annotation]()
     for index, option in enumerate(options):
-        first_index, start = to.temporary(), len(to.accesses)
+        first_index = to.temporary()
         # A length passes no mask on.
         to.emit(tree.Assign(first_index, ir.call("sum", tree.TupleDisplay(counts[:index]))))
-        with concurrency.new_thread(concurrency.next_name(to), to) as thread:
+        with concurrency.branch(branches, to, option.values if isinstance(option, Functions) else None):
             found = _item(option, first_index, to) if isinstance(option, Functions) else _raced(option, to)
             to.masking.on_assignment(results, code := to.code(found, node))
             to.emit(tree.Assign(tree.Item(results, tree.BranchIndex()), code))
-        own = option.values if isinstance(option, Functions) else None
-        accesses = [each for each in sharing.accesses_since(start, thread, to) if each.variable is not own]
-        threads.append(thread.name)
-        branches.append(sharing.Branch(thread, accesses, is_repeated=own is not None))
         types.append(type_of(found))
     sharing.check(branches, to)
-    step = concurrency.group_step(threads, "first", node, to)
+    step = concurrency.group_step([each.thread.name for each in branches], "first", node, to)
     group = step.node.start_multiple_threads.group
     group.first = True
     for count in counts:
@@ -202,10 +196,10 @@ def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: 
     return Computed(tree.Item(results, tree.StepOutput("int")), common(types))
 
 
-def _item(functions: Functions, first_index: Variable, to: Translator) -> Operand:
+def _item(functions: Functions, first_index: ir.Variable, to: Translator) -> Operand:
     """Translates the call of the function that the current thread stands for."""
     row = tree.Item(functions.values, tree.BinaryOp("-", tree.BranchIndex(), first_index))
-    names: dict[str, Variable | Known] = dict(functions.constants)
+    names: dict[str, ir.Variable | Known] = dict(functions.constants)
     for index, name in enumerate(functions.bound):
         names[name] = variable = to.temporary(item_of(element_of(functions.values.type), index))
         to.assign(variable, tree.Item(row, index))

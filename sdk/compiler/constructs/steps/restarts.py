@@ -89,12 +89,8 @@ def _is_repeatable(call: Restart, thread: ir.Thread, to: Translator) -> bool:
     """Whether only a handler can make the arguments differ at the EXIT."""
     codes, functions = list(call.expressions.values()), to.module.functions
     finals = [each for each in walker.find(thread.body, ir.Try) if each.final]
-    return not (
-        ir.Return(call.left) in walker.walk(finals)
-        or walker.contains(codes, tree.StepOutput)
-        or effects.has_effects(codes, functions)
-        or effects.draws(codes, functions)
-    )
+    runs_finally = ir.Return(call.left) in walker.walk(finals)
+    return not runs_finally and not walker.contains(codes, tree.StepOutput) and effects.is_repeatable(codes, functions)
 
 
 def _caught_returns(block: ir.Block, *, is_caught: bool) -> Iterator[ir.Return]:

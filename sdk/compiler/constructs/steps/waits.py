@@ -22,7 +22,6 @@ from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.types import Annotation
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language import primitives
-from konik.sdk.language.primitives import Event, Request, WorkflowEvent
 from konik.sdk.values import schema
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
@@ -117,7 +116,7 @@ def _content_type(content: Annotation, node: ast.AST, to: Translator) -> ReturnT
         return ReturnType(return_type=type_definition(content))
 
 
-def define(event: Event[Any], node: ast.AST, to: Translator) -> None:
+def define(event: primitives.Event[Any], node: ast.AST, to: Translator) -> None:
     """Adds the event to the workflow's definitions."""
     config = CorrelatedEventConfig(delete_after_first_correlation=True, queue_limit=event.queue)
     definition = PutExternalEventDefRequest(name=event.name, content_type=_content_type(event.content, node, to))
@@ -136,7 +135,7 @@ def define(event: Event[Any], node: ast.AST, to: Translator) -> None:
         to.definitions.exchanged["reply", event.name] = reply
 
 
-def _declaration(event: Event[Any]) -> str:
+def _declaration(event: primitives.Event[Any]) -> str:
     parts = [repr(event.name), shape_of(event.content, Dialect.VARIABLE).name]
     if event.queue is not None:
         parts.append(f"queue={event.queue}")
@@ -147,7 +146,7 @@ def _declaration(event: Event[Any]) -> str:
     return f"Event({', '.join(parts)})"
 
 
-def wait_for_event(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
+def wait_for_event(event: primitives.Event[Any], node: ast.Call, to: Translator) -> Operand:
     given = bind_for_step(event.wait, node, to)
     if event.content is NoneType:
         warn_if_used(node, _CATCH_TIMEOUT, to)
@@ -155,10 +154,10 @@ def wait_for_event(event: Event[Any], node: ast.Call, to: Translator) -> Operand
 
 
 def take_event(
-    event: Event[Any], key: Operand, timeout: Operand, node: ast.AST, to: Translator
+    event: primitives.Event[Any], key: Operand, timeout: Operand, node: ast.AST, to: Translator
 ) -> tuple[ir.Step, Operand]:
     """Emits the wait, and returns it with the event's content."""
-    if isinstance(cast(object, event), Request):
+    if isinstance(cast(object, event), primitives.Request):
         raise to.refuse(node, f"{event.name} is a Request, which a handler answers. Write @interrupt for it")
     if any(each.external_event_def_id.name == event.name for each in to.interrupts):
         raise to.refuse(
@@ -173,7 +172,7 @@ def take_event(
     return step, tasks.output(event.content, node, to)
 
 
-def throw(event: WorkflowEvent[Any], node: ast.Call, to: Translator) -> Operand:
+def throw(event: primitives.WorkflowEvent[Any], node: ast.Call, to: Translator) -> Operand:
     content = bind_for_step(event.throw, node, to)["content"]
     to.check_type(content, event.content, node, f"the content of {event.name}")
     content_type = _content_type(event.content, node, to)
