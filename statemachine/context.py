@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar, final
 
 from google.protobuf.message import Message
+from msgspec import Struct
 
 from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.security_pb2 import ACLAction, ACLResource
@@ -90,20 +91,17 @@ class Written:
     workflow: str | None = None
 
 
-class _Slot:
+class _Slot(Struct, eq=False):
     """An object that a transaction has loaded or saved: its stored bytes and its current message.
 
     `was` is the status in the stored bytes, which lets the indexes be updated without parsing them again. It is None if
     unknown, or if `message` is no longer the object that was parsed from those bytes.
     """
 
-    __slots__ = ("message", "stored", "table", "was")
-
-    def __init__(self, table: Table[Any], stored: bytes | None, message: Any, was: Any) -> None:
-        self.table = table
-        self.stored = stored
-        self.message = message
-        self.was = was
+    table: Table[Any]
+    stored: bytes | None
+    message: Any
+    was: Any
 
 
 class Plans:
@@ -303,6 +301,7 @@ class Context(Reader):
     __slots__ = (
         "_changed",
         "_documents",
+        "_other_homes",
         "_slots",
         "_steps",
         "_work_due",
@@ -361,6 +360,7 @@ class Context(Reader):
         """If this transaction repeats one that has exceeded the limit, the `step` of that one."""
         self.sessions = self.long_session = 0
         """How many sessions have started, and which has exceeded its slice. `start_over` keeps the latter."""
+        self._other_homes: tuple[Context, Transaction] | None = None
         self._steps = 0
         self._work_due = 0
         self._work_due_by_key: dict[bytes, int] = {}
@@ -376,6 +376,21 @@ class Context(Reader):
     def send(self, kind: Sendable[M], request: M) -> None:
         """Sends a message to another object. It is delivered after this transaction has committed."""
         self.sent.append(Sent(self.tenant, kind.name, request))
+
+    def deliver_now(self, receive: Callable[["Context", M], None], request: M) -> None:
+        """Runs a message's transaction before this one has committed. It reaches the state only if this one does.
+
+        Neither sees the other's writes, so its home must be another one. It may only write, and send messages.
+        """
+        if self._other_homes is None:
+            held = self.txn.sibling()
+            made = Context(held, self.plans, self.tenant, "", self.now_ms, self.index, 0, self.release, self.budget)
+            self._other_homes = made, held
+        other = self._other_homes[0]
+        other.counter, other.sent = self.counter, self.sent
+        receive(other, request)
+        other.commit()
+        self.counter = other.counter
 
     def expect_work(self, key: bytes, units: int) -> None:
         """Announces roughly what the next flush will spend on the object under `key`."""
@@ -537,6 +552,9 @@ class Context(Reader):
         if self._changed:
             self.flush()
         self.txn.commit()
+        if self._other_homes is not None:
+            self._other_homes[1].commit()
+            self._other_homes = None
         self.derived.clear()
         self.redefined.clear()
 
@@ -554,6 +572,7 @@ class Context(Reader):
         self.effects.clear()
         self.sent.clear()
         self.counted.clear()
+        self._other_homes = None
         self.derived.clear()
         if self.redefined:
             self.plans.clear()

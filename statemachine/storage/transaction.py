@@ -155,6 +155,10 @@ class Transaction:
             self._gaps.add(start, found[0])
         return next(_present(found), None)
 
+    def sibling(self) -> "Transaction":
+        """Returns a new transaction over the same view."""
+        return Transaction(self._view)
+
     def commit(self) -> None:
         self._view.write(self._writes)
         self._writes, self._sorted, self._gaps = {}, None, None

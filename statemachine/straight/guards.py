@@ -92,7 +92,7 @@ WORKFLOW: Final = Shape(
 TASK_NODE: Final = Shape(
     Node,
     """outgoing_edges failure_edges failure_handlers places source defaults timeout deadline shielded shielded_if
-    compensates blocks""",
+    compensates blocks default_digests""",
     task=f"task_def_id task_def_revision variables queue permits retries {_POLICY}",
 )
 PROGRAM: Final = Shape(VariableAssignment, "program masked")

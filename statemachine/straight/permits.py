@@ -1,6 +1,6 @@
-"""Delivers the messages of limits within the transaction that sends them. `execution/deliveries.py` has their order.
+"""Delivers the messages of limits before their sender has committed. `execution/deliveries.py` has their order.
 
-A key runs its own code. If it grants a new call its permits at once, that call is never written as a waiting one.
+A key runs its own code, in its own transaction. A new call that it grants at once is never written as a waiting one.
 """
 
 from konik.api.pb.internal_pb2 import PermitGrant
@@ -18,13 +18,13 @@ def deliver_releases(context: Context) -> int:
         outbox.post(context)
     releases, context.sent = context.sent, []
     for sent in releases:
-        KINDS[sent.kind].receive(context, sent.request)
+        context.deliver_now(KINDS[sent.kind].receive, sent.request)
     context.flush()
     return len(releases)
 
 
 def deliver_first(context: Context, most: int) -> int:
-    """Delivers the transaction's messages up to the first that needs a transaction of its own. Returns the number."""
+    """Delivers the transaction's messages up to the first that must wait for the commit. Returns the number."""
     delivered, is_partitioned = 0, context.is_partitioned
     while delivered < most and context.sent:
         sent = context.sent[0]
@@ -38,7 +38,7 @@ def deliver_first(context: Context, most: int) -> int:
 
 def _deliver(context: Context, sent: Sent) -> bool:
     if sent.kind in (ACQUIRE.name, UPDATE.name):
-        KINDS[sent.kind].receive(context, sent.request)
+        context.deliver_now(KINDS[sent.kind].receive, sent.request)
         return True
     if sent.kind != GRANT.name:
         return False
