@@ -268,10 +268,11 @@ class Services:
     # -- events from the applier ------------------------------------------------------------------------------------
 
     def _on_step(self, step: TransactionOutput) -> None:
-        if step.id is not None:
-            self.callers.proposer.on_step(step)
+        # Effects come first, so that a run's next task is written before the answer to the report that caused it.
         for effect in step.effects:
             self._effects[type(effect)](effect)
+        if step.id is not None:
+            self.callers.proposer.on_step(step)
 
     def _on_accepted(self, accepted: Accepted) -> None:
         # A command uses this replica's time, whichever node received it.

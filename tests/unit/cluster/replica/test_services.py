@@ -423,3 +423,14 @@ def test_a_task_for_this_replica_is_written_before_the_rest_of_its_entry_is_appl
     assert applier.applied == (0 if is_first else 1)
     world.clock.advance()
     assert applier.applied == 1 and written_at == ([0] if is_first else [])
+
+
+def test_a_task_is_written_before_the_answer_to_the_command_that_assigned_it(world, monkeypatch):
+    callers, order = world.services.callers, []
+    callers.polls.open("default", lambda: order.append("task")).ask(PollTaskRequest())
+    number = callers.proposer.submit("ReportTask", "default", "anonymous", None, b"", lambda _: order.append("answer"))
+    task = Delivery(*ME, stream=1, number=1, attempt_number=0, task_run=TaskRun())
+    steps = [TransactionOutput(CommandId(*ME, number), ok(), (task,))]
+    monkeypatch.setattr(world.services.machine, "apply", lambda index, entry: iter(steps))
+    world.services.applier.feed([Entry(1, TERM, entries.pack(Batch(KNOWN, 1, (), ())))])
+    assert order == ["task", "answer"]
