@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from math import inf
 
 from konik.cluster import entries
+from konik.cluster.callers.batching import Batching
 from konik.cluster.callers.fairness import Capacity, Contention, FairQueue
 from konik.cluster.clock import Clock, LeaderClock, Scheduler, Timer
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
@@ -53,6 +54,8 @@ BUSY_PAUSE_SECONDS = 0.05
 """How long a follower pauses when the leader's inbox is full."""
 RETRY_SECONDS = 0.02
 """The pause before the leader proposes again after the log refused an entry, for example on a full disk."""
+TIMER_SLACK_SECONDS = 0.001
+"""How early a timer of the event loop can fire."""
 HOLD_SECONDS_MAX = 15.0
 """How long a command that was never sent waits for a leader, or for space in its inbox."""
 ANSWER_SECONDS_MAX = 60.0
@@ -172,8 +175,9 @@ class Proposer:
         self._inbox_bytes = 0
         """The size of the requests in `_inbox`."""
         self._contention = contention
-        self._in_flight: deque[tuple[int, float]] = deque()
-        """The index and the time of each entry that this replica has proposed but not applied."""
+        self._in_flight: deque[tuple[int, float, int]] = deque()
+        """The index, time and number of commands of each entry that this replica has proposed but not applied."""
+        self._batching = Batching(clock)
         self._leader: str | None = None
         """The replica to which commands go.
 
@@ -296,6 +300,8 @@ class Proposer:
 
     def on_step(self, step: TransactionOutput) -> None:
         """Answers the caller of the command that was just applied, if this process received it."""
+        if self._in_flight:
+            self._batching.on_progress()
         id = step.id
         # Numbers start again after a restart, so a command of this node's previous process may have a waiting call's
         # number.
@@ -308,7 +314,7 @@ class Proposer:
     def on_applied(self, index: int) -> None:
         """Records that entry `index` is applied, which lets the leader propose the next one."""
         while self._in_flight and self._in_flight[0][0] <= index:
-            _, proposed_at = self._in_flight.popleft()
+            _, proposed_at, _ = self._in_flight.popleft()
             self.statistics.commit_seconds.add(self._clock.monotonic() - proposed_at)
         if self._postponed or self._inbox or self._unsent:
             self.flush_soon()
@@ -390,7 +396,8 @@ class Proposer:
             self._take_own()
             while self._inbox and len(self._in_flight) < ENTRIES_IN_FLIGHT_MAX:
                 if not self._propose_batch():
-                    self._retry_soon()
+                    # No event says when the log accepts entries again.
+                    self._retry_at(self._clock.monotonic() + RETRY_SECONDS)
                     break
         elif self._leader is not None:
             self._forward(self._leader)
@@ -399,21 +406,34 @@ class Proposer:
         """Whether a batch can be sent now. If not, the event that makes it possible calls `flush`."""
         if self._leader is None or self._paused:
             return False
-        return self._leader != self._node or len(self._in_flight) < ENTRIES_IN_FLIGHT_MAX
+        return self._leader != self._node or (len(self._in_flight) < ENTRIES_IN_FLIGHT_MAX and not self._linger())
 
-    def _retry_soon(self) -> None:
-        """Schedules `flush` after a pause, because no event says when the log accepts entries again."""
+    def _linger(self) -> bool:
+        """Returns whether the leader waits for a larger batch, and if so schedules the end of that wait."""
+        until = self._batching.held_until(len(self._inbox) + len(self._unsent))
+        if until is None or self._contention.is_shared:  # One tenant's load must not make another wait.
+            return False
+        self._retry_at(until + TIMER_SLACK_SECONDS)
+        return True
+
+    def _retry_at(self, when: float) -> None:
+        """Schedules `flush` for that time, unless a retry is scheduled already."""
         if not self._retrying:
             self._retrying = True
-            self._scheduler.call_at(self._clock.monotonic() + RETRY_SECONDS, self._retry)
+            self._scheduler.call_at(when, self._retry)
 
     def _retry(self) -> None:
         self._retrying = False
         self.flush()
 
     def tick(self) -> None:
-        """Proposes an entry without commands, which advances the time in the log so that timers can fire."""
-        if self._leader_clock is not None and not self._in_flight:
+        """Proposes an entry, even without commands, which advances the time in the log so that timers can fire."""
+        if self._leader_clock is None or self._in_flight:
+            return
+        if self._postponed:
+            self._batching.release()
+            self.flush()
+        if not self._in_flight:
             self._propose_entry([], [])
 
     def _floor(self) -> CommandId:
@@ -469,7 +489,9 @@ class Proposer:
         index = self._propose(entries.pack(entry))
         if index is None:
             return False
-        self._in_flight.append((index, self._clock.monotonic()))
+        self._in_flight.append((index, self._clock.monotonic(), len(commands)))
+        if commands:
+            self._batching.on_proposed(len(self._inbox) + sum(count for _, _, count in self._in_flight))
         self.statistics.entry_commands.add(len(commands))
         return True
 

@@ -616,6 +616,13 @@ _WIRE = (
         "unit/cluster/callers/test_reads.py::test_an_answer_to_an_earlier_process_of_the_node_is_nobodys",
     ),
     Mutant(
+        "the wait for a larger batch ends without a further command",
+        "konik.cluster.callers.proposer",
+        "        self._retry_at(until + TIMER_SLACK_SECONDS)\n",
+        "",
+        "unit/cluster/callers/test_proposer.py::test_the_last_callers_of_a_busy_leader_wait_only_once",
+    ),
+    Mutant(
         "a refusal of commands is for the process that sent them",
         "konik.cluster.callers.proposer",
         "        if nonce != self._nonce:\n            return\n",

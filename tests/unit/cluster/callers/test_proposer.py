@@ -7,6 +7,7 @@ import pytest
 
 from konik.cluster import entries
 from konik.cluster.callers import proposer as proposers
+from konik.cluster.callers.batching import BATCH_COMMANDS_MAX, BUSY_ENTRIES_MIN, LINGER_SECONDS
 from konik.cluster.callers.fairness import CONTENTION_SECONDS, Contention
 from konik.cluster.callers.proposer import (
     ANSWER_SECONDS_MAX,
@@ -118,6 +119,62 @@ def test_no_more_than_two_entries_are_on_their_way_and_the_rest_gathers(world: W
     world.proposer.on_applied(1)
     world.clock.advance()
     assert world.numbers() == [[1], [2], [3, 4]]
+
+
+def proposed_after(world, commands, tenant="t"):
+    """Submits that many commands, and returns the sizes of the entries that are proposed without a wait."""
+    before = len(world.log)
+    for _ in range(commands):
+        world.submit(tenant=tenant)
+    world.settle()
+    return [len(entry.commands) for entry in world.log[before:]]
+
+
+def lead_under_load(world, commands=20, entries=BUSY_ENTRIES_MIN):
+    world.lead()
+    for _ in range(entries):
+        assert proposed_after(world, commands) == [commands]
+
+
+@pytest.mark.parametrize(("load", "awaited"), [(8, 4), (20, 10), (100, BATCH_COMMANDS_MAX)])
+def test_a_busy_leader_waits_for_half_of_its_usual_load(world, load, awaited):
+    lead_under_load(world, load)
+    assert proposed_after(world, awaited - 1) == []
+    assert proposed_after(world, 1) == [awaited]
+
+
+@pytest.mark.parametrize(("load", "entries"), [(7, 20), (100, BUSY_ENTRIES_MIN - 1)])
+def test_no_command_waits_under_a_light_load_or_after_a_burst(world, load, entries):
+    lead_under_load(world, load, entries)
+    assert proposed_after(world, 1) == [1]
+
+
+@pytest.mark.parametrize("callers", [1, 6])
+def test_the_last_callers_of_a_busy_leader_wait_only_once(world, callers):
+    lead_under_load(world)
+    assert proposed_after(world, callers) == []
+    world.clock.advance(1.2 * LINGER_SECONDS)
+    assert len(world.log[-1].commands) == callers
+    assert proposed_after(world, callers) == [callers]
+
+
+def test_no_command_waits_at_a_leader_that_has_become_idle(world):
+    lead_under_load(world)
+    world.clock.advance(LINGER_SECONDS)
+    assert proposed_after(world, 3) == [3]
+
+
+def test_no_command_waits_for_a_larger_batch_while_tenants_compete(world):
+    lead_under_load(world)
+    assert proposed_after(world, 10, tenant="other") == [10]
+    assert proposed_after(world, 1) == [1]
+
+
+def test_the_entry_for_a_due_timer_takes_the_waiting_commands(world):
+    lead_under_load(world)
+    assert proposed_after(world, 3) == []
+    world.proposer.tick()
+    assert [len(entry.commands) for entry in world.log[BUSY_ENTRIES_MIN:]] == [3]
 
 
 def test_a_batch_has_bounds(world: World) -> None:
