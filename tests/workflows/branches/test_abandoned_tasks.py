@@ -47,6 +47,7 @@ ABANDONING = {
     ),
     "a caught exception": ("KeyError()", IN_TURN, CATCHES),
     "an exception before the start": (None, f"log[0] = {{}}[1]\n{IN_TURN}", CATCHES),
+    "a clause that skips the await": ("KeyError()", f"try:\n  {GATHERS}\nexcept KeyError:\n  pass", CONTINUES),
     "a failed gather": ("KeyError()", GATHERS, CATCHES),
     "return_exceptions": ("KeyError()", GATHERS, "await asyncio.gather(part(), work(9), return_exceptions=True)"),
     "a timeout": (None, IN_TURN, TIMES_OUT.format("part()", 1)),

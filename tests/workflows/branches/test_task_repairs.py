@@ -51,6 +51,12 @@ def test_a_run_migrates_before_a_failed_task_is_awaited_and_after_its_rescue():
     assert run.result == 2
 
 
+def test_a_clause_for_another_class_does_not_prevent_a_rescue():
+    _, run, _ = in_outage(CREATE + "try:\n  return await tasks[1]\nexcept KeyError:\n  pass")
+    run.rescue()
+    assert run.result == "b"
+
+
 def test_an_abort_reaches_a_failed_task():
     cluster, run, _ = in_outage(BODY)
     cluster.abort(run)

@@ -6,6 +6,7 @@ awaited. Each `try` around a scope therefore counts the others, and its clauses 
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from itertools import pairwise, takewhile
 
 from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression, Statement
@@ -73,15 +74,18 @@ def warn_if_abandoned(site: TaskSite, scope: TaskScope, to: Translator) -> bool:
 
     around = [each for each in waits[-1][:-1] if not _has(created, each)]
     loops = [each for each in around if isinstance(each, ir.For | ir.While | ir.Step)]
+    above = takewhile(lambda pair: not _has(loops, pair[0]), pairwise(waits[-1]))
+    guarding = [each for each, part in above if isinstance(each, ir.Try) and _has(each.body, part)]
+    skipping = [each for each in guarding if any(x.target and _recovers(x, scope, to) for x in each.handlers)]
     start = next(index for index, path in enumerate(paths) if path is created)
     end = max(index for index, path in enumerate(paths) if path is waits[-1] or (loops and _has(path, loops[0])))
     is_abandoned = len(waits) == 1 and any(isinstance(x, ir.If) for x in around) and not is_trusted(tuple(around))
     for *outer, statement in paths[start : end + bool(loops)]:
         if _has(scope.exits, statement) or (isinstance(statement, tree.Break) and loops and _has(outer, loops[0])):
             is_abandoned |= not is_trusted(tuple(outer))
-        elif scope.tallies and _can_raise(statement, scope):
-            clauses = (clause for each in outer if isinstance(each, ir.Try) for clause in each.handlers)
-            is_abandoned |= not any("Exception" in each.classes for each in clauses)
+        elif _can_raise(statement, scope) and (scope.tallies or any(_has(outer, each) for each in skipping)):
+            inner = (each for each in outer if isinstance(each, ir.Try) and not _has(skipping, each))
+            is_abandoned |= not any("Exception" in clause.classes for each in inner for clause in each.handlers)
     if is_abandoned:
         problem = "this task can still be running when its function, timeout or round of the loop ends"
         to.warn(site.node, f"{problem}, and the run then fails. {_ADVICE}", site.source)
