@@ -41,6 +41,12 @@ async def watched(placed: Order) -> None:
         placed = await step(placed)
 
 
+@workflow(name="bench-idle")
+async def idle(placed: Order) -> None:
+    """Is never started."""
+    await step(placed)
+
+
 @dataclass(frozen=True)
 class Settings:
     """Each variant has `runs` runs in each round."""
@@ -67,6 +73,7 @@ async def cpu_ms_by_round(cluster: Cluster, settings: Settings, progress: Progre
     """Returns the servers' CPU time per task for each variant."""
     client, before = cluster.client, await cluster.figures()
     await watched.register(client)
+    await idle.register(client)
     variants = {BASELINE: _unsubscribed, READ: _read, DELETIONS: _deletions, OTHER: _other_workflow}
     found, bar = defaultdict[str, list[float]](list), progress.add_task("changes", total=settings.rounds, now="")
     async with Worker(client, [step], concurrency=IN_FLIGHT):
@@ -106,7 +113,7 @@ async def _deletions(client: Client, runs: int) -> AsyncIterator[None]:
 
 @asynccontextmanager
 async def _other_workflow(client: Client, runs: int) -> AsyncIterator[None]:
-    await client.subscribe(SUBSCRIPTION, workflows=["bench-idle"])
+    await client.subscribe(SUBSCRIPTION, workflows=[idle.name])
     yield
     await client.unsubscribe(SUBSCRIPTION)
 

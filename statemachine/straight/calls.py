@@ -23,7 +23,7 @@ from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.tasks.task_sets import POSITION
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp, timestamp
-from konik.statemachine.storage.tables import TASK_RUNS
+from konik.statemachine.storage.tables import TASK_RUNS, WF_RUNS
 from konik.statemachine.straight import guards, routes
 from konik.statemachine.straight.guards import Declined
 from konik.statemachine.straight.routes import CallRoute
@@ -90,7 +90,7 @@ class FirstAttempt(Struct, eq=False):
             call_lists.add_to_count(context, count, 1)
             call_lists.add_to_count(context, count, -1)
         task = Task(context, self.key, task_run)
-        if holds.hold(task) or (self.route.permits > 1 and not task.require_permits()):
+        if (self._may_be_paused() and holds.hold(task)) or (self.route.permits > 1 and not task.require_permits()):
             return
         if context.take_back(self.key):
             self.attempt.awaits_permit = False
@@ -99,6 +99,11 @@ class FirstAttempt(Struct, eq=False):
         else:
             attempts.schedule(task)
             task.save()
+
+    def _may_be_paused(self) -> bool:
+        """A pause can still be on its way from a thread or a run above the one that has just moved."""
+        wf_run = self.context.load(WF_RUNS, self.prefix + keys.PART_WF_RUN)
+        return wf_run is None or wf_run.greatest_threadrun_number > 0 or wf_run.HasField("parent_trigger")
 
     def _offer(self) -> None:
         """Assigns a new call to a waiting worker, or queues it."""

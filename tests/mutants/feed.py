@@ -68,4 +68,18 @@ MUTANTS = (
         "True",
         "workflows/test_changes.py::test_masked_values_stay_masked_after_their_run_is_gone",
     ),
+    Mutant(
+        "feed: a limited call's change keeps its place on the straight path",
+        "konik.statemachine.straight.calls",
+        "self._to_write()  # Its change",
+        "pass  # Its change",
+        "straight/test_cases.py::test_both_paths_agree[limited-neighbours-change_feed-unstarted]",
+    ),
+    Mutant(
+        "limits: a call that is granted at once leaves a reading in the count of waiters",
+        "konik.statemachine.straight.calls",
+        "context.txn.get(count) is not None",
+        "False",
+        "straight/test_cases.py::test_both_paths_agree[keyed-calls-waiter_at_another_key-running]",
+    ),
 )

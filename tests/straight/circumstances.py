@@ -89,7 +89,7 @@ def upgrade(site):
     site.call("konik.RaiseVersion", version=version.KNOWN)
 
 
-@at(UNSTARTED, of=[*BASIC, "built-values", "condition", "oversized-argument", "limited-branches", "limited-family"])
+@at(UNSTARTED, of=[*BASIC, "built-values", "condition", "oversized-argument", "limited-neighbours"])
 def change_feed(site):
     site.call("PutSubscription", name="all")
 
@@ -341,6 +341,13 @@ def pause(site):
 @at(QUEUED, RUNNING)
 def short_pause(site):
     list(pause(site))
+
+
+@at(RUNNING, of=["limited-parent"])
+def unfinished_pause(site):
+    with patch.object(limits, "SENT_PER_ENTRY_MAX", 0):
+        site.call("StopWfRun", wf_run_id=site.run_id)
+    report_before_deferred_messages(site)
 
 
 @at(RUNNING)

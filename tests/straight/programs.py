@@ -142,11 +142,12 @@ def held_failures(text: str) -> None:
 def sleeping(text: str) -> None:
     echo(text)
     sleep(SECOND)
+    echo(text)
 
 
 @kept
 def waiting(text: str) -> str:
-    return paid.wait(echo(text), timeout=DAY)
+    return echo(paid.wait(echo(text), timeout=DAY))
 
 
 @kept
@@ -218,11 +219,19 @@ def limited_branches(text: str) -> None:
     first(lambda: echo.options(limit=pool)(text), lambda: text)
 
 
+@kept
+def limited_neighbours(text: str) -> None:
+    with parallel():
+        pooled(text)
+        shipped.throw(text)
+        echo(text)
+
+
 @workflow(retention=DAY, keep_steps=10)
-def limited_family(text: str) -> None:
-    for _ in range(7):
-        text = pooled(text + "!")
+def limited_parent(text: str) -> None:
     keyed_calls(text)
+    for _ in range(11):
+        pooled(text)
 
 
 @kept
@@ -487,7 +496,7 @@ PROGRAMS = {
     "job-unless-waiting": echo.options(unless_waiting="key"),
     **_named(masked_queue, computed_options, limited_call, locked_block, time_limits, elapsed_timeout, compensated),
     **_named(abort_during_cleanup, ignored_abort, built_no_steps, declared_call),
-    **_named(keyed_calls, several_limits, limited_branches, limited_family, locked_compensations),
+    **_named(keyed_calls, several_limits, limited_branches, limited_neighbours, limited_parent, locked_compensations),
     **_named(failing_code, oversized_argument, race, race_won_at_once, failing_branch, parent),
     **_named(interruptible, condition, later_events, sending, restarting, dropped_history, long_computation),
     **_named(built_branches, built_condition, built_threads, built_dynamic_task, built_failure, built_interruptible),

@@ -48,8 +48,14 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
     The permits up to the first difference are kept, and the others are released.
     """
     key = key_of(context, owner)
-    claim, kept = context.load(CLAIMS, key) or Claim(), 0
+    stored = context.load(CLAIMS, key)
+    claim, kept = stored or Claim(), 0
     permits = claim.permits
+    if stored is None and may_ask and len(wanted) == 1 and not (only := wanted[0]).id and not only.is_granted:
+        (first := permits.add()).CopyFrom(only)  # The commonest claim needs none of the comparisons below.
+        _ask(context, owner, first)
+        context.save(CLAIMS, key, claim)
+        return False
     while kept < min(len(permits), len(wanted)) and permits[kept].limit == wanted[kept].limit:
         kept += 1
     if kept < max(len(permits), len(wanted)):
@@ -71,10 +77,8 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
             if any(each.id and not each.is_granted for each in permits):
                 return False
             _join(context, owner, claim)
-        awaited.id = context.new_id()
-        (awaited.task if isinstance(owner, TaskRunId) else awaited.thread).MergeFromString(owner.SerializeToString())
+        _ask(context, owner, awaited)
         context.save(CLAIMS, key, claim)
-        context.send(protocol.ACQUIRE, Permit.FromString(awaited.SerializeToString()))
         if claim.placeholders:
             _set_placeholders(context, claim, [each for each in claim.placeholders if each.limit != awaited.limit])
     elif awaited is None and len(permits) > 1 and permits[-1].HasField("joint"):
@@ -82,6 +86,14 @@ def require(context: Context, owner: Owner, wanted: Sequence[Permit], *, may_ask
             permit.ClearField("joint")
         context.save(CLAIMS, key, claim)
     return awaited is None
+
+
+def _ask(context: Context, owner: Owner, permit: Permit) -> None:
+    permit.id = context.new_id()
+    (permit.task if isinstance(owner, TaskRunId) else permit.thread).MergeFromString(owner.SerializeToString())
+    request = Permit()
+    request.CopyFrom(permit)
+    context.send(protocol.ACQUIRE, request)
 
 
 def _join(context: Context, owner: Owner, claim: Claim) -> None:
@@ -172,13 +184,22 @@ def release_at(context: Context, owner: Owner, indexes: Sequence[int]) -> None:
 
 
 def release(context: Context, owner: Owner) -> None:
-    require(context, owner, ())
+    claim = context.load(CLAIMS, key := key_of(context, owner))
+    if claim is not None and (permits := claim.permits[:]):
+        if permits[-1].HasField("joint"):
+            withdraw(context, claim)
+        for permit in permits:
+            give_back(context, permit)
+        del claim.permits[:]
+        context.save(CLAIMS, key, None)
 
 
 def give_back(context: Context, permit: Permit, *, is_abandoned: bool = False) -> None:
     """Releases one permit, or withdraws the request for it. The caller saves or deletes its claim."""
     if permit.id:
-        update = PermitUpdate(limit=permit.limit, id=permit.id, has_started=permit.has_started, is_release=True)
+        update = PermitUpdate()
+        update.limit.CopyFrom(permit.limit)
+        update.id, update.has_started, update.is_release = permit.id, permit.has_started, True
         update.is_abandoned, permit.is_regained = is_abandoned, False
         context.send(protocol.UPDATE, update)
         permit.id = ""

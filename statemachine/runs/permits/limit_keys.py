@@ -337,7 +337,9 @@ class Key:
         self._context.txn.put(self._holder(permit.id), permit.SerializeToString(deterministic=True))
         self.state.holders += 1
         self.state.reserved += permit.cost if permit.is_metered else 0
-        self._context.send(protocol.GRANT, PermitGrant(permit=permit))
+        grant = PermitGrant()
+        grant.permit.CopyFrom(permit)
+        self._context.send(protocol.GRANT, grant)
 
     def _dequeue(self, place: bytes, *, is_granted: bool) -> None:
         self._recall(self._remove(place, is_granted=is_granted and not waiters.is_in_lane(place)).lane)

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from konik.api.pb.expressions_pb2 import PermitRequest, VariableAssignment
 from konik.api.pb.limits_pb2 import LimitDef
-from konik.api.pb.permits_pb2 import LimitId, Permit
+from konik.api.pb.permits_pb2 import Permit
 from konik.statemachine import limits
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed, NodeFailure
@@ -19,17 +19,20 @@ def permits(run: Run, requests: Iterable[PermitRequest], scope: Scope) -> list[P
     """Returns the permits in the order of their limits and keys. Two for one key become one, with both costs."""
     found: dict[tuple[str, str], Permit] = {}
     for request in requests:
-        name = request.limit
-        permit = Permit(
-            limit=LimitId(name=name, key=text(request.key, scope, f"the key of the limit {name}")),
-            cost=_number(request.cost, scope, f"the cost of {name}", 1, 0, limits.PERMIT_COST_MAX),
-            priority=_number(request.priority, scope, f"the priority of {name}", 0, -(2**31), 2**31 - 1),
-            share=text(request.share, scope, f"the share of {name}"),
-            weight=_number(request.weight, scope, f"the weight of {name}", 1, 1, limits.PERMIT_WEIGHT_MAX),
-        )
-        # An empty key or share reveals nothing, so it needs no mask.
-        permit.masked = bool(permit.limit.key and run.masks(request.key) or permit.share and run.masks(request.share))
-        if (earlier := found.setdefault((name, permit.limit.key), permit)) is not permit:
+        name, permit = request.limit, Permit()
+        id, key = permit.limit, text(request.key, scope, f"the key of the limit {name}")
+        id.name, id.key, permit.cost, permit.weight = name, key, 1, 1
+        is_masked = key and run.masks(request.key)  # An empty key or share reveals nothing, so it needs no mask.
+        if request.HasField("cost"):
+            permit.cost = _number(request.cost, scope, f"the cost of {name}", 1, 0, limits.PERMIT_COST_MAX)
+        if request.HasField("priority"):
+            permit.priority = _number(request.priority, scope, f"the priority of {name}", 0, -(2**31), 2**31 - 1)
+        if request.HasField("share") and (share := text(request.share, scope, f"the share of {name}")):
+            permit.share, is_masked = share, is_masked or run.masks(request.share)
+        if request.HasField("weight"):
+            permit.weight = _number(request.weight, scope, f"the weight of {name}", 1, 1, limits.PERMIT_WEIGHT_MAX)
+        permit.masked = bool(is_masked)
+        if (earlier := found.setdefault((name, key), permit)) is not permit:
             earlier.cost += permit.cost
             earlier.masked |= permit.masked
     return [found[each] for each in sorted(found)]
