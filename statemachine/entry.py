@@ -1,7 +1,8 @@
 """The inputs and outputs of the state machine, as plain data. `cluster` serialises the inputs for the log."""
 
-from dataclasses import dataclass
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
@@ -221,8 +222,7 @@ Every node sees every effect, and acts on those that concern it. `cluster/replic
 """
 
 
-@dataclass(slots=True)
-class TransactionOutput:
+class TransactionOutput(Struct):
     """The effects of one transaction, and a command's result once it is known. Otherwise `id` and `result` are None."""
 
     id: CommandId | None

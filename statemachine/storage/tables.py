@@ -385,6 +385,7 @@ def child_result_part(thread: int, position: int) -> bytes:
     return keys.PART_KEPT_VALUE + node_run_part(thread, position)
 
 
+@lru_cache(maxsize=4096)
 def inactive_thread_run_part(number: int) -> bytes:
     return keys.PART_INACTIVE_THREAD_RUN + keys.number(number)
 

@@ -208,7 +208,7 @@ class Heap:
 
     def _restore(self, address: int, head: list[Any]) -> Value:
         kind, attributes = _STORED[head[0]]
-        layout, state, content = head[1], head[2], head[3:]
+        _, layout, state, *content = head
         value: Value = object.__new__(kind)
         value.address = address
         if isinstance(value, Packable):
@@ -412,7 +412,7 @@ class Heap:
             layout, content = self._store_collection(address, value.entries, value.index, references)
         head = [_NAMES[kind], layout, state, *content]
         self.cells.write(object_key(address), head, references, self.cells.is_new(address))
-        if address in self._old_parts:
+        if address in self._old_parts and self._old_parts[address] != parts(head):
             for part, old, new in zip((PAGE, BUCKET), self._old_parts[address], parts(head), strict=True):
                 for number in (*range(old.start, min(old.stop, new.start)), *range(max(old.start, new.stop), old.stop)):
                     self.cells.delete(object_key(address, part, number))
