@@ -220,7 +220,7 @@ def _field(operand: Operand, node: ast.AST, to: Translator) -> tree.Expression:
         return f"<{type(operand.value).__name__}>"
     if not holds_envelope(type_of(operand)):
         to.use(Operation.TEXT, node, type_of(operand), is_logged=True)
-    return cast(Expression, _printable(to.code(operand, node), to))
+    return cast(tree.Expression, _printable(to.code(operand, node), to))
 
 
 def _printable(code: Any, to: Translator) -> Any:
