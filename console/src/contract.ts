@@ -3277,6 +3277,7 @@ export interface ThreadSpec {
   retentionPolicy?: ThreadRetentionPolicy;
   temporaries?: string[];
   deadline?: VariableAssignment;
+  awaited?: VariableAssignment;
 }
 
 export interface ThreadSpecMigration {
