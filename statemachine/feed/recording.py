@@ -23,7 +23,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Context, Written
 from konik.statemachine.feed import queues
 from konik.statemachine.feed.queues import Recorded
-from konik.statemachine.feed.selection import Selection, Workflows
+from konik.statemachine.feed.selection import TenantFilters, Workflows
 from konik.statemachine.storage import tables
 from konik.statemachine.storage.encoding import canonical
 from konik.statemachine.storage.tables import WF_RUNS, Table
@@ -78,7 +78,7 @@ def record(context: Context, writes: EntryWrites) -> None:
     """Appends the entry's changes to the subscriptions that want them."""
     for tenant, causes in writes.by_tenant.items():
         context.enter(tenant)
-        selection = Selection.of(context)
+        selection = TenantFilters.of(context)
         if relevant := [written for written in causes.values() if _may_matter(context, written, selection)]:
             workflows, changes = Workflows(context, chain.from_iterable(relevant)), []
             for written in relevant:
@@ -88,7 +88,7 @@ def record(context: Context, writes: EntryWrites) -> None:
                     queues.append(context, subscription.id, subscription.max_bytes, own)
 
 
-def _may_matter(context: Context, written: Iterable[Written], selection: Selection) -> bool:
+def _may_matter(context: Context, written: Iterable[Written], selection: TenantFilters) -> bool:
     """Returns False for most causes that no subscription selects."""
     for each in written:
         if each.after is None:

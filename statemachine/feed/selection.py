@@ -61,7 +61,7 @@ class Workflows:
         self._known.pop(key, None)
 
 
-class Filter:
+class SubscriptionFilter:
     """The fields of a subscription, in a form that is quick to read."""
 
     def __init__(self, subscription: pb.Subscription) -> None:
@@ -84,18 +84,18 @@ class Filter:
         ]
 
 
-class Selection:
+class TenantFilters:
     """The filters of one tenant. It is cached until any definition changes."""
 
     def __init__(self, context: Context) -> None:
-        self.filters = [Filter(each) for each in subscriptions.of(context)]
+        self.filters = [SubscriptionFilter(each) for each in subscriptions.of(context)]
         self.kinds = {kind for each in self.filters for kind in each.kinds}
         self._covers_all = any(not each.workflows for each in self.filters)
         self._is_covered: dict[str, bool] = {}
 
     @classmethod
-    def of(cls, context: Context) -> "Selection":
-        known: Selection | None = context.plans.links.get(key := (cls, context.tenant))
+    def of(cls, context: Context) -> "TenantFilters":
+        known: TenantFilters | None = context.plans.links.get(key := (cls, context.tenant))
         if known is None:
             known = context.plans.links[key] = cls(context)
         return known

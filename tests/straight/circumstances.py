@@ -348,6 +348,8 @@ def unfinished_pause(site):
     with patch.object(limits, "SENT_PER_ENTRY_MAX", 0):
         site.call("StopWfRun", wf_run_id=site.run_id)
     report_before_deferred_messages(site)
+    yield
+    site.call("ResumeWfRun", wf_run_id=site.run_id)
 
 
 @at(RUNNING)

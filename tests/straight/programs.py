@@ -229,7 +229,8 @@ def limited_neighbours(text: str) -> None:
 
 @workflow(retention=DAY, keep_steps=10)
 def limited_parent(text: str) -> None:
-    keyed_calls(text)
+    for each in parallel([text]):
+        keyed_calls(each)
     for _ in range(11):
         pooled(text)
 

@@ -32,7 +32,8 @@ M = TypeVar("M", bound=Message)
 
 def visible(answer: M) -> M:
     """Masks the answer in place and returns it. The message must not be shared."""
-    hide, singles, lists, maps = _layout(type(answer))
+    kind: type = type(answer)
+    hide, singles, lists, maps = _layout(kind)
     if hide is not None:
         hide(answer)
     for name in singles:
