@@ -164,3 +164,16 @@ def test_a_fan_out_of_release_5_migrates_after_the_upgrade(form):
     cluster.deploy(flow_of(f"{body}\nreturn [*found, 0]"), migrate=True)
     pay(cluster, paid, 1, 3)
     assert (run.result, len(cluster.calls)) == (["P1", "P2", "P3", 0], 3)
+
+
+@pytest.mark.parametrize("migrate", [False, True])
+def test_a_list_of_calls_from_release_5_survives_a_deploy_of_the_same_source(migrate):
+    flow = flow_of(f"{BOOK}calls = [book(n) for n in (1, 2)]\nreturn await asyncio.gather(*calls)")
+    cluster, paid = cluster_of_version(5), flow.function.__globals__["paid"]
+    cluster.deploy(flow)
+    run = cluster.start(flow)
+    pay(cluster, paid, 2)
+    activate(cluster, 6)
+    cluster.deploy(flow, migrate=migrate)
+    pay(cluster, paid, 1)
+    assert (run.result, len(cluster.calls)) == (["P1", "P2"], 2)
