@@ -140,7 +140,7 @@ def _scope_of(statement: tree.Statement) -> Block | None:
             return None
 
 
-def _has_step(block: Block) -> bool:
+def _has_step(block: walker.Code) -> bool:
     return walker.contains(block, ir.Step)
 
 
