@@ -5,11 +5,10 @@ from datetime import timedelta
 import pytest
 
 from konik.sdk import workflow
-from konik.statemachine import version
 from konik.statemachine.indexing import samples
 from konik.statemachine.storage import keys
-from konik.testing import Cluster
 from tests.straight import oracle
+from tests.workflows.test_language_versions import cluster_of_version
 
 
 @workflow(retention=timedelta(minutes=1))
@@ -22,9 +21,8 @@ def test_a_sampled_run_has_its_entries_until_it_is_deleted(active, entries):
     id = next(each for each in map(str, range(10_000)) if samples.top_level("brief", each) == 2)
     prefix = keys.INDEX + keys.text("default") + samples.LETTER
     with oracle.enabled():
-        cluster = Cluster()
+        cluster = cluster_of_version(active)
         view, paths = cluster.engine.view, cluster.engine.machine.paths
-        view.put(version.KEY, keys.number(active))
         cluster.deploy(brief)
         cluster.start(brief.options(id=id))
         assert len(list(view.scan(prefix, keys.after(prefix)))) == entries

@@ -19,7 +19,7 @@ from konik.sdk import PermissionDenied, Var, ask, workflow
 from konik.sdk.cli.commands import answers as commands
 from konik.sdk.client import answers
 from konik.sdk.resources.machine_version import with_language
-from konik.statemachine import limits, version
+from konik.statemachine import limits
 from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.machine import Machine
 from konik.statemachine.queries.answer_lines import cell
@@ -27,6 +27,7 @@ from konik.statemachine.storage import keys, tables
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.test_inbox import TERMS, Vote, agree, bank, dated, grant, login, undated, vote
+from tests.workflows.test_language_versions import cluster_of_version
 
 TITLE = '=1+1 "Zoë"\x1b[2J'
 GIVEN = (
@@ -155,8 +156,7 @@ def test_an_answer_that_is_assigned_to_a_masked_variable_is_masked(language):
 
 
 def test_earlier_answers_are_found_after_an_upgrade_and_leave_with_their_runs():
-    cluster = Cluster()
-    cluster.engine.view.put(version.KEY, keys.number(5))
+    cluster = cluster_of_version(5)
     cluster.deploy(undated, dated)
     started = {"a": undated, "b": dated, "c": dated}
     ids = {id: cluster.forms(cluster.start(of.options(id=id)))[0].id for id, of in started.items()}

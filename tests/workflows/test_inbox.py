@@ -16,12 +16,13 @@ from konik.api.pb.user_task_pb2 import DeleteUserTaskRunCommentRequest, EditUser
 from konik.cluster.callers.watches import ReadTracker
 from konik.sdk import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied, Sealed, ask, workflow
 from konik.sdk.client.open_forms import FormId
-from konik.statemachine import limits, version
+from konik.statemachine import limits
 from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.security.identity import CallerIdentity
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import MemoryView
+from tests.workflows.test_language_versions import cluster_of_version
 
 KEYS = "2027:" + "A" * 43 + "="
 
@@ -236,8 +237,7 @@ def test_a_page_reads_as_much_with_many_forms_as_with_few(monkeypatch):
 
 def test_earlier_forms_are_listed_at_every_moment_of_an_upgrade(monkeypatch):
     monkeypatch.setattr(limits, "INDEXED_LOOKUPS_PER_BATCH", 2)
-    cluster = Cluster()
-    cluster.engine.view.put(version.KEY, keys.number(5))
+    cluster = cluster_of_version(5)
     cluster.deploy(undated, dated)
     ids = {name: cluster.forms(cluster.start(undated.options(id=name)))[0].id for name in "abcde"}
     cluster.answer(Vote(True), "carol", id=ids["a"])
