@@ -7,13 +7,11 @@ import json
 import traceback
 import typing
 import warnings
-from collections import defaultdict
 from collections.abc import Callable, Container, Generator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import cache, partial
-from pathlib import PurePath
 from types import FunctionType, NoneType
 from typing import Any
 
@@ -21,14 +19,13 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
-from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef, WorkflowRetentionPolicy
-from konik.api.programs import tree, walker
-from konik.api.programs.serialization import dump
+from konik.api.pb.wf_spec_pb2 import WorkflowRetentionPolicy
+from konik.api.programs import tree
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.checks import doubtful_operations, sent_values
 from konik.sdk.compiler.checks.identity import Identities
 from konik.sdk.compiler.checks.shared_state.write_guards import add_guards
-from konik.sdk.compiler.codegen import decimals, graph
+from konik.sdk.compiler.codegen.assembler import Assembler
 from konik.sdk.compiler.codegen.constant_listing import constant_lines
 from konik.sdk.compiler.codegen.factory_digests import factory_digests
 from konik.sdk.compiler.codegen.input_index import input_index
@@ -39,7 +36,7 @@ from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_s
 from konik.sdk.compiler.constructs.common import names
 from konik.sdk.compiler.constructs.common.functions import new_scope
 from konik.sdk.compiler.constructs.python import blocks, calls, imports, members, omitted, patterns
-from konik.sdk.compiler.constructs.steps import compensation, deadlines, forms, restarts
+from konik.sdk.compiler.constructs.steps import compensation, deadlines, restarts
 from konik.sdk.compiler.constructs.steps.concurrency import exit_step
 from konik.sdk.compiler.earlier import attempts
 from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
@@ -48,15 +45,15 @@ from konik.sdk.compiler.translation import zones
 from konik.sdk.compiler.translation.children import Traits, compiling, descendants, is_for_parent, refusals_below
 from konik.sdk.compiler.translation.libraries import refusing_at_users_line
 from konik.sdk.compiler.translation.masking import holds_mask
-from konik.sdk.compiler.translation.module import Module, content_type, unique
+from konik.sdk.compiler.translation.module import Module, content_type
 from konik.sdk.compiler.translation.omissions import Omissions, further_refusals
 from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import IMPORT_IT, Activation, Context, Crash, Translator
-from konik.sdk.compiler.types import is_exception_class, unwrapped
-from konik.sdk.errors import TaskSignatureError, ValueConversionError, WorkflowError, WorkflowSyntaxError
+from konik.sdk.compiler.types import is_exception_class
+from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
-from konik.sdk.language.tasks import Task, needed_versions
+from konik.sdk.language.tasks import Task
 from konik.sdk.refusals import add_refusals
 from konik.sdk.resources.machine_version import (
     DECLARED_RESULTS,
@@ -69,7 +66,7 @@ from konik.sdk.resources.machine_version import (
 )
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
-from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in, type_definition
+from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in
 
 ENTRYPOINT = "entrypoint"
 
@@ -398,145 +395,3 @@ def _annotations(source: Source, omissions: Omissions) -> dict[str, Any]:
     except Exception as error:  # An annotation can be any expression.
         message = f"an annotation cannot be read: {error}. {IMPORT_IT}"
         raise source.error(arguments if arguments.args else source.tree, message) from None
-
-
-STATEMENT_CHARACTERS_MAX = 300
-"""Each step of a statement repeats its source."""
-
-
-class Assembler:
-    def __init__(self, to: Translator) -> None:
-        self.places: dict[str, str] = {}
-        self.needs: dict[str, int] = {}
-        self.has_masks = False
-        """Whether a program or the argument of a step is masked."""
-        self.programs: dict[str, walker.Code] = {}
-        """The code of each graph node, by the names of its thread and the node."""
-        self.zones: set[str] = set()
-        """The keys of the time zones whose rules the programs need."""
-        self._to, self._inputs = to, to.inputs
-        self._tree = to.context.calls[0].tree
-        self._has_decimals = False
-        self._used = defaultdict[ir.Thread, set[str]](set)
-
-    def request(self, name: str) -> PutWfSpecRequest:
-        threads = self._to.threads
-        self._name_variables()
-        request = PutWfSpecRequest(name=name, entrypoint_thread_name=threads[0].name)
-        for thread in threads:
-            self._write_nodes(thread, request.thread_specs[thread.name])
-        for thread in threads:
-            spec = request.thread_specs[thread.name]
-            spec.variable_defs.extend(map(self._definition, thread.variables))
-            hidden = (self._used[thread] | thread.forgotten) - {each.name for each in thread.variables}
-            spec.temporaries.extend(sorted(hidden))
-        request.thread_specs[threads[0].name].interrupt_defs.extend(self._to.interrupts)
-        self.needs |= sorted(self._to.needs.items())
-        types = {each.name: self._to.describe(each.type, parameter_at(self._tree, each.name)) for each in self._inputs}
-        module, context = self._to.module, decimal.getcontext()
-        parts: dict[str, walker.Code] = {"classes": module.classes, "functions": module.functions, "variables": types}
-        parts["inputs"] = list(types)
-        request.module = self._json(parts, [])
-        if self._has_decimals and module.target.has(Feature.CORRECTIONS):
-            if not context.capitals:
-                problem = "the decimal context has capitals=0, but a workflow always writes exponents as `E`"
-                raise self._to.refuse(self._tree, f"{problem}. Leave capitals at 1")
-            if described := decimals.described(context):
-                request.module = self._json(parts := parts | {"decimal": described}, [])
-        self.needs |= {each: catalog.SINCE[each] for each in catalog.features_of_module(parts)}
-        return request
-
-    def _name_variables(self) -> None:
-        """A WfSpec declares each name once, so a name that two threads use gets a number in the later one."""
-        taken = set[str]()
-        for thread in self._to.threads:
-            thread.variables = [each for each in thread.variables if each.name != "_" or each in self._inputs]
-            for variable in thread.variables:
-                variable.name = unique(variable.name, taken)
-                taken.add(variable.name)
-
-    def _definition(self, variable: ir.Variable) -> ThreadVarDef:
-        declared = ThreadVarDef(access_level=PRIVATE_VAR)
-        definition, parameter = declared.var_def, self._inputs.get(variable)
-        definition.name = variable.name
-        if parameter is None:
-            with suppress(TaskSignatureError):  # the type of a local is only a hint for readers
-                if schema.round_trip_problem(hint := unwrapped(variable.type) or dict) is None:
-                    definition.type_def.primitive_type = type_definition(hint).primitive_type
-        else:
-            declared.required = parameter.default is parameter.empty
-            try:
-                definition.type_def.CopyFrom(type_definition(variable.type))
-                if not declared.required:
-                    definition.default_value.CopyFrom(self._to.module.message(parameter.default, variable.type))
-            except (TaskSignatureError, ValueConversionError) as error:
-                raise self._to.refuse(
-                    parameter_at(self._tree, variable.name), f"{variable.name!r} cannot be an input: {error}"
-                ) from None
-        definition.type_def.masked = self._to.masking.is_masked(variable)
-        return declared
-
-    def _write_nodes(self, thread: ir.Thread, spec: ThreadSpec) -> None:
-        is_masked = self._to.masking.is_masked
-        if thread.deadline is not None:
-            spec.deadline.program = self._json(tree.Encode(thread.deadline, "datetime"), [])
-        if thread.awaited is not None:
-            spec.awaited.program = self._json(tree.Encode(thread.awaited, "bool"), [])
-            self.needs["a rescuable asyncio task"] = 6
-        for name, each in graph.nodes_of(thread).items():
-            node, places = each.node, [each.place] if each.place else []
-            self.programs[f"{thread.name}/{name}"] = each.program or [argument.code for argument in each.arguments]
-            for edge, catch in zip(node.failure_edges, each.catches, strict=True):
-                edge.only_if = catch.only_if.name if catch.only_if else ""
-            for argument in each.arguments:
-                if argument.refusal_if_masked is not None and is_masked(argument.code):
-                    raise argument.refusal_if_masked
-                argument.field.program = self._json(tree.Encode(argument.code, argument.type), places)
-                argument.field.masked = argument.is_maskable and is_masked(argument.code)
-            if each.shielded_if is not None:
-                node.shielded_if.program = self._json(tree.Encode(each.shielded_if, "bool"), places)
-            if each.program is not None:
-                node.nop.program, node.nop.masked = self._json(each.program, places), is_masked(each.program)
-                node.nop.source = "\n".join(dict.fromkeys(filter(None, (place.text for place in places))))
-            elif each.place is not None and (not node.HasField("exit") or node.exit.HasField("restart")):
-                self.places[name] = f'File "{each.place.file}", line {each.place.line}'
-                node.source = each.place.text[:STATEMENT_CHARACTERS_MAX]
-            if node.exit.HasField("restart"):
-                self.needs["restart()"] = 3
-            if node.external_event.gives_way:
-                self.needs["collect()"] = 3
-            if node.external_event.drops_earlier:
-                self.needs["before_run=False"] = 4
-            for call in (node.task, *(action.task.task for action in node.user_task.actions)):
-                self.needs |= needed_versions(call)
-            self.needs |= forms.needs(node.user_task)
-            if node.run_child_wf.prefers_current:
-                self.needs["options(version='current')"] = 3
-            self.has_masks |= node.nop.masked or any(argument.field.masked for argument in each.arguments)
-            node.places.extend(f"{PurePath(place.file).name}:{place.line}" for place in places)
-            spec.nodes[name].CopyFrom(node)
-
-    def _json(self, code: walker.Code, places: list[ir.Place]) -> str:
-        """A program names places by their index in `places`, so that its text does not change when lines move."""
-
-        def lowered(part: tree.Node) -> tree.Node | tree.Literal:
-            if isinstance(part, ir.Variable):
-                if part.thread is None:
-                    return tree.Local(part.name)
-                self._used[part.thread].add(part.name)
-                return tree.Var(part.name)
-            if isinstance(part, ir.Place):
-                places.append(part)
-                return tree.SetPlace(len(places) - 1)
-            return ir.lowered(part)
-
-        text = dump(code, lowered)
-        if len(text) > catalog.LENGTH_MAX:
-            message = (
-                f"this workflow's code and constants exceed {catalog.LENGTH_MAX:,} characters. Load the data in a @task"
-            )
-            raise self._to.refuse(self._tree, message)
-        self._has_decimals |= decimals.has_decimals(code)
-        self.zones.update(zones.keys_in(code))
-        self.needs |= {each: catalog.SINCE[each] for each in catalog.features_of(code) if each in catalog.SINCE}
-        return text

@@ -9,12 +9,14 @@ from pathlib import Path
 
 
 def output(compiled):
-    """The bytes of a request, without its source text, notes and language version, which no fingerprint covers."""
+    """The bytes of a request, without its source text and the later additions that no fingerprint covers."""
     request = type(compiled.request).FromString(compiled.request.SerializeToString())
     module = json.loads(request.module)
     module["functions"].pop("%language", None)
     request.module = json.dumps({key: part for key, part in module.items() if key not in ("notes", "factory_syntax")})
     request.ClearField("sources")
+    for node in (node for thread in request.thread_specs.values() for node in thread.nodes.values()):
+        del getattr(node, "default_digests", [])[:]  # Release 0.4.0 lacks the field.
     return request.SerializeToString(deterministic=True)
 
 

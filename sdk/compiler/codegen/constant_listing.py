@@ -137,8 +137,9 @@ def _secrets(request: PutWfSpecRequest, used: Definitions) -> set[str]:
             hints, inputs = hints_of(child.function), node.run_child_wf.inputs
             names = (name for name in inputs if schema.is_masked(hints.get(name, object)))
             arguments += [inputs[name] for name in names]
-    blocks = [parse_block(node.nop.program) for node in nodes_of(request) if arguments or masked]
-    for store in walker.find(blocks, tree.Assign):
+    if not arguments and not masked:
+        return found
+    for store in walker.find([parse_block(node.nop.program) for node in nodes_of(request)], tree.Assign):
         if isinstance(store.target, tree.Var | tree.Local):
             assigned.setdefault(store.target.name, []).append(store.value)
     pending = [parse_argument(each.program).value for each in arguments if each.program]

@@ -187,7 +187,7 @@ def _add_used(kind: type, name: str, to: Translator) -> None:
         _add(kind, name, to)
     except WorkflowError as error:
         del to.members[count:]
-        for use in (each for each in to.members if each.name == name and _may_be(each, kind)):
+        if use := next((each for each in to.members if each.name == name and _may_be(each, kind)), None):
             raise error if isinstance(error, WorkflowSyntaxError) else use.source.error(use.node, str(error)) from None
 
 

@@ -153,7 +153,7 @@ def _(node: ast.JoinedStr, to: Translator) -> Operand:
             if each not in formatted and stop <= len(found):
                 # Python formats each field before it evaluates the next. That shows if the object changes, or if
                 # formatting raises.
-                if not _fits(found[start], each) or not is_immutable(type_of(found[start])) and may_change():
+                if not _fits(found[start], each) or (not is_immutable(type_of(found[start])) and may_change()):
                     text = Computed(tree.FString([field(each, *found[start:stop])]), str)
                     parts: list[Operand] = [text, NONE]
                     found[start:stop] = parts[: stop - start]

@@ -63,8 +63,8 @@ def construct(kind: type, arguments: Arguments, node: ast.AST, to: Translator) -
     if record.validator not in (None, *POST_INIT) or members.keys() & CUSTOM_CONSTRUCTION:
         problem = f"{kind.__name__}() runs {record.validator or 'its own constructor'}, which a workflow cannot run"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
-    for argument in init_vars(kind) if library_of(kind) != "pydantic" else ():
-        problem = f"{kind.__name__}.{argument} is an InitVar, which is not supported"
+    if library_of(kind) != "pydantic" and (unstored := init_vars(kind)):
+        problem = f"{kind.__name__}.{unstored[0]} is an InitVar, which is not supported"
         return _built_now(make, kind, to.refuse(node, f"{problem}. Build it in a @task"), node, to)
     given = _given(kind, arguments, node, to)
     check_envelopes(kind, given, node, to)

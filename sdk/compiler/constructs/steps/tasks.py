@@ -257,14 +257,16 @@ def _child_id(id: Operand, node: ast.Call, to: Translator) -> Expression:
             raise to.refuse(node, _ID_TYPES)
         if problem := problem_of_child_id(str(id.value)):
             raise to.refuse(node, problem)
-        to.needs |= {} if is_a_name(str(id.value)) else _WIDE_IDS
+        if not is_a_name(str(id.value)):
+            to.needs |= _WIDE_IDS
         return str(id.value)
     if class_of(id.type) is not UUID:
         to.check_type(id, str, node, "the id of a child workflow")
     if found := NOT_IN_AN_ID.search(fixed := _literal_parts(id.code)):
         advice = "Use ASCII letters, digits and characters of - _ / . : @ + ="
         raise to.refuse(node, f"a child's id cannot contain {found[0]!a}. {advice}")
-    to.needs |= _WIDE_IDS if re.search(r"[^-A-Za-z0-9]", fixed) else {}
+    if re.search(r"[^-A-Za-z0-9]", fixed):
+        to.needs |= _WIDE_IDS
     given = to.local()
     text = tree.Choose(tree.IsInstance(given, ["uuid.UUID"]), ir.call("str", given), given)
     generated = tree.Attribute(ir.call("uuid.uuid4"), "hex")
