@@ -95,7 +95,7 @@ class TenantFilters:
 
     @classmethod
     def of(cls, context: Context) -> "TenantFilters":
-        known: TenantFilters | None = context.plans.links.get(key := (cls, context.tenant))
+        known: TenantFilters | None = context.plans.links.get(key := ("feed", context.tenant))
         if known is None:
             known = context.plans.links[key] = cls(context)
         return known
