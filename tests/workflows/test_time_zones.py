@@ -75,7 +75,7 @@ def test_a_misspelled_key_is_refused(key):
 
 def test_a_zone_that_only_the_compiler_uses_needs_no_later_language_version():
     body = "zone = BERLIN\nreturn f'{zone} {datetime(2026, 1, 1, tzinfo=zone)}'"
-    assert flow_of(PRELUDE, "", body).compiled.needs == {}
+    assert flow_of(PRELUDE, "", body).compiled.as_of(4).needs == {}
 
 
 def test_a_run_sleeps_until_the_same_local_time():
