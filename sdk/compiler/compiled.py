@@ -146,8 +146,9 @@ def compiled(
             return compile_with(target, Omissions())
         return None
 
+    omissions = Omissions()
     try:
-        result = compile_with(CURRENT, omissions := Omissions())
+        result = compile_with(CURRENT, omissions)
     except WorkflowSyntaxError as refusal:
         if (released := compile_for(Target(attempts.LAST_RELEASE))) is None:
             if not is_for_parent():

@@ -24,7 +24,11 @@ _PATHS_MAX = 32
 """The most aliases that one value keeps. Each `node = node.next` under a condition would double them."""
 
 
-_ENCODER = json.JSONEncoder(default=lambda node: stored(tree.Var(node.name) if isinstance(node, ir.Variable) else node))
+def _as_json(node: tree.Node) -> tree.Json:
+    return stored(tree.Var(node.name) if isinstance(node, ir.Variable) else node)
+
+
+_ENCODER = json.JSONEncoder(default=_as_json)
 
 
 @dataclass(frozen=True)

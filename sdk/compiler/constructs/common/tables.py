@@ -170,7 +170,7 @@ def call(chosen: Computed, node: ast.Call, call_one: Callable[[object], Operand]
     to.emit(ir.If(is_missing, [*before, tree.Do(arguments.code)]))
     to.assign(position, which)
     blocks = [[*steps, tree.Assign(to.bind(result, each.code), each.code)] for steps, each in branches]
-    to.emit(*_search(position, blocks, lambda test, one, other: [ir.If(test, one, other)]))
+    to.emit(*_search(position, blocks, _branch))
     return Computed(result, hint)
 
 
@@ -181,6 +181,10 @@ def _arguments_alone(node: ast.Call, to: Translator) -> Operand:
     with to.within(awaited=None):
         found = to.operands([each for each in nodes if not isinstance(each, ast.GeneratorExp)])
     return Computed(tree.TupleDisplay([each.code for each in found if isinstance(each, Computed)]))
+
+
+def _branch(test: tree.Expression, then: ir.Block, otherwise: ir.Block) -> ir.Block:
+    return [ir.If(test, then, otherwise)]
 
 
 def _search(position: Expression, found: Sequence[walker.C], choose: Callable[..., walker.C], at: int = 0) -> walker.C:
