@@ -30,7 +30,6 @@ class Feature(enum.Enum):
     LATE_TASK_SCOPES = 6, "the steps before create_task() stay in their thread, also inside `if` and `try`"
     REFLECTION = 6, "getattr() and hasattr() with a constant name"
     LOGGED_CLASSES = 6, "a log line can show `type(value)`"
-    MASKED_FORM_DEFAULTS = 6, "an answer can leave out a masked field that has a default"
 
 
 class Target(NamedTuple):

@@ -115,11 +115,11 @@ def test_an_omitted_field_is_listed_with_its_default():
 @dataclass
 class Unlock:
     note: str
-    tries: Annotated[int, Var(masked=True)] = 3
+    tries: Annotated[int, Var(masked=True)] = 918273
     key: SecretStr = SecretStr("hunter2")
 
 
-def test_an_answer_can_leave_out_a_masked_field_with_a_plain_default():
+def test_a_masked_default_is_not_registered_so_an_answer_needs_the_field():
     @workflow
     def unlock() -> int:
         return ask(Unlock, group="credit").tries
@@ -128,6 +128,6 @@ def test_an_answer_can_leave_out_a_masked_field_with_a_plain_default():
     assert cluster.forms(run)
     (form,) = cluster.engine.get("ListUserTaskRuns", ListUserTaskRunRequest(wf_run_id=RUN), UserTaskRunList).results
     given = {"user_task_run_id": form.id, "user_id": "ada", "results": {"note": {"str": "a"}, "key": {"str": "b"}}}
-    cluster.engine.call("CompleteUserTaskRun", CompleteUserTaskRunRequest(**given))
-    assert run.result == 3
-    assert not any(each in unlock.compile().module for each in ("hunter2", b"hunter2".hex()))
+    assert "tries" in str(cluster.engine.refusal("CompleteUserTaskRun", CompleteUserTaskRunRequest(**given)))
+    assert cluster.forms(run)
+    assert not any(each in str(unlock.compile()) for each in ("918273", "hunter2", b"hunter2".hex()))

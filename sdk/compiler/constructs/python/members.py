@@ -25,7 +25,7 @@ from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.module import NotData, content_type, has_private_class, own_members
 from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import MemberUse, Translator
-from konik.sdk.compiler.types import IMMUTABLE, class_of, is_exception_class
+from konik.sdk.compiler.types import class_of, is_exception_class
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.primitives import Failure
 from konik.sdk.lazy_imports import globals_of
@@ -169,15 +169,10 @@ def _generated_differently(kind: type) -> set[str]:
 
 
 def _add_factories(kind: type, to: Translator) -> None:
-    """Lets a run fill in a field like `default_factory=uuid4` when an input, an event or a form leaves it out.
-
-    The class table has no masked default, because schemas show it. A form gets a function for a plain value instead.
-    """
-    is_form = any(role == "form" and each is kind for (role, _), each in to.definitions.exchanged.items())
+    """Lets a run fill in a field like `default_factory=uuid4` when an input, an event or a form leaves it out."""
     for entry in to.module.entry(kind).get("fields", ()):
         field = record_of(kind).fields[entry["name"]]
-        is_plain = is_form and isinstance(field.default, IMMUTABLE) and to.target.has(Feature.MASKED_FORM_DEFAULTS)
-        if (field.factory or is_plain) and "default" not in entry:
+        if field.factory and "default" not in entry:
             add_default(kind, field, entry, "factory", to)  # If that fails, the field must be given.
 
 
