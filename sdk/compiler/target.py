@@ -27,7 +27,6 @@ class Feature(enum.Enum):
     LONG_CALL_LISTS = 6, "a list of calls is made and gathered in portions, each with new fuel"
     DIRECT_AWAITS = 6, "`await order.ship()` makes no coroutine object, even if the workflow has others"
     DEFERRED_FAILURES = 6, "a failed asyncio task stays at its step until it is awaited"
-    LATE_TASK_SCOPES = 6, "the steps before create_task() stay in their thread, also inside `if` and `try`"
     REFLECTION = 6, "getattr() and hasattr() with a constant name"
     LOGGED_CLASSES = 6, "a log line can show `type(value)`"
 

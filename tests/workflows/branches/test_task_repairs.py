@@ -7,8 +7,7 @@ import pytest
 
 from konik.sdk import task_context, workflow
 from konik.testing import Cluster
-from tests.workflows.branches.library import flow_of, same_as_python
-from tests.workflows.test_language_versions import activate, cluster_of_version
+from tests.workflows.branches.library import flow_of
 
 pytestmark = pytest.mark.slow
 
@@ -71,32 +70,18 @@ def test_a_failure_that_nothing_awaits_is_dropped(result):
     assert run.result == 2
 
 
-def test_a_run_of_release_5_migrates_if_a_finally_keeps_its_block_whole():
-    body = "if run_id():\n  double(1)\n" + textwrap.indent(BODY, "  ")
-    (cluster := cluster_of_version(5)).deploy(flow := flow_of(body))
-    run = cluster.start(flow)
-    activate(cluster, 6)
-    cluster.deploy(flow_of(f"try:\n{textwrap.indent(body, '  ')}finally:\n  pass\nreturn found"), migrate=True)
-    cluster.skip(HOUR)
-    assert run.result == ["A", "B"]
-
-
 BLOCKS = {
     "else": "if not run_id():\n  double(0)\nelse:\n  %s",
     "match": "match len(run_id()):\n case 0:\n  pass\n case _:\n  %s",
     "try": "try:\n if run_id():\n  %s\nexcept KeyError:\n  return double(2)",
 }
-ADDED = "; task = asyncio.create_task(fetch('a')); return await fetch('b') + await task"
+HELPER = "async def both():\n  task = asyncio.create_task(fetch('a'))\n  return await fetch('b') + await task\n"
 
 
 @pytest.mark.parametrize("block", BLOCKS)
-def test_a_run_migrates_to_code_that_creates_a_task_later_in_its_block(block):
+def test_a_run_migrates_to_code_whose_helper_creates_a_task_later_in_its_block(block):
     past = "double(1); await asyncio.sleep(60)"
     run = (cluster := Cluster(flow := flow_of(BLOCKS[block] % past))).start(flow)
-    cluster.deploy(flow_of(BLOCKS[block] % (past + ADDED)), migrate=True)
+    cluster.deploy(flow_of(HELPER + BLOCKS[block] % f"{past}; return await both()"), migrate=True)
     cluster.skip(HOUR)
     assert run.result == "BA"
-
-
-def test_a_clause_catches_what_is_raised_before_the_task():
-    assert same_as_python(BLOCKS["try"] % f"await after(1, KeyError()){ADDED}") == 4

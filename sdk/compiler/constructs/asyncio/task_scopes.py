@@ -145,10 +145,6 @@ def _has_step(block: walker.Code) -> bool:
 
 
 def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> TaskScope:
-    if to.target.has(Feature.LATE_TASK_SCOPES):
-        with to.within(thread=sites[0].context.thread):
-            head, tail = _split(scope, sites, to)
-        scope[:] = head + tail
     first, start = sites[0], _start_of_statement(scope, sites[0])
     rest, context = ir.Inlined(scope[start:]), first.context
     _check_waits(rest.body, sites, to)
@@ -186,43 +182,6 @@ def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> TaskScope:
         to.emit(statement := ir.Try(group, [ir.Handler([to.exception_name(WorkflowReturned, first.node)], None, [])]))
         to.emit(*(ir.If(tree.Compare("==", taken, number), [jump]) for number, jump in enumerate(jumps, 1)))
     return TaskScope(sites, threads, statement, tallies, is_last, is_closed, closing, [*exits])
-
-
-def _split(block: Block, sites: list[TaskSite], to: Translator) -> tuple[Block, Block]:
-    """Returns the code before the first task, and the rest. It cuts an `if` or a `try` that has earlier steps in two.
-
-    Those steps then stay in their thread, so a run that has passed them can migrate to code that adds the task.
-
-        if paid:                            took = bool(paid)
-            send()                          if took: send()
-            task = create_task(ship())      if took: task = create_task(ship())
-
-    The first half of a `try` only keeps its exception, and the second half raises it again for the clauses.
-    """
-    marks = [node for each in sites for node in (each.listing, *(wait.step for wait in each.waits))]
-    reached = (any(x is y for x in effects.nodes_with_branches(each, to.threads) for y in marks) for each in block)
-    if (index := next((index for index, is_reached in enumerate(reached) if is_reached), None)) is None:
-        return block, []
-    start = max((at for at in range(index) if isinstance(block[at], ir.Place)), default=0)
-    statement, after, took = block[index], block[index + 1 :], Variable("", to.context.thread, is_lasting=True)
-    head, tail = ir.Block(), ir.Block()
-    match statement:
-        case ir.If(test, [ir.Place(), *_] as then, otherwise):  # Without a place, it is part of an expression.
-            (then, then_rest), (otherwise, otherwise_rest) = _split(then, sites, to), _split(otherwise, sites, to)
-            head = [ir.If(test, [tree.Assign(took, True), *then], otherwise)]
-            tail = [ir.If(took, then_rest, otherwise_rest)]
-        case ir.Try(body, clauses, final=None) as whole if all(x.target and not x.catches_abort for x in clauses):
-            body, rest = _split(body, sites, to)
-            head = [ir.Try(body, [ir.Handler([name for each in clauses for name in each.classes], took, [])])]
-            again = ir.If(tree.Compare("is not", took, False), [tree.RaiseError(took)])
-            tail = [replace(whole, body=[again, *rest])]
-        case _:
-            pass
-    if not _has_step(head):
-        return block[:start], block[start:]
-    took.name = to.temporary(is_lasting=True).name
-    place = [each for each in block[start:index] if isinstance(each, ir.Place)]
-    return [*block[:index], tree.Assign(took, False), *head], [*place, *tail, *after]
 
 
 def _is_last(scope: Block, sites: list[TaskSite], to: Translator) -> bool:
