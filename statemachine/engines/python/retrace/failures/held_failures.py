@@ -60,6 +60,8 @@ def _has_lost_clause(record: PastStep, own: Tracer, new: Tracer) -> bool:
     # Only errors are held, and only by a version with `hold_failures`.
     if not new.plan.hold_ms or failure is None or failures.status_of(failure) != ERROR:
         return False
+    if new.sink_of_task(record.thread, cursor, failure):
+        return False
     is_raised = not record.is_last or record.thread.status in TERMINAL
     is_there = (cursor.state, cursor.position) == (AT_STEP, record.position)
     return is_raised and is_there and _catches(own, record) and not _catches(new, record)
@@ -170,7 +172,9 @@ def has_further_clause(thread: ThreadRun | None, one: Tracer, other: Tracer) -> 
 
     def caught(tracer: Tracer, number: int) -> set[tuple[str, ...]]:
         cursor = tracer.cursors[number]
-        return {tuple(each.classes) for each in tracer.plan.programs.clauses[cursor.thread_spec].around(cursor.node)}
+        clauses = tracer.plan.programs.clauses[cursor.thread_spec]
+        found = {tuple(each.classes) for each in clauses.around(cursor.node)}
+        return found | {("Exception",)} if clauses.defers_failures else found  # As in `failure_holds.will_be_caught`.
 
     while thread is not None and thread.number in one.cursors and thread.number in other.cursors:
         if caught(one, thread.number) - caught(other, thread.number):
@@ -202,6 +206,8 @@ def is_caught_at(tracer: Tracer, last: PastStep, failure: Failure) -> bool:
         if thread.type == CHILD:
             failure = task_groups.raised_at(tracer.node(tracer.cursors[parent.number]), failure)
         thread = parent
+        if tracer.plan.programs.clauses[tracer.cursors[thread.number].thread_spec].defers_failures:
+            return "Exception" in failure.classes  # No branch of an asyncio task holds its failure.
     return True
 
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from operator import eq
 
-from konik.api.pb.enums_pb2 import ERROR
+from konik.api.pb.enums_pb2 import COMPLETED, ERROR
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import Failure, FailureHold, Repair
 from konik.api.pb.repairs_pb2 import Finding
@@ -388,6 +388,14 @@ class Tracer:
         except NodeFailed:
             return None
 
+    def sink_of_task(self, thread: ThreadRun, cursor: TraceCursor, failure: Failure) -> str | None:
+        """Returns the program that keeps an asyncio task's exception for its `await`, if the thread has completed.
+
+        Such a thread cannot stay at a failed step. It may have run in code that defers no failure, as that of 0.5.0.
+        """
+        edge = flow.deferring_edge(self.plan, cursor.thread_spec, self.node(cursor), failure)
+        return edge.sink_node_name if edge is not None and thread.status == COMPLETED else None
+
     def _sink(self, thread: int, cursor: TraceCursor, failure: Failure) -> str | None:
         edges = list(self.node(cursor).node.failure_edges)
         # A rewind runs only the compensations. It skips `except` and `finally`.
@@ -416,7 +424,8 @@ class Tracer:
 
         while meter.used < fuel_max:
             if cursor.state == FAILED:
-                if (sink := self._sink(thread.number, cursor, cursor.failure)) is None:
+                kept = self.sink_of_task(thread, cursor, cursor.failure)
+                if (sink := kept or self._sink(thread.number, cursor, cursor.failure)) is None:
                     return
                 clause = clause if flow.gives_way(nodes[cursor.node]) else None
                 programs = self._catch(thread, cursor, sink, cursor.failure)
@@ -434,7 +443,8 @@ class Tracer:
                 self._fail(cursor, failure)
                 if not self.catches(cursor, failure):
                     self.session.on_crash()
-                    cursor.has_crashed |= failure.failure_name == "VAR_ERROR"
+                    if not self.sink_of_task(thread, cursor, failure):
+                        cursor.has_crashed |= failure.failure_name == "VAR_ERROR"
                     if stops_at_crash:
                         return
         raise Untraceable("the code between two steps needs too much fuel", findings.place_of(self.node(cursor)))
