@@ -53,7 +53,7 @@ def _unmasked_fields(reader: Reader, task: UserTaskRun, step: NodeRun) -> set[st
     types = schemas.types_of_form(reader, task)
     if (plan := types.plan) is None:
         return set()
-    if not plan.spec.module:  # The builder cannot mask a form's field.
+    if not plan.semantics.has_codec:  # Only a Python type can mask a form's field.
         return None
     language = plan.programs.module.definitions.language
     if not types.fields or language < _MASK_TABLES_SINCE:
