@@ -27,6 +27,7 @@ from konik.sdk.cli.commands.schema import schema_of_workflow
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.compiler.codegen.notes import with_notes
 from konik.sdk.compiler.translation.module import Module
+from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.registration.workflows import fingerprints
 from konik.statemachine.plan.notes import checked_notes
 from konik.statemachine.programs.codec import Codec
@@ -188,9 +189,8 @@ def test_the_check_agrees_with_the_codec_and_the_schema_with_the_sender(first):
     for seed in range(first, first + 30):
         annotation, values = specimens.drawn(random := Random(seed), random.randrange(4))
         described = (module := Module()).describe(annotation := list[annotation])
-        stored = json.loads(
-            with_notes("", json.dumps({"classes": module.classes}), module, {("result", ""): annotation}, [], [])
-        )
+        to = Translator(workflow=None, context=None, module=module)
+        stored = json.loads(with_notes("", json.dumps({"classes": module.classes}), {("result", ""): annotation}, to))
         assert (notes := checked_notes(stored)) == Notes.of(stored)
         schema = Schemas(stored, notes).of_value(described := json.loads(json.dumps(described)))
         linked, own = Codec(link_classes(stored["classes"])).link(described), sendable(values, annotation)
