@@ -99,6 +99,7 @@ async def test_a_node_whose_streams_never_last_is_told(
 
     async def breaks(requests: Any, context: Any) -> None:
         await context.send_initial_metadata(())
+        await anext(requests)  # grpcio replaces the status with its own if a write fails first.
         await context.abort(grpc.StatusCode.INTERNAL, "out of order")
 
     nodes[0].streams["Work"] = breaks
