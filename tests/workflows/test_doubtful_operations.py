@@ -49,6 +49,10 @@ def outcome(body):
         "return f'{datetime.now(UTC):%c}'",
         "datetime.strptime(text, '%j')",
         "datetime.fromtimestamp(n)",
+        "datetime(2026, 1, n).timestamp()",
+        "datetime(2026, 1, 1).timestamp()",
+        "day = datetime.strptime(f'2026-01-0{n}', '%Y-%m-%d'); day.astimezone(UTC)",
+        "datetime.now(UTC).replace(tzinfo=None).timestamp()",
         "text.encode('utf-16')",
         "b'%d' % n",
         "f'{n:n}'",
@@ -71,6 +75,21 @@ def test_a_key_that_arrives_as_a_string_gets_a_warning(lookup):
 def test_correct_code_gets_none():
     body = "return [typed().get(n), untyped().get('1'), nested()['b'][n], type(n).__name__, text.encode('UTF-8').hex()]"
     assert outcome(body) == [10, 10, 2, "int", "61"]
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(
+    "aware",
+    [
+        "datetime(1970, 1, n, tzinfo=UTC)",
+        "datetime(1970, 1, n, 0, 0, 0, 0, UTC)",
+        "datetime(*[1970, 1, n, 0, 0, 0, 0, UTC])",
+        "datetime(1970, 1, n).replace(tzinfo=UTC)",
+        "datetime.strptime(f'1970 {n} +0000', '%Y %d %z')",
+    ],
+)
+def test_an_aware_datetime_gets_none(aware):
+    assert outcome(f"return {aware}.timestamp()") == 0
 
 
 @pytest.mark.filterwarnings("error")

@@ -14,6 +14,7 @@ from tests.workflows.shop import release
 
 PROGRAM = """
 import logging
+from collections import defaultdict
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from decimal import Decimal
@@ -98,6 +99,13 @@ def compiler_warnings(module):
         ("row = {'at': [datetime.now(UTC)]}; store(row)", "class datetime"),
         ("shown = price; shown = str(shown); keep([shown])", None),
         ("store({n: 'x' for n in range(3)})", "key of class int"),
+        ("row = {}; row[len(secret)] = 1; store(row)", "key of class int"),
+        ("row = dict(); row.setdefault(1, []).append(2); store(row)", "key of class int"),
+        ("row = {}; row['a'] = price; store(row)", "class Decimal"),
+        ("row = {}; row[str(price)] = 1; cells = [0]; cells[0] = 1; keep([row, cells])", None),
+        ("row = {}; row[1] = 1; row = {'a': row[1]}; store(row)", None),
+        ("row = {}; row[1] = 1; keep([row])", "key of class int"),
+        ("row = defaultdict(int); row[len(secret)] += 1; store(row)", "key of class int"),
         ("store(PRICES)", "class Decimal"),
         ("pack(Box({'tags': {secret}}))", "class set"),
         ("keep([Box(None)])", "class Box"),

@@ -60,6 +60,9 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
             yield f"a run cannot parse the time format {text!r}. {_MOVE}"
         case tree.BuiltInCall("datetime.datetime.fromtimestamp", [_], named) if not named:
             yield "a run has no local time zone. Write fromtimestamp(…, UTC)"
+        case tree.MethodCall(value, "timestamp" | "astimezone" as name):
+            if any(map(_is_naive, values.origins(value, None, set()))):
+                yield f"a run has no local time zone for a naive datetime. Write .replace(tzinfo=UTC) before .{name}()"
         case tree.MethodCall(value, "encode" | "decode", given, named) if values.type_of(value) in (str, bytes):
             for each in (*given, *named.values()):
                 if isinstance(each, str) and not _CODEC.fullmatch(re.sub("[-_]", "", each.lower())):
@@ -70,6 +73,16 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
                 yield f"a run cannot call the operators of {entry['name']}. Call a named method"
         case _:
             pass
+
+
+def _is_naive(code: walker.Code) -> bool:
+    match code:
+        case tree.BuiltInCall("datetime.datetime", given, named) if not any(isinstance(x, tree.Star) for x in given):
+            return all(zone is None for zone in (*given[7:], named.get("tzinfo")))
+        case tree.BuiltInCall("datetime.datetime.strptime", [_, str(text)]):
+            return "%z" not in text
+        case _:
+            return isinstance(code, tree.MethodCall) and (code.name, code.keywords) == ("replace", {"tzinfo": None})
 
 
 def _not_data(action: str, pending: list[walker.Code], values: Values) -> Iterator[str]:

@@ -58,14 +58,20 @@ class Values:
         self.steps: list[ir.Step] = []
         self._assigned = defaultdict[ir.Variable, list[tree.Expression]](list)
         self._assigned_fields = defaultdict[ir.Variable, dict[str, tree.Expression]](dict)
-        for node in (node for thread in to.threads for node in walker.walk_values(thread.body)):
+        self._assigned_items = defaultdict[ir.Variable, list[tree.Pair]](list)
+        for node in reversed([node for thread in to.threads for node in walker.walk_values(thread.body)]):
             match node:
                 case ir.Step():
                     self.steps.append(node)
                 case tree.Assign(ir.Variable() as variable, value) | tree.Let(ir.Variable() as variable, value):
                     self._assigned[variable].append(value)
                 case tree.Assign(tree.Attribute(ir.Variable() as variable, field), value):
-                    self._assigned_fields[variable][field] = value
+                    self._assigned_fields[variable].setdefault(field, value)
+                case tree.Assign(tree.Item(owner, key), value):  # `+=` has saved the owner in a temporary.
+                    for variable in (x for x in self.origins(owner, None, set()) if isinstance(x, ir.Variable)):
+                        self._assigned_items[variable].append(tree.Pair(key, value))
+                case tree.MethodCall(ir.Variable() as variable, "setdefault", [key, *default]):
+                    self._assigned_items[variable].append(tree.Pair(key, default[0] if default else None))
                 case _:
                     pass
 
@@ -104,16 +110,17 @@ class Values:
         for each in self.origins(code, wanted, seen) if wanted == "any" or not isinstance(wanted, str) else ():
             if class_of(self.type_of(each)) not in kept:
                 yield from _losses_of_type(self.type_of(each), wanted)
-            parts: list[tuple[walker.Code, Type]] = []
+            parts, pairs = list[tuple[walker.Code, Type]](), list[tree.Pair]()
             match ir.built(each), wanted:
                 case _, "any" if isinstance(each, ir.Constant):
                     yield from losses_in(each.value, Any)
                 case _, ArrayOf("list", "any") | DictOf("any" | "str", "any") if isinstance(each, ir.Constant):
                     yield from losses_in(each.value, list if key == UNKNOWN else dict)
                 case tree.DictDisplay() | tree.Comprehension("dict") as display, _:
-                    for pair in (x for x in walker.children(display) if isinstance(x, tree.Pair)):
-                        yield from _lost_key(self.type_of(pair.key), key)
-                        parts.append((pair.value, item))
+                    pairs = [x for x in walker.children(display) if isinstance(x, tree.Pair)]
+                case ir.Variable() as variable, _ if len(self._assigned[variable]) + (variable in self._inputs) == 1:
+                    if isinstance(wanted, DictOf) or issubclass(class_of(variable.type) or object, Mapping):
+                        pairs = self._assigned_items[variable]
                 case tree.Display(elements), _:
                     parts = [(element, item) for element in elements]
                 case tree.BuiltInCall("dict", _, keywords), _:
@@ -125,6 +132,9 @@ class Values:
                     parts = [(given[field.python_name], field.type) for field in fields if field.python_name in given]
                 case _:
                     pass
+            for pair in pairs:
+                yield from _lost_key(self.type_of(pair.key), key)
+                parts.append((pair.value, item))
             for part, declared in parts:
                 yield from self.losses(part, declared, seen)
 
