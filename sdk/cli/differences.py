@@ -18,7 +18,7 @@ from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration.specs import ANNOTATIONS, nodes_of, task_calls
 from konik.sdk.registration.standalone import public_default
-from konik.sdk.resources.machine_version import LANGUAGE_FUNCTION
+from konik.sdk.resources.machine_version import language_of
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import type_text
@@ -26,6 +26,11 @@ from konik.sdk.values.type_tree import type_text
 Version = PutWfSpecRequest | WfSpec
 
 _MASK = "*****"
+
+_HELPERS_FILE = "asyncio_objects.py"
+"""The compiler adds functions, constants and classes of this file to a workflow. A diff leaves them out."""
+_HELPER_FIELDS = frozenset({"_arguments", "_unawaited", "_resumed", "_tickets"})
+"""Each of those classes has one of these fields, and no public one. A version does not record a class's file."""
 
 
 def changed_lines(old: Sequence[str], new: Sequence[str]) -> list[str]:
@@ -55,10 +60,11 @@ def _job_lines(call: TaskNode, defaults: Mapping[str, VariableValue]) -> list[st
     ]
 
 
-def workflow_difference(old: Version, new: Version) -> list[str]:
+def workflow_difference(old: Version, new: Version, *, is_recompiled: bool = False) -> list[str]:
     """Compares the source, classes, task options and constants.
 
     If those do not explain the change, as with a masked constant, it lists the code that was compiled differently.
+    `is_recompiled` says that the compiler's version explains it.
     """
     if not (old.sources and new.sources):
         return [f"# The {'new' if old.sources else 'current'} version has no Python source to compare."]
@@ -67,7 +73,7 @@ def workflow_difference(old: Version, new: Version) -> list[str]:
     parts = [changed_lines(before.get(name, []), after.get(name, [])) for name in names]
     constants = _changed_constants(old, new)
     # A constant that only one version lists explains nothing, because earlier releases listed fewer.
-    is_explained = any(parts) or {line[0] for line in constants} == {"-", "+"}
+    is_explained = is_recompiled or any(parts) or {line[0] for line in constants} == {"-", "+"}
     parts += [constants, [] if is_explained else _recompiled(old, new)]
     return [line for part in parts if part for line in ("", *part)][1:]
 
@@ -80,7 +86,9 @@ class _Constant(NamedTuple):
 def _constants(spec: Version) -> dict[_Constant, str]:
     """Reads the lines that `constant_listing.py` has written. A line of an earlier release has no place."""
     lines = (line for each in spec.sources if _lists_constants(each) for line in each.text.split("\n"))
-    found = (re.fullmatch(r"(.*?) = (.*?)(  # [^#]+:\d+)?", line) for line in lines)
+    found = (
+        re.fullmatch(r"(.*?) = (.*?)(  # [^#]+:\d+)?", line) for line in lines if f"# {_HELPERS_FILE}:" not in line
+    )
     return {_Constant(each[1], each[2]): each[0] for each in found if each}
 
 
@@ -105,10 +113,15 @@ def _recompiled(old: Version, new: Version) -> list[str]:
         if statements := (node.source or node.nop.source).splitlines():
             lines += [*statements[:-1], "  # ".join([statements[-1], *node.places[-1:]])]
     before, after = (json.loads(spec.module)["functions"] for spec in (old, new))
-    lines += [f"def {name}" for name, code in after.items() if before.get(name) != code and name != LANGUAGE_FUNCTION]
+    helpers = {each.name for each in new.sources if each.file == _HELPERS_FILE}
+    helpers |= {id for id, entry in json.loads(new.module)["classes"].items() if _is_helper_class(entry)}
+    own = (name for name in after if not name.startswith("%") and name.partition(".")[0] not in helpers)
+    lines += [f"def {name}" for name in own if before.get(name) != after[name]]
     defaults = _defaults(old)
     lines += [f"{name} = ..." for name, value in _defaults(new).items() if defaults.get(name, value) != value]
-    return ["# A value or a type has changed that this code uses:", *dict.fromkeys(lines)] if lines else []
+    is_same_language = language_of(old.module) == language_of(new.module)
+    cause = "A value or a type" if is_same_language else "The compiler's version differs, or a value or a type"
+    return [f"# {cause} has changed that this code uses:", *dict.fromkeys(lines)] if lines else []
 
 
 def _defaults(spec: Version) -> dict[str, object]:
@@ -119,7 +132,7 @@ def _defaults(spec: Version) -> dict[str, object]:
 def _sections(spec: Version) -> dict[str, list[str]]:
     sections: dict[str, list[str]] = {}
     for source in spec.sources:
-        if not _lists_constants(source):
+        if not _lists_constants(source) and source.file != _HELPERS_FILE:
             sections.setdefault(f"def {source.name}", []).extend(source.text.splitlines())
     sections |= dict(_classes(spec.module))
     for call in (call for node in nodes_of(spec) for call in task_calls(node)):
@@ -138,8 +151,13 @@ def _classes(module: str) -> Iterator[tuple[str, list[str]]]:
         for field in entry.get("fields", ()):
             default = f" = {field['default']!r}" if "default" in field else " = ..." if "factory" in field else ""
             body.append(f"{field['name']}: {type_text(types.parse(field['type']))}{default}")
-        if body:
+        if body and not _is_helper_class(entry):
             yield f"class {id}", [f"class {id}:", *(f"    {line}" for line in body)]
+
+
+def _is_helper_class(entry: Mapping[str, Any]) -> bool:
+    names = {field["name"] for field in entry.get("fields", ())}
+    return bool(names & _HELPER_FIELDS) and all(name.startswith("_") for name in names)
 
 
 def _behaviour(node: Node) -> bytes:

@@ -211,6 +211,13 @@ async def _registered_previously(
     return found
 
 
+async def is_earlier_output(client: ApiClient, stored: WfSpec, workflows: Sequence[CompiledWorkflow]) -> bool:
+    """Whether a version is what its release compiled from this code. `workflows` has the children first."""
+    release = _release_for(language_of(stored.module))
+    marks = await fingerprints_in(client, [each.as_of(release) for each in workflows])
+    return marks[stored.id.name] == stored.fingerprint
+
+
 def _release_for(language: int) -> int:
     """Returns the release whose output a cluster with this language version gets."""
     return max(language, earlier_compilers.SAME_OUTPUT_SINCE)

@@ -57,6 +57,7 @@ DryRun = Annotated[bool, typer.Option("--dry-run", help="Show the change and che
 
 _COLOURS = {"+": typer.colors.GREEN, "-": typer.colors.RED}
 _COMPARED_VERSIONS_MAX = 3
+_RECOMPILED = "Its source is the same, and the version of the compiler differs."
 _SAME_SOURCE = "Its source is the same. A task's signature, a child workflow, a form or the version of Konik differs."
 
 
@@ -355,12 +356,12 @@ async def _show_workflow(
     # A worker may have made this code current already, and earlier deploys may have left runs behind.
     behind = [(id, count) for id, count in live if id != change.current.id]
     if change.is_changed:
-        _show_change(change, plan)
+        await _show_change(client, change, plan)
     elif behind:
         typer.echo(f"{change.name} is unchanged for new runs: {version_text(change.current.id)} is already current")
     else:
         typer.echo(f"{change.name} is unchanged")
-    await _show_earlier_versions(client, change, behind)
+    await _show_earlier_versions(client, change, plan, behind)
     if not migrates and (staying := live if change.is_changed else behind):
         _show_notes(
             [
@@ -372,13 +373,16 @@ async def _show_workflow(
 
 
 async def _show_earlier_versions(
-    client: Client, change: WorkflowChange, behind: Sequence[tuple[WfSpecId, int]]
+    client: Client, change: WorkflowChange, plan: DeployPlan | None, behind: Sequence[tuple[WfSpecId, int]]
 ) -> None:
     for id, count in behind[:_COMPARED_VERSIONS_MAX]:
         spec = await specs.readable(client, id)
         heading = f"{change.name} {version_text(id)} still has {_runs(count)}"
         if spec is None or plans.has_same_code(spec, change.request):
             typer.echo(heading if spec is None else f"{heading}, with the same code")
+        elif plan is not None and await plans.only_recompiles(client, plan, spec):
+            typer.echo(heading)
+            _show_lines(workflow_difference(spec, change.request, is_recompiled=True) or [f"# {_RECOMPILED}"])
         else:
             typer.secho(f"{heading}, and this code differs from it", bold=True)
             _show_lines(workflow_difference(spec, change.request) or [f"# {_SAME_SOURCE}"])
@@ -386,11 +390,13 @@ async def _show_earlier_versions(
         typer.echo(f"{change.name} also has live runs in {abridged(', '.join(rest))}; the console compares any version")
 
 
-def _show_change(change: WorkflowChange, plan: DeployPlan | None) -> None:
+async def _show_change(client: Client, change: WorkflowChange, plan: DeployPlan | None) -> None:
     assert change.current is not None
     typer.secho(f"{change.name} changes from {version_text(change.current.id)}", bold=True)
-    _show_lines(lines := workflow_difference(change.current, change.request))
-    notes = _restored_children(change) if plan is None else _changed_callees(change, plan)
+    is_recompiled = plan is not None and await plans.only_recompiles(client, plan, change.current)
+    _show_lines(lines := workflow_difference(change.current, change.request, is_recompiled=is_recompiled))
+    notes = [_RECOMPILED] if is_recompiled and not lines else []
+    notes += _restored_children(change) if plan is None else _changed_callees(change, plan)
     before, after = language_of(change.current.module), language_of(change.request.module)
     if before != after and change.current.module and change.request.module:
         notes.append(f"Its language version changes from {before} to {after}. The changelog lists the differences.")

@@ -38,6 +38,7 @@ from konik.sdk.registration.workflows import (
     candidate,
     fingerprints_in,
     for_cluster,
+    is_earlier_output,
     limits_of,
     register_workflows,
     require_sound_limits,
@@ -164,6 +165,14 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         else:
             _warn_of_form_fields(fitting)
     return DeployPlan(every, changes, changed_tasks, [*declared.refusals.values(), *values], declared.deployed)
+
+
+async def only_recompiles(client: ApiClient, plan: DeployPlan, stored: WfSpec) -> bool:
+    """Whether the deploy has the code of a stored version, for a newer language version."""
+    number = [each.name for each in plan.changes].index(stored.id.name)
+    if language_of(stored.module) >= language_of(plan.changes[number].request.module):
+        return False
+    return await is_earlier_output(client, stored, [each.compiled for each in with_children(plan.workflows[number])])
 
 
 def _warn_of_form_fields(workflow: declarations.Workflow) -> None:

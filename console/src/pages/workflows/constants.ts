@@ -6,6 +6,9 @@ const MASK = "*****";
 /** A line of an earlier release has no place. */
 const LINE = /^((.*?) = .*?)(?: {2}# [^#]+:\d+)?$/;
 
+/** The compiler adds functions and constants of this file to a workflow. A patch leaves them out. */
+export const HELPERS_FILE = "asyncio_objects.py";
+
 export function listsConstants(source: SourceText): boolean {
   return source.name === "constants" && !source.file;
 }
@@ -25,8 +28,9 @@ export function changedConstants(before: WfSpec, after: WfSpec): string[] {
 
 function constantsOf(spec: WfSpec, sign: string) {
   const lines = spec.sources?.find(listsConstants)?.text?.split("\n") ?? [];
+  const own = lines.filter((line) => !line.includes(`# ${HELPERS_FILE}:`));
   return new Map(
-    lines.map((line) => {
+    own.map((line) => {
       const [, assignment = line, name = line] = LINE.exec(line) ?? [];
       return [assignment, { assignment, name, isMasked: assignment.includes(MASK), line: sign + line }];
     }),
