@@ -162,7 +162,7 @@ def _advice(page: Page) -> list[str]:
     run, id = page.run, shlex.quote(wf_run_id_text(page.run.id))
     main = run.thread_runs[0]
     if run.status in FAILED:
-        return list(map(escape, [_after_failure(page, id), *_after_timeout(page), *_after_unread_arguments(page)]))
+        return list(map(escape, [_after_failure(page, id), *_by_cause(page)]))
     if run.status == COMPLETED:
         return [escape(f"It has returned {shown(main.output)}")] if main.HasField("output") else []
     if run.is_delayed:
@@ -188,9 +188,20 @@ def _while_held(page: Page, step: NodeRun, id: str) -> list[str]:
         f"  `konik rescue {id}` {rescue}.",
         *["  `konik deploy FILE --migrate` moves it to fixed code."] * is_code,
         f"  `konik fail {id}` lets it fail now, with its `finally` blocks and compensations.",
-        *_after_timeout(page),
-        *_after_unread_arguments(page),
+        *_by_cause(page),
     ]
+
+
+def _by_cause(page: Page) -> list[str]:
+    return [*_after_limit(page), *_after_timeout(page), *_after_unread_arguments(page)]
+
+
+def _after_limit(page: Page) -> list[str]:
+    """All limits share one exception class, so the advice is conditional."""
+    failures = [] if page.origin is None else page.origin.step.failures[-1:]
+    if not any("LimitExceeded" in each.classes for each in failures):
+        return []
+    return ["If the code ran out of fuel, search a set instead of a list, or move heavy computation into a task."]
 
 
 def _after_timeout(page: Page) -> list[str]:

@@ -170,3 +170,17 @@ def test_a_limit_says_that_the_run_which_uses_it_is_held(monkeypatch):
         cluster.start(book.options(id=id))
     text = konik("limit", "show", "ledger", "acme").stdout
     assert "1 run that uses it is held" in text and "first (held)" in text and "second (held)" not in text
+
+
+@workflow
+def heavy() -> None:
+    text = "a"
+    while True:
+        _ = text * 900_000
+
+
+@pytest.mark.parametrize("flow", [heavy, pay], ids=lambda flow: flow.name)
+def test_a_run_out_of_fuel_is_told_what_to_do(flow):
+    cluster = Cluster(flow)
+    advice = sections(page_of(cluster, cluster.start(flow)))[-1]
+    assert ("search a set instead of a list" in advice[-1]) == (flow is heavy)
