@@ -444,7 +444,7 @@ GATED_GROUPS: Final = Change(6)
 STALL_CURSORS: Final = Change(6)
 """A run with many threads remembers one that is at work, and is not reviewed for a stall meanwhile."""
 LOWER_FUEL: Final = Change(6)
-"""In this language version, searching a list, sorting, f-strings and the fields of records cost less fuel."""
+"""In this language version, searching, sorting, grouping, f-strings and reading fields or keys cost less fuel."""
 
 
 class UnknownVersion(Exception):

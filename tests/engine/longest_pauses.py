@@ -132,6 +132,72 @@ def searching_a_changing_list() -> None:
         items.index(items[-1])
 
 
+@case
+def searching_for_a_tuple() -> None:
+    u = UUID(int=2**127)
+    items, x = [(i, u, u) for i in range(999)], (-1, u, u)
+    while True:
+        _ = x in items or x in items or x in items or x in items
+
+
+@case
+def searching_changing_tuples() -> None:
+    u = UUID(int=2**127)
+    items = [(i, u, u) for i in range(999)]
+    while True:
+        items[0] = items[0]
+        items.index(items[-1])
+
+
+@case
+def counting_in_changing_tuples() -> None:
+    items = [(UUID(int=2**127),) * 3] * 999
+    while True:
+        items[0] = items[0]
+        items.count(items[0])
+
+
+@case
+def searching_changing_values() -> None:
+    table = {i: UUID(int=2**127 + i) for i in range(999)}
+    while True:
+        table[0] = table[0]
+        _ = table[998] in table.values()
+
+
+@case
+def removing_from_a_searched_list() -> None:
+    while True:
+        items = list(range(9999))
+        items.count(0)
+        for i in range(9999):
+            items.remove(i)
+
+
+@case
+def reading_keys() -> None:
+    x = {"n": 1}
+    while True:
+        _ = (x["n"], x["n"], x["n"], x["n"], x["n"], x["n"], x["n"], x["n"])[-1]
+
+
+@task
+def load_dicts() -> list[dict[str, int]]:
+    return [{"n": 1}] * 50_000
+
+
+@case
+def opening_dicts() -> None:
+    _ = [row for row in load_dicts() if not row["n"]]
+
+
+@case
+def grouping() -> None:
+    x = {}
+    while True:
+        _ = x.setdefault(1, []) or x.setdefault(1, []) or x.setdefault(1, [])
+
+
 def longest_ms(flow):
     cluster, longest = Cluster(flow), 0.0
     apply = cluster.engine.apply

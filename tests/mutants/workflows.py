@@ -71,8 +71,8 @@ MUTANTS = (
     Mutant(
         "a search gives Python's result after an item was removed",
         "konik.statemachine.programs.operations.containers",
-        "meter.drop_index(target)",
-        "pass",
+        "index.remove(position)",
+        "True",
         "unit/statemachine/programs/test_fuel.py::test_a_search_sees_every_change_of_its_list",
     ),
     Mutant(

@@ -56,6 +56,37 @@ def distinct(n: int) -> int:
     return len(seen)
 
 
+@task
+def load_dicts(n: int) -> list[dict[str, int]]:
+    return [{"id": i, "customer": i % 500, "amount": 1} for i in range(n)]
+
+
+@workflow
+def grouped(n: int) -> int:
+    groups = {}
+    for row in load_dicts(n):
+        groups.setdefault(row["customer"], []).append(row["id"])
+    return sum(len(group) for group in groups.values())
+
+
+@task
+def load_pairs(start: int) -> list[tuple[str, int]]:
+    return [("t", start + i) for i in range(2000)]
+
+
+@workflow
+def searches() -> list[int]:
+    old, new = load_pairs(0), load_pairs(1000)
+    found = [sum(pair not in old for pair in new)]
+    resize("", 0)
+    ids = list(range(2000))
+    table = {i: i + 1000 for i in ids}
+    found += [sum(i in table.values() for i in ids), sum(ids.count(i) for i in ids)]
+    for i in range(1000, 2000):
+        ids.remove(i)
+    return [*found, sum(ids.pop(0) not in ids for _ in range(1000))]
+
+
 @workflow
 def passes(given: str, argument: int, result: int) -> None:
     resize("a" * argument, result)
@@ -66,11 +97,16 @@ def shares(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("flow", [ordered, report, skipping, distinct], ids=lambda flow: flow.name)
+@pytest.mark.parametrize("flow", [ordered, report, skipping, distinct, grouped], ids=lambda flow: flow.name)
 def test_8000_records_fit_and_show_in_the_metric(flow):
     cluster = Cluster(flow)
     assert cluster.start(flow, 8000).result == 8000
     assert 0.5 < shares(cluster)["default", flow.name, "fuel"] < 1
+
+
+@pytest.mark.slow
+def test_repeated_searches_among_2000_ids_fit():
+    assert Cluster(searches).start(searches).result == [1000, 1000, 2000, 1000]
 
 
 @pytest.mark.parametrize("sizes", [(780_000, 0, 0), (0, 780_000, 0), (0, 0, 780_000), (500_000,) * 3])

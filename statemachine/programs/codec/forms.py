@@ -193,18 +193,19 @@ class _DictForm(ContainerForm):
         self._fields, self._item = fields, item
 
     def open(self, value: Dict, packed: Packed) -> None:
-        document, meter, fields, other = packed.document, packed.meter, self._fields, self._item
-        keys = list(document)
-
-        def entry(position: int) -> Value:
-            key = keys[position // 2]
-            return fields.get(key, other).value(bare(document[key]), meter) if position % 2 else key
-
-        hashing = _meter()
+        document, meter, hashing = packed.document, packed.meter, _meter()
+        keys = tuple(document)
         index = {key_token(hashing, key): 2 * number for number, key in enumerate(keys)}
-        meter.count(hashing.used)
-        value.entries = packed.content = _lazily(meter, 2 * len(keys), entry)
+        meter.count(hashing.used + 4 * len(keys))  # A commit may have to store every entry.
+        value.entries = packed.content = PagedList(meter, 0, 2 * len(keys), partial(self._page, document, keys, meter))
         value.index, value.first, value.version = index, 0, len(keys)
+
+    def _page(self, document: Document, keys: tuple[str, ...], meter: Meter, number: int) -> list[Value]:
+        page: list[Value] = []
+        for key in keys[number * PAGE_ITEMS // 2 : (number + 1) * PAGE_ITEMS // 2]:
+            page += key, self._fields.get(key, self._item).value(bare(document[key]), meter)
+        meter.fuel -= 2 * len(page)
+        return page
 
 
 class _RecordForm(ContainerForm):

@@ -12,9 +12,9 @@ from konik.statemachine.programs.operations.arithmetic import binary
 from konik.statemachine.programs.operations.comparison import (
     as_key,
     contains,
-    find_indexed,
     is_indexable,
     is_subset,
+    matches,
     same_item,
 )
 from konik.statemachine.programs.operations.containers import remove_at
@@ -79,7 +79,10 @@ def _pop(runtime: Runtime, self: List, index: int = -1, /) -> Value:
 
 
 def _find(runtime: Runtime, self: Sequence, item: Value, part: slice) -> int | None:
-    return next((index for index in range(len(self))[part] if same_item(runtime, self.items[index], item)), None)
+    positions = range(len(self))[part]
+    if len(positions) == len(self) and is_indexable(runtime, self, item):
+        return next((position for position, _ in matches(runtime, self, item)), None)
+    return next((index for index in positions if same_item(runtime, self.items[index], item)), None)
 
 
 @method("remove", List)
@@ -101,10 +104,7 @@ def _index_in_range(runtime: Runtime, self: range, item: Value, /) -> int:
 
 @method("index", List, Tuple)
 def index_of(runtime: Runtime, self: Sequence, item: Value, start: int = 0, stop: int = 2**63, /) -> int:
-    if start == 0 and stop >= len(self) and is_indexable(runtime, self, item):
-        found = find_indexed(runtime, self, item)
-    else:
-        found = _find(runtime, self, item, slice(start, stop))
+    found = _find(runtime, self, item, slice(start, stop))
     if found is None and type(self) is Tuple:
         raise value_error("tuple.index(x): x not in tuple")
     if found is None:
@@ -114,6 +114,8 @@ def index_of(runtime: Runtime, self: Sequence, item: Value, start: int = 0, stop
 
 @method("count", List, Tuple, range)
 def count_of(runtime: Runtime, self: Value, item: Value, /) -> int:
+    if is_indexable(runtime, self, item):
+        return sum(count for _, count in matches(runtime, self, item, item_cost=2))
     return sum(same_item(runtime, candidate, item) for candidate in each(runtime, self))
 
 

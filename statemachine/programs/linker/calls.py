@@ -14,7 +14,7 @@ from konik.statemachine.programs.errors import Error, InvalidProgram, unsupporte
 from konik.statemachine.programs.library.attributes import TYPES, TYPES_SINCE, find_method, is_instance
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.expressions import link_items
-from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node
+from konik.statemachine.programs.linker.linking import EXPRESSIONS, Linking, Node, starred
 from konik.statemachine.programs.meter import OBJECT_COST
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations.comparison import find_member
@@ -22,9 +22,11 @@ from konik.statemachine.programs.operations.text import to_repr
 from konik.statemachine.programs.runtime import Code, Frame, Lambda, LambdaCode
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, ExceptionClass, RecordClass, UserClass
 from konik.statemachine.programs.values.kinds import BuiltInClass, Record
+from konik.statemachine.programs.values.mappings import GAP, Dict
 
 form: Final = EXPRESSIONS.form
 
+_EMPTY: Final[Node] = (["list"], ["dict"], ["call", "set", [], {}])
 _FACTORY_FRAMES_MAX: Final = 20
 _FACTORY_COST_MAX: Final = 100
 _WITH_USER_CLASS: Final = frozenset((Record, EnumMember, Error))
@@ -66,6 +68,28 @@ def _method(linking: Linking, source: Node, node: Node, argument_nodes: Node, ke
         if (kind := type(value)) in operations and kind not in _WITH_USER_CLASS:
             return operations[kind].call(frame.runtime, [value, *arguments(frame)], keywords(frame))
         return find_method(frame.runtime, value, name)(arguments(frame), keywords(frame))
+
+    return call
+
+
+@form("method", since=version.LOWER_FUEL)
+def _method_or_group(linking: Linking, source: Node, node: Node, argument_nodes: Node, keyword_nodes: Node) -> Code:
+    """`groups.setdefault(key, [])` creates its empty collection only if the key is missing."""
+    match node, argument_nodes:
+        case "setdefault", [first, second] if second in _EMPTY and not starred(first) and keyword_nodes == {}:
+            receiver, compute_key, default = map(linking.expression, (source, first, second))
+        case _:
+            return _method(linking, source, node, argument_nodes, keyword_nodes)
+    linking.cost += 6
+
+    def call(frame: Frame) -> Value:
+        table = receiver(frame)
+        if not isinstance(table, Dict):
+            return find_method(frame.runtime, table, node)([compute_key(frame), default(frame)], {})
+        key = compute_key(frame)
+        if (group := table.get(frame.runtime, key)) is GAP:
+            table.put(frame.runtime, key, group := default(frame))
+        return group
 
     return call
 

@@ -30,7 +30,7 @@ from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD
 from konik.statemachine.programs.storage.packing import SHORT_MAX
 from konik.statemachine.programs.values.iteration import items_of
 from konik.statemachine.programs.values.kinds import List, Record, Tuple, integer_limit, mismatch, type_name
-from konik.statemachine.programs.values.mappings import Dict, Set
+from konik.statemachine.programs.values.mappings import TOKEN_MAX, Dict, Set
 
 form: Final = EXPRESSIONS.form
 
@@ -260,8 +260,30 @@ def _item_or_last(linking: Linking, source: Node, index: Node) -> Code:
             items = link_items(linking, nodes)
             linking.depth -= 1
             return lambda frame: items(frame)[-1]
+        case _, str(key) if key.isascii() and key.isprintable() and len(key) <= TOKEN_MAX:
+            return _named_item(linking, source, key)
         case _:
             return _item(linking, source, index)
+
+
+def _named_item(linking: Linking, source: Node, key: str) -> Code:
+    """Links `row["name"]` for a key that is its own token. Only a miss pays for the general lookup."""
+    container = linking.expression(source)
+    with linking.measured() as general:
+        link_index(linking, key)
+    linking.cost += 1
+
+    def read(frame: Frame) -> Value:
+        value = container(frame)
+        if type(value) is Dict:
+            if (packed := value.packed) is not None and packed.content is None:
+                packed.open(value)
+            if type(value.index) is dict and (position := value.index.get(key)) is not None:
+                return value.entries[position + 1]
+        frame.runtime.fuel -= general.cost - 1
+        return get_item(frame.runtime, value, key)
+
+    return read
 
 
 @form("attribute")

@@ -1,7 +1,7 @@
 """Truth, equality, identity, order and membership."""
 
 import operator
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import NoneType
@@ -39,6 +39,7 @@ _HOST_TRUTH: Final = frozenset((NoneType, bool, int, float, str, bytes, range, D
 _ORDERS: Final = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 
 _INDEXED_ITEMS_MIN: Final = 8
+_INDEXED_PARTS_MAX: Final = 3
 _INDEXED_TEXT_MAX: Final = 256
 
 
@@ -268,7 +269,7 @@ def contains(meter: Meter, container: Value, item: Value) -> bool:
     if isinstance(container, HashTable):
         return container.has(meter, as_key(meter, container, item))
     if is_indexable(meter, container, item):
-        return find_indexed(meter, container, item, item_cost=2) is not None
+        return any(matches(meter, container, item, item_cost=2))
     if type(container) is DictView and container.part != "values":
         return _view_contains(meter, container, item)
     if type(container) is EnumMember and container.cls.flag:
@@ -299,38 +300,66 @@ def _token(value: Value) -> Hashable:
     return value if kind is date or (kind is str and len(value) <= _INDEXED_TEXT_MAX) else None
 
 
+def _tuple_token(value: Tuple) -> Hashable:
+    """Returns None for a tuple that is not loaded yet, because loading costs fuel."""
+    if value.packed is not None and value.packed.content is None:
+        return None
+    parts = value.items if isinstance(value.items, list) else value.items.pages.get(0)
+    if parts is None or len(parts) > _INDEXED_PARTS_MAX:
+        return None
+    tokens = (*map(_token, parts), *map(type, parts))
+    return None if None in tokens else tokens
+
+
 def is_indexable(meter: Meter, container: Value, item: Value) -> bool:
-    if type(container) not in (List, Tuple) or not version.LOWER_FUEL.is_in(meter.language):
+    if not version.LOWER_FUEL.is_in(meter.language) or (type(item) is not Tuple and _token(item) is None):
         return False
-    return len(container.items) >= _INDEXED_ITEMS_MIN and _token(item) is not None
+    if type(container) is DictView and container.part == "values":  # The dict must have no gaps.
+        return len(container.table.entries) // 2 == len(container.table) >= _INDEXED_ITEMS_MIN
+    return type(container) in (List, Tuple) and len(container.items) >= _INDEXED_ITEMS_MIN
 
 
-def find_indexed(meter: Meter, sequence: Sequence, item: Value, item_cost: int = 0) -> int | None:
-    """Returns the first position of an item that `is_indexable`.
+def matches(meter: Meter, container: Value, item: Value, item_cost: int = 0) -> Iterator[tuple[int, int]]:
+    """Yields the occurrences of an item that `is_indexable`, in groups: the first position and the size of each.
 
     It indexes only the items that a plain search would compare, so it never loads more pages or costs more fuel.
     """
-    items, kind, wanted = sequence.items, type(item), _token(item)
-    index = meter.search_indexes.get(sequence)
+    owner, stride = (container.table, 2) if type(container) is DictView else (container, 1)
+    items, kind = owner.content(), type(item)
+    index = meter.search_indexes.get(owner)
     if index is None or index.kind is not kind:
-        index = meter.search_indexes[sequence] = SearchIndex(kind)
-    elif index.size:
-        meter.spend(3 + item_cost)
-        if (found := index.positions.get(wanted)) is not None:
-            return found
-    for position in range(index.size, len(items)):
-        candidate = items[position]
-        if position == index.size and type(candidate) is kind and (token := _token(candidate)) is not None:
+        index = meter.search_indexes[owner] = SearchIndex(kind)
+    token_of: Callable[[Value], Hashable] = _tuple_token if kind is Tuple else _token
+    cost = 15 if kind is Tuple else 3  # The least that `same_item` charges for two different objects.
+    wanted, position, size = token_of(item), 0, len(items) // stride
+    while position < size:
+        covered = len(index.tokens)
+        if position < covered and wanted is not None:
             meter.spend(3 + item_cost)
-            index.positions.setdefault(token, position)
-            index.size += 1
-            if token == wanted:
-                return position
+            if found := index.find(wanted):
+                yield found
+            position = covered
+            continue
+        candidate = items[stride * (position + 1) - 1]
+        is_next = position == covered and type(candidate) is kind
+        token = None
+        if is_next and wanted is not None:
+            token = wanted if candidate is item else token_of(candidate)
+        if token is not None:
+            meter.spend(item_cost + (3 if candidate is item else cost))
+            index.add(token)
+            is_match = token == wanted
         else:
             meter.spend(item_cost)
-            if same_item(meter, candidate, item):
-                return position
-    return None
+            is_match = same_item(meter, candidate, item)
+            # Comparing two tuples has loaded them. After a match, the index would count this item a second time.
+            if position == 0 and wanted is None and not is_match:
+                wanted = token_of(item)
+            if is_next and wanted is not None and (token := token_of(candidate)) is not None:
+                index.add(token)
+        if is_match:
+            yield position, 1
+        position += 1
 
 
 def find_member(meter: Meter, cls: EnumClass, value: Value) -> EnumMember | None:

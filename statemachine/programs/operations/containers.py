@@ -179,11 +179,13 @@ def delete_item(runtime: Runtime, container: Value, key: Value) -> None:
 
 def remove_at(meter: Meter, target: List, position: int) -> None:
     """Removes one item. At either end of a stored list, this changes only one page."""
+    index = meter.search_indexes.pop(target, None)
     at_an_end = position in (0, len(target) - 1)
     items = target.items if at_an_end else target.edit(meter)
     meter.spend(4 + ((len(items) - position) // 256 if isinstance(items, list) else 0))
-    meter.drop_index(target)
     del items[position]
+    if index is not None and index.remove(position):
+        meter.search_indexes[target] = index
 
 
 def append(meter: Meter, target: List, item: Value) -> None:

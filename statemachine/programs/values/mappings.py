@@ -29,7 +29,7 @@ from konik.statemachine.programs.values.pages import PagedIndex, PagedList
 GAP: Final = Ellipsis
 """Takes the place of a removed key, and is the result of looking up a missing one."""
 
-_TOKEN_MAX: Final = 40
+TOKEN_MAX: Final = 40
 
 
 class HashTable(Packable):
@@ -69,6 +69,7 @@ class HashTable(Packable):
         token = key_token(meter, key)
         position = self.index.get(token)
         if position is not None:
+            meter.drop_index(self)
             self.entries[position + 1] = value
             return
         size = len(self.index)
@@ -95,6 +96,7 @@ class HashTable(Packable):
             return GAP
         meter.spend(6)
         value = self.entries[position + 1]
+        meter.drop_index(self)
         del self.index[token]
         self.entries[position], self.entries[position + 1] = GAP, None
         self.version += 1
@@ -116,6 +118,7 @@ class HashTable(Packable):
 
     def clear(self, meter: Meter) -> None:
         meter.spend(4 * len(self.entries))
+        meter.drop_index(self)
         self.version += len(self.index)
         self.entries, self.index, self.first = [], {}, 0
 
@@ -206,10 +209,10 @@ def key_token(meter: Meter, key: Value) -> str:
         if type(key) is EnumMember and key.cls.mixin:
             key = key.value
     # A short string is its own token. All other tokens start with DEL, so such a string must not.
-    if type(key) is str and len(key) <= _TOKEN_MAX and key[:1] != "\x7f":
+    if type(key) is str and len(key) <= TOKEN_MAX and key[:1] != "\x7f":
         return key
     token = f"\x7fn{key}" if type(key) is int else "\x7f" + _describe(meter, key)
-    if len(token) <= _TOKEN_MAX:
+    if len(token) <= TOKEN_MAX:
         return token
     meter.spend(10 + len(token) // (32 if token.isascii() else 8))
     return "\x7f#" + blake2b(token.encode(errors="surrogatepass"), digest_size=16).hexdigest()

@@ -2,6 +2,7 @@
 
 import re
 from itertools import product
+from random import Random
 
 import pytest
 
@@ -52,6 +53,38 @@ def test_a_search_sees_every_change_of_its_list():
     for change in changes.split("; "):
         compare("a = list(range(40))", f"b = {search}\n{change}\nr = {search}")
         compare(f"a = list(range(40))\nb = {search}\n{change}\nr = {search}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("item", ["{}", "('t', {})", "[(1,), (True,), ('0x1',), (1, 2), ([],), 1, ()][{} % 7]"])
+def test_searches_between_random_changes(item):
+    random = Random(1)
+    forms = (
+        "r.append(X in a and a.index(X)); r.append(a.count(X)); X in a and a.remove(X); a.append(X); a.pop(0); "
+        "a.pop(); del a[5]; r.append(a.index(a[0])); r.append(a.count(a[1])); r.append(b[N] in a); d[N] = X; "
+        "r.append(X in d.values())"
+    ).split("; ")
+    start = f"a, b = [[{item.format('i')} for i in range(40)] for _ in 'ab']\nd = dict(enumerate(b))\nr = []"
+    for _ in range(6):
+        lines = [
+            each.replace("X", item.format(random.randrange(45))).replace("N", str(random.randrange(40)))
+            for each in random.choices(forms, k=40)
+        ]
+        compare("\n".join([start, *lines]))
+        compare(start, "\n".join(lines), *lines[:8])
+
+
+def test_a_search_sees_every_change_of_its_dict():
+    changes = "d[3] = 99; d[99] = 99; del d[3]; d |= {3: 99}; d.clear(), d.update(dict.fromkeys(range(50), 99))"
+    search = "[x in d.values() for x in (3, 39, 99)]"
+    for change in changes.split("; "):
+        compare("d = {i: i for i in range(40)}", f"b = {search}\n{change}\nr = {search}")
+
+
+def test_a_constant_key_and_an_empty_default_give_the_same_value_or_error():
+    uses = "a['k']", "a['x']", "a['\\x7fn1']", "a.setdefault('k', [])", "a.setdefault(2, {})", "a.setdefault([], set())"
+    for value in ("{'k': None, 1: 2}", "collections.Counter('k')", "[1]", "None"):
+        compare(f"a = {value}", *(f"r = {each}" for each in uses))
 
 
 def test_a_search_compares_other_classes_as_before():
