@@ -113,6 +113,20 @@ class Compiled:
         return next(filter(None, (self.compile_for(Target(x)) for x in range(release, self.target.release))), self)
 
     @property
+    def previous(self) -> "Compiled | None":
+        """The workflow as release 0.4.0 compiled it, if that differs."""
+        return self.as_of(4) if self.has_improvements else None
+
+    @property
+    def has_improvements(self) -> bool:
+        return self.as_of(4).request != self.request
+
+    @property
+    def undeclared(self) -> "Compiled | None":
+        """If a descendant is a declaration, the workflow as release 0.3.0 compiled it, which had no declarations."""
+        return self.as_of(3) if any(each.is_declaration for each in descendants(self.children, LANGUAGE)) else None
+
+    @property
     def uncorrected(self) -> "Compiled | None":
         """The workflow for a cluster with the first language version, if its `needs` only correct results."""
         found = self.compile_for(self.target.without(Feature.CORRECTIONS)) if self.needs else None

@@ -192,7 +192,7 @@ class Order:
         if self.n < 0:
             raise NotFound("order")
 """
-    compiled = flow_of(PRELUDE + prelude, "order: Order", "return str(order.n)").compiled
+    compiled = flow_of(PRELUDE + prelude, "order: Order", "return str(order.n)").compiled.as_of(5)
     assert (compiled.needs, json.loads(compiled.request.module)["functions"].keys()) == ({}, {"%language"})
 
 
