@@ -109,8 +109,9 @@ class Assembler:
         for name, each in graph.nodes_of(thread).items():
             node, places = each.node, [each.place] if each.place else []
             self.programs[f"{thread.name}/{name}"] = each.program or [argument.code for argument in each.arguments]
+            is_task_code = thread.awaited is not None and each.program is not None  # Only a step defers its failure.
             for edge, catch in zip(node.failure_edges, each.catches, strict=True):
-                edge.only_if = catch.only_if.name if catch.only_if else ""
+                edge.only_if = catch.only_if.name if catch.only_if and not is_task_code else ""
             for argument in each.arguments:
                 if argument.refusal_if_masked is not None and is_masked(argument.code):
                     raise argument.refusal_if_masked

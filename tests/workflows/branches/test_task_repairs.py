@@ -50,6 +50,18 @@ def test_a_run_migrates_before_a_failed_task_is_awaited_and_after_its_rescue():
     assert run.result == 2
 
 
+@pytest.mark.parametrize("fix", [("KeyError()", "0"), ("except OSError", "except KeyError")])
+def test_a_hotfix_moves_a_run_whose_task_has_raised_in_its_own_code_and_is_not_yet_awaited(fix):
+    body = "task = asyncio.create_task(after(1, KeyError())); await after(7200)\n"
+    body += "try:\n  await task\nexcept OSError:\n  pass\nreturn 1"
+    run = (cluster := Cluster(flow := flow_of(body))).start(flow)
+    cluster.skip(HOUR)
+    report = cluster.deploy(flow_of(body.replace(*fix)), migrate=True)
+    assert report.moved == 1, str(report)
+    cluster.skip(2 * HOUR)
+    assert run.result == 1
+
+
 def test_a_clause_for_another_class_does_not_prevent_a_rescue():
     _, run, _ = in_outage(CREATE + "try:\n  return await tasks[1]\nexcept KeyError:\n  pass")
     run.rescue()

@@ -61,7 +61,7 @@ def _defer_failure(site: TaskSite, scope: TaskScope, to: Translator) -> None:
 
     The engine keeps the failed thread there until the task is awaited. It then fails the scope, as a branch of gather()
     would. If the scope closes first, the thread catches its exception after all, and needs a turn for that. It still
-    passes on the classes that an `except` around an `await` names.
+    passes on the exceptions of its own code, and the classes that an `except` around an `await` names.
     """
     called = {x.name for x in to.members if getattr(getattr(x.node, "func", None), "attr", None) == x.name}
     if (

@@ -443,8 +443,7 @@ class Tracer:
                 self._fail(cursor, failure)
                 if not self.catches(cursor, failure):
                     self.session.on_crash()
-                    if not self.sink_of_task(thread, cursor, failure):
-                        cursor.has_crashed |= failure.failure_name == "VAR_ERROR"
+                    cursor.has_crashed |= failure.failure_name == "VAR_ERROR"
                     if stops_at_crash:
                         return
         raise Untraceable("the code between two steps needs too much fuel", findings.place_of(self.node(cursor)))
