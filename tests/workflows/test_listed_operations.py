@@ -9,7 +9,7 @@ from tests.samples import sample
 from tests.workflows.generated.examples import ARGUMENTS, FUNCTIONS, MODULE, RECEIVERS, table, use_of
 from tests.workflows.shop import release
 
-SPELLED_OTHERWISE = {"shuffle": "shuffled(", "time.time": "clock.time("}
+SPELLED_OTHERWISE = {"konik.has_own": "hasattr(", "shuffle": "shuffled(", "time.time": "clock.time("}
 
 MENTIONED = {"dict", "tuple", "repr", "week", "__name__", "mode", "include", "exclude", "exclude_none", "indent"}
 """Words in the table of members that are classes or keywords, or that `USES` covers with another member."""
