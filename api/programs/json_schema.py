@@ -36,6 +36,7 @@ _SCALARS: Final[dict[str, Schema]] = {
     "run_id": {"type": "string"},
 }
 _TIME: Final = r"^[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]+)?(Z|[-+][0-9:.]+)?$"
+_DURATION: Final = r"^-?P([0-9]+[YMWD])*(T([0-9]+[HM])*([0-9]+(\.[0-9]+)?S)?)?$"
 _JSON_TYPES: Final = {str: "string", int: "integer", float: "number", bool: "boolean"}
 _ENVELOPES: Final = ("$stored", "$sealed", "$stored+sealed")
 
@@ -335,6 +336,8 @@ class NamedSchemas(Schemas):
         if described == "time":  # The format `time` requires an offset.
             return {"type": "string", "pattern": _TIME}
         schema = super()._plain(described, note, place)
+        if schema.get("format") == "duration":  # That format allows no sign, fraction or skipped unit.
+            return {"type": "string", "pattern": _DURATION, "description": "An ISO 8601 duration, such as PT90S."}
         if schema.get("format") == "seconds":
             schema["description"] = "In seconds."
         if described == "decimal":  # OpenAPI Generator makes a float in Go of the format `decimal`.

@@ -2,7 +2,10 @@
 
 import asyncio
 import json
+import re
 from dataclasses import dataclass, make_dataclass
+from datetime import timedelta
+from itertools import product
 
 import pytest
 
@@ -17,6 +20,7 @@ from konik.sdk import Event, task, workflow
 from konik.sdk.client.standalone import register
 from konik.sdk.registration import job_types, standalone
 from konik.statemachine import limits
+from konik.statemachine.programs.codec.times import duration_text
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.unit.sdk.cli.terminal import konik
@@ -85,6 +89,13 @@ def test_no_format_makes_a_generator_round_a_number(cluster):
     found = classes(document_of(cluster))
     assert found["Line"]["properties"]["unit_price"]["format"] == "decimal-string"
     assert found["Order"]["properties"]["fees"]["additionalProperties"]["format"] == "double"
+
+
+def test_a_duration_fits_its_schema_with_any_units(cluster):
+    schema = classes(document_of(cluster))["Delivery"]["properties"]["window"]
+    assert "format" not in schema
+    for seconds, all_units in product((0, 0.5, -1, 3_601, 400 * 86_400), (False, True)):
+        assert re.search(schema["pattern"], duration_text(timedelta(seconds=seconds), all_units))
 
 
 def test_namesakes_and_the_classes_around_them_get_the_names_of_their_workflows():
