@@ -41,7 +41,7 @@ FLUSH = ("konik-flush", "1")
 """Asks the node for an empty first response, which makes a proxy pass the response headers on."""
 
 KEEPALIVE_S, SILENT_KEEPALIVES = 2.0, 5
-"""Behind a proxy, a stream ends when its node has been silent during so many. A blocked event loop costs only one."""
+"""Behind a proxy, a stream ends after this many keepalives without a response. A blocked event loop counts as one."""
 
 POLLS_MAX = 1_000
 """A node takes no more unanswered polls on one stream."""
