@@ -181,6 +181,8 @@ class Reader:
         """The total size of the objects that the query has loaded, as a measure of its work."""
         self.work = 0
         """What `spend` has counted."""
+        self.work_max = limits.WORK_PER_TRANSACTION_MAX
+        """Only the straight path lowers it, because its attempts leave no trace."""
 
     @property
     def principal(self) -> str:
@@ -205,7 +207,7 @@ class Reader:
     def spend(self, units: int) -> None:
         """Counts work. Raises WorkExceeded. The count must not depend on what is cached across transactions."""
         self.work += units
-        if self.work > limits.WORK_PER_TRANSACTION_MAX and version.WORK_LIMITS.is_active(self.txn):
+        if self.work > self.work_max and version.WORK_LIMITS.is_active(self.txn):
             raise work.WorkExceeded
 
     def require(self, permission: Permission, name: str) -> None:

@@ -83,7 +83,9 @@ class StraightPath:
         subject: object,
     ) -> T | None:
         before = progress.transactions, progress.messages_left, progress.work
-        sessions = context.sessions
+        sessions, work_max = context.sessions, context.work_max
+        # The general path repeats a declined attempt. With the full limit, that would double the longest pause.
+        context.work_max = limits.WORK_PER_PHASE_MAX
         try:
             if not self._is_on:
                 raise Declined("off")
@@ -107,6 +109,8 @@ class StraightPath:
         else:
             self._paths[name, ""] += 1
             return answer
+        finally:
+            context.work_max = work_max
         self._paths[name, reason] += 1
         progress.transactions, progress.messages_left, progress.work = before
         context.start_over(progress.used, sessions)

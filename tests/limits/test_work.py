@@ -9,7 +9,9 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
+from konik.statemachine.context import Context
 from konik.statemachine.rejection import Code
+from konik.statemachine.values import work
 from tests.engine.reading import last_failure, run_of, variable
 from tests.engine.workshop import Cluster
 from tests.limits.examples import request
@@ -98,6 +100,19 @@ def test_the_work_of_indexing_belongs_to_the_step_that_assigns():
     assert statuses(indexing(steps=6, lists_per_step=1), ["run"]) == [COMPLETED]
     cluster = indexing(steps=1, lists_per_step=6)
     assert "node 1-nop-NOP exceeds the limit" in run_of(cluster).thread_runs[0].error_message
+
+
+def test_the_straight_path_wastes_at_most_a_slice_on_a_step_with_too_much_work(monkeypatch):
+    discarded, start_over = [], Context.start_over
+
+    def counted(context, *arguments):
+        discarded.append(context.work)
+        start_over(context, *arguments)
+
+    monkeypatch.setattr(Context, "start_over", counted)
+    assert statuses(indexing(steps=1, lists_per_step=6), ["run"]) == [ERROR]
+    one_list = 1_000 * work.PER_INDEX_ENTRY
+    assert limits.WORK_PER_PHASE_MAX < max(discarded) <= limits.WORK_PER_PHASE_MAX + one_list
 
 
 def test_a_command_with_too_much_work_is_refused_and_changes_nothing():
