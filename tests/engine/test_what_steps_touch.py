@@ -217,6 +217,7 @@ def test_children_of_a_stopped_thread_cost_others_nothing_while_they_wait_for_th
 
 
 @pytest.mark.slow
+@pytest.mark.no_oracle
 def test_an_event_costs_each_wf_run_that_it_meets_the_same(make: Callable[[], Cluster]) -> None:
     def cost(waiting: int) -> Cost:
         cluster = make()

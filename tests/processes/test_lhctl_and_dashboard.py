@@ -463,9 +463,18 @@ def answer(stub: lh.LittleHorseStub, rpc: str, request: Message) -> str | grpc.S
     return MessageToString(found, as_one_line=True)
 
 
-@pytest.mark.parametrize("call", READING + WRITING, ids=lambda call: f"{call.tool}-{call.rpc}")
-def test_what_they_ask_for_is_answered(stub: lh.LittleHorseStub, call: Call) -> None:
-    found = answer(stub, call.rpc, call.request)
+@pytest.fixture(scope="module")
+def answers(stub: lh.LittleHorseStub) -> list[str | grpc.StatusCode]:
+    """The calls depend on each other, so they are made in this order, whichever tests are selected."""
+    return [answer(stub, call.rpc, call.request) for call in READING + WRITING]
+
+
+@pytest.mark.parametrize(
+    ("number", "call"),
+    [pytest.param(number, call, id=f"{call.tool}-{call.rpc}") for number, call in enumerate(READING + WRITING)],
+)
+def test_what_they_ask_for_is_answered(answers: list[str | grpc.StatusCode], number: int, call: Call) -> None:
+    found = answers[number]
     if isinstance(call.answer, grpc.StatusCode) or call.rpc.startswith("Search"):
         assert found == call.answer
     else:
