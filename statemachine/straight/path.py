@@ -85,7 +85,7 @@ class StraightPath:
         before = progress.transactions, progress.messages_left, progress.work
         sessions, work_max = context.sessions, context.work_max
         # The general path repeats a declined attempt. With the full limit, that would double the longest pause.
-        context.work_max = limits.WORK_PER_PHASE_MAX
+        context.work_max = work_max // 10
         try:
             if not self._is_on:
                 raise Declined("off")

@@ -102,7 +102,7 @@ def test_the_work_of_indexing_belongs_to_the_step_that_assigns():
     assert "node 1-nop-NOP exceeds the limit" in run_of(cluster).thread_runs[0].error_message
 
 
-def test_the_straight_path_wastes_at_most_a_slice_on_a_step_with_too_much_work(monkeypatch):
+def test_the_straight_path_gives_up_early_on_a_step_with_too_much_work(monkeypatch):
     discarded, start_over = [], Context.start_over
 
     def counted(context, *arguments):
@@ -112,7 +112,7 @@ def test_the_straight_path_wastes_at_most_a_slice_on_a_step_with_too_much_work(m
     monkeypatch.setattr(Context, "start_over", counted)
     assert statuses(indexing(steps=1, lists_per_step=6), ["run"]) == [ERROR]
     one_list = 1_000 * work.PER_INDEX_ENTRY
-    assert limits.WORK_PER_PHASE_MAX < max(discarded) <= limits.WORK_PER_PHASE_MAX + one_list
+    assert 0 < max(discarded) - limits.WORK_PER_TRANSACTION_MAX // 10 <= one_list
 
 
 def test_a_command_with_too_much_work_is_refused_and_changes_nothing():
