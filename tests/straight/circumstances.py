@@ -122,6 +122,7 @@ def lowered(limit, value, *points, of=BASIC):
 lowered("SENT_PER_ENTRY_MAX", 0, UNSTARTED, RUNNING)
 lowered("SENT_PER_ENTRY_MAX", 3, RUNNING, of=["keyed-calls", "several-limits"])
 lowered("WORK_PER_PHASE_MAX", 50, UNSTARTED, RUNNING, of=[*BASIC, "built-condition"])
+lowered("WORK_PER_TRANSACTION_MAX", 1_000, UNSTARTED, RUNNING)  # The straight path declines at a tenth of it.
 lowered("FUEL_PER_PHASE_MAX", 0, UNSTARTED, RUNNING, of=JOB + PYTHON)
 lowered("DELETED_PER_TRANSACTION_MAX", 2, FINISHED)
 
