@@ -182,7 +182,7 @@ class Reader:
         self.work = 0
         """What `spend` has counted."""
         self.work_max = limits.WORK_PER_TRANSACTION_MAX
-        """Only the straight path lowers it, because its attempts leave no trace."""
+        """The limit of `work`. Only the straight path may lower it, because a declined attempt changes nothing."""
 
     @property
     def principal(self) -> str:

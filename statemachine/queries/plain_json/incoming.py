@@ -50,7 +50,7 @@ _PRIMITIVES: Final[dict[int, tuple[type, str]]] = {
 class _Fraction(float):
     """A JSON number that remembers its digits, because it may be an amount."""
 
-    __slots__ = ("text",)  # A body can hold half a million, and a dictionary for each would take 200 MB.
+    __slots__ = ("text",)  # A body can hold half a million, and a dictionary for each would add 170 MB.
     text: str
 
     def __new__(cls, text: str) -> Self:
