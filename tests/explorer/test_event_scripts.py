@@ -1,4 +1,4 @@
-"""Scripts for the laws about events, holding and stuck runs. Most are the test of a mutant."""
+"""Scripts for the laws about events, holding and stuck runs."""
 
 import pytest
 

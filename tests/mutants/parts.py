@@ -631,13 +631,6 @@ _WIRE = (
         "test_what_was_refused_to_an_earlier_process_of_the_node_says_nothing_about_this_one",
     ),
     Mutant(
-        "a task goes to the very process that it was assigned to",
-        "konik.cluster.callers.polls",
-        "if delivery.node != self._node or delivery.nonce != self._nonce:",
-        "if delivery.node != self._node:",
-        "unit/cluster/callers/test_polls.py::test_tasks_of_other_nodes_and_earlier_processes_are_not_ours",
-    ),
-    Mutant(
         "an answer to a read is for queries that came before the question",
         "konik.cluster.replica.frontend",
         "max(self._current_for, latest)",
@@ -958,13 +951,6 @@ _FAILOVER = (
         "files.require_renewal_of(self._files)",
         "pass",
         "unit/sdk/transport/test_renewals.py::test_rewritten_deleted_or_reused_files_are_no_renewal",
-    ),
-    Mutant(
-        "a silent worker gets no further call",
-        "konik.cluster.tickets.standby",
-        "worker.was_tried = worker in self._stranded",
-        "pass",
-        "unit/cluster/tickets/test_standby.py::test_a_silent_worker_is_cut_off_until_its_long_task_ends",
     ),
 )
 

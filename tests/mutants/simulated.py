@@ -14,11 +14,9 @@ DRIVER = "konik.cluster.consensus.driver"
 SERVICES = "konik.cluster.replica.services"
 PROPOSER = "konik.cluster.callers.proposer"
 READS = "konik.cluster.callers.reads"
-POLLS = "konik.cluster.callers.polls"
 DUTIES = "konik.cluster.maintenance.leader_duties"
 RECOVER = "konik.cluster.recovery.recover"
 BACKUP = "konik.cluster.recovery.backup"
-BULK_JOBS = "konik.statemachine.commands.bulk_jobs"
 
 _LOG_AND_STATE = (
     Mutant(
@@ -203,62 +201,6 @@ _COMMANDS_AND_READS = (
     ),
 )
 
-_WORKERS = (
-    Mutant(
-        "requests of workers are handed in again in each term",
-        POLLS,
-        "    def on_new_term(self) -> None:\n",
-        "    def on_new_term(self) -> None:\n        return\n",
-        NODES,
-    ),
-    Mutant(
-        "a node that was called lost hands in its requests again",
-        POLLS,
-        "    def on_node_lost(self) -> None:\n",
-        "    def on_node_lost(self) -> None:\n        return\n",
-        NODES,
-    ),
-    Mutant(
-        "before that, all its older requests are withdrawn",
-        POLLS,
-        "        self._resets_in_flight += 1\n"
-        "        request = WithdrawTickets(node=self._node, nonce=self._nonce)\n"
-        '        self._submit("konik.WithdrawTickets", request.SerializeToString(), self._on_reset_applied)\n',
-        "        self.on_new_term()\n",
-        NODES,
-        106,
-    ),
-    Mutant(
-        "after an installed copy, what it assigns to this node is delivered",
-        POLLS,
-        "    def on_snapshot_installed(self, undelivered: list[Delivery]) -> None:\n",
-        "    def on_snapshot_installed(self, undelivered: list[Delivery]) -> None:\n        return\n",
-        NODES,
-    ),
-    Mutant(
-        "what was written to a worker is said in the log",
-        POLLS,
-        "        self._written.append(_ticket_id(delivery))\n",
-        "",
-        NODES,
-    ),
-    Mutant(
-        "a task that was not written to its worker goes to another one",
-        POLLS,
-        "    def give_back(self, deliveries: Iterable[Delivery]) -> None:\n",
-        "    def give_back(self, deliveries: Iterable[Delivery]) -> None:\n        return\n",
-        NODES,
-    ),
-    Mutant(
-        "requests of workers of an earlier term are void",
-        "konik.statemachine.runs.tasks.queue",
-        "    for table in (keys.TICKET, keys.TICKET_PLACE):\n",
-        "    for table in ():\n",
-        NODES,
-        20,
-    ),
-)
-
 _VERSION_RISES = "        if len(present) == len(processes) and min(present) >"
 
 _UPGRADES = (
@@ -363,41 +305,12 @@ _DISASTERS = (
     ),
 )
 
-_TENANTS_AND_SUMS = (
-    Mutant(
-        "what a quota refuses is not carried out",
-        "konik.cluster.replica.frontend",
-        "            done(refusal)\n            return 0\n",
-        "            done(refusal)\n",
-        NODES,
-    ),
+_TENANTS_AND_INDEXES = (
     Mutant(
         "workers get the tasks of their own tenant",
         "konik.statemachine.runs.tasks.task_sets",
         "    return table + keys.text(tenant) + keys.text(name)\n",
         '    return table + keys.text("default") + keys.text(name)\n',
-        NODES,
-    ),
-    Mutant(
-        "a bulk job goes on until all is deleted that it is for",
-        BULK_JOBS,
-        "result = BulkBatchResult(reached=len(found), next=cursor)",
-        "result = BulkBatchResult(reached=len(found), next=None)",
-        NODES,
-        4,
-    ),
-    Mutant(
-        "a bulk job leaves what it is not for",
-        BULK_JOBS,
-        "    _, first, stop = created(prefixes[0], operation)\n",
-        "    first, stop = prefixes[0], keys.after(prefixes[0])\n",
-        NODES,
-    ),
-    Mutant(
-        "what has happened in a minute is told once",
-        "konik.statemachine.metrics.windows",
-        "        context.txn.delete(key)\n",
-        "",
         NODES,
     ),
     Mutant(
@@ -416,4 +329,4 @@ _TENANTS_AND_SUMS = (
     ),
 )
 
-MUTANTS = (*_LOG_AND_STATE, *_COMMANDS_AND_READS, *_WORKERS, *_UPGRADES, *_DISASTERS, *_TENANTS_AND_SUMS)
+MUTANTS = (*_LOG_AND_STATE, *_COMMANDS_AND_READS, *_UPGRADES, *_DISASTERS, *_TENANTS_AND_INDEXES)

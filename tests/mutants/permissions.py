@@ -1,0 +1,120 @@
+"""Mutants of the rules for what a caller may read and do."""
+
+from tests.mutants.mutant import Mutant
+
+PEOPLE_TESTS = "security/test_people.py::"
+MATRIX = PEOPLE_TESTS + "test_each_caller_may_do_what_the_matrix_says"
+FALLBACK = PEOPLE_TESTS + "test_with_groups_nobody_falls_back_to_anonymous_or_to_a_group_of_their_name"
+INBOX_TESTS = "workflows/test_inbox.py::"
+OPTION_TESTS = "workflows/test_form_options.py::"
+
+PEOPLE, COMMANDS = "konik.statemachine.runs.people", "konik.statemachine.commands.user_tasks"
+ACCESS = "konik.statemachine.security.access"
+QUERIES = "konik.statemachine.queries.forms"
+
+MUTANTS = (
+    Mutant("people: a person acts only as themselves", PEOPLE, 'given not in ("", reader.principal)', "False", MATRIX),
+    Mutant("people: a foreign form is closed", PEOPLE, "if not _is_assignee(reader, task)", "if False", MATRIX),
+    Mutant("people: a colleague's claim holds", PEOPLE, "task.user_id != reader.principal", "False", MATRIX),
+    Mutant("people: exclude binds a login", PEOPLE, "if reader.identity.is_login", "if False", MATRIX),
+    Mutant(
+        "people: an event names its caller",
+        COMMANDS,
+        "event.caller, event.reason = context.principal, reason",
+        "pass",
+        MATRIX,
+    ),
+    Mutant(
+        "people: the second answer is refused",
+        COMMANDS,
+        "is_named or is_person",
+        "is_named",
+        PEOPLE_TESTS + "test_a_person_needs_no_name_and_the_second_answer_is_told_of_the_first",
+    ),
+    Mutant("people: with groups, nobody is anonymous", ACCESS, "own.principal.id.id == ANONYMOUS", "False", FALLBACK),
+    Mutant("people: no caller's name is a group", ACCESS, "not identity.is_group(name)", "True", FALLBACK),
+    Mutant(
+        "people: a repetition may have other groups",
+        "konik.statemachine.dedup",
+        "identity.name_in(command.principal)",
+        "command.principal",
+        PEOPLE_TESTS + "test_a_repetition_with_other_groups_runs_once_and_the_audit_trail_has_only_the_name",
+    ),
+    Mutant(
+        "the list of answers has only readable forms",
+        "konik.statemachine.queries.answers",
+        " if reader.allows(_READ, name)]",
+        "]",
+        "workflows/test_answers.py::test_a_caller_gets_only_the_forms_that_it_may_read",
+    ),
+    Mutant(
+        "a viewer gets no masked draft",
+        "konik.statemachine.queries.form_masks",
+        'if x.HasField("saved")',
+        "if False",
+        "workflows/test_form_masks.py::test_a_caller_that_only_views_a_form_gets_no_masked_value",
+    ),
+    Mutant(
+        "VIEW admits no poll",
+        "konik.statemachine.execution.calls",
+        "        if registered.kind is Kind.QUERY:\n            alternatives",
+        "        if registered.kind is not Kind.COMMAND:\n            alternatives",
+        "security/test_people.py::test_a_viewer_is_admitted_to_each_query_that_reads_and_to_no_command_or_stream",
+    ),
+    Mutant(
+        "a person lists only their own groups",
+        QUERIES,
+        "is_own = is_member and ",
+        "is_own = ",
+        INBOX_TESTS + "test_a_person_cannot_read_the_forms_of_others",
+    ),
+    Mutant(
+        "a person reads no foreign form",
+        QUERIES,
+        "    people.require_visible(reader, task)\n",
+        "",
+        INBOX_TESTS + "test_a_person_cannot_read_the_forms_of_others",
+    ),
+    Mutant(
+        "a filter by name does not widen an ACL",
+        QUERIES,
+        " if each.name in (None, request.name)]",
+        "]",
+        INBOX_TESTS + "test_acls_for_single_names_limit_the_rows_and_the_count",
+    ),
+    Mutant(
+        "an excluded name is refused in any letter case",
+        "konik.statemachine.indexing.index_keys",
+        "name.strip().lower()",
+        "name.strip()",
+        OPTION_TESTS + "test_the_starter_is_excluded_and_the_answer_has_its_user_caller_and_time",
+    ),
+    Mutant(
+        "distinct separates its keys",
+        "konik.statemachine.runs.four_eyes",
+        "(form.distinct, folded(name))",
+        '("", folded(name))',
+        OPTION_TESTS + "test_nobody_answers_two_forms_with_one_key_even_while_the_run_is_paused",
+    ),
+    Mutant(
+        "a rewind keeps the earlier answers",
+        "konik.statemachine.runs.four_eyes",
+        "each.abandoned_from <= position <=",
+        "position <=",
+        OPTION_TESTS + "test_a_rewind_frees_only_the_answers_that_it_drops",
+    ),
+    Mutant(
+        "a restart frees its signers",
+        "konik.statemachine.runs.four_eyes",
+        "wf_run.restarts != answer.restarts",
+        "False",
+        OPTION_TESTS + "test_the_answers_of_a_child_and_those_before_a_restart_do_not_count",
+    ),
+    Mutant(
+        "keep_steps frees no signer",
+        "konik.statemachine.runs.four_eyes",
+        "if _counted_answer(context, form, name) is None:",
+        "if True:",
+        OPTION_TESTS + "test_an_answer_outlasts_its_dropped_step_only_while_it_counts",
+    ),
+)
