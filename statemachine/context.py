@@ -16,15 +16,14 @@ from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.security_pb2 import ACLAction, ACLResource
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.statemachine import limits, meta, version
-from konik.statemachine.budget import FuelBudget
 from konik.statemachine.entry import Command, Effect
 from konik.statemachine.indexing import call_lists, index_entries
 from konik.statemachine.indexing.indexes import INDEXED, STATUSES
-from konik.statemachine.near_limits import NearLimits
+from konik.statemachine.limits.budget import FuelBudget
+from konik.statemachine.limits.near_limits import NearLimits
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, RefusalTag, Rejection
-from konik.statemachine.release import THIS, Release
 from konik.statemachine.security import access
 from konik.statemachine.security.identity import CallerIdentity, name_in, unpack
 from konik.statemachine.storage import counts, keys
@@ -44,6 +43,7 @@ from konik.statemachine.topology.routing import Routing
 from konik.statemachine.values import work
 from konik.statemachine.values.documents import Documents
 from konik.statemachine.values.struct_defs import LATEST
+from konik.statemachine.version.release import THIS, Release
 
 M = TypeVar("M", bound=Message)
 T = TypeVar("T")

@@ -7,7 +7,8 @@ from msgspec import Struct
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.programs.class_names import ClassNames
-from konik.statemachine import limits, signatures
+from konik.statemachine import limits
+from konik.statemachine.meta import signatures
 from konik.statemachine.rejection import Code, RefusalCause, Rejection
 
 

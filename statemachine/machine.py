@@ -13,7 +13,7 @@ import pkgutil
 from collections import Counter
 from collections.abc import Callable, Iterator
 
-from konik.statemachine import budget, commands, dedup, engines, limits, meta, metrics, queries, runs, version
+from konik.statemachine import commands, dedup, engines, limits, meta, metrics, queries, runs, version
 from konik.statemachine.commands import security
 from konik.statemachine.commands.reviews import rounds
 from konik.statemachine.context import Analyser, Reader
@@ -32,11 +32,11 @@ from konik.statemachine.execution.deliveries import Deliveries
 from konik.statemachine.execution.due_timers import DueTimers
 from konik.statemachine.execution.transactions import TOO_MUCH_WORK, EntryProgress, Transactions
 from konik.statemachine.feed import recording, subscriptions
+from konik.statemachine.limits import budget
 from konik.statemachine.metrics import counters
 from konik.statemachine.metrics.failing_tasks import FailingTasks
 from konik.statemachine.partitions import homes, restores
 from konik.statemachine.rejection import Code, RefusalTag, Rejection
-from konik.statemachine.release import THIS, Release
 from konik.statemachine.runs.permits import sweeps
 from konik.statemachine.runs.tasks import queue
 from konik.statemachine.splits import phases
@@ -47,6 +47,7 @@ from konik.statemachine.straight.path import OnError, StraightPath
 from konik.statemachine.timing import batches, timers
 from konik.statemachine.topology import routing
 from konik.statemachine.values.work import WorkExceeded
+from konik.statemachine.version.release import THIS, Release
 
 for _package in (commands, queries, engines, runs, metrics):
     for _module in sorted(module.name for module in pkgutil.walk_packages(_package.__path__, f"{_package.__name__}.")):

@@ -10,16 +10,17 @@ from sortedcontainers import SortedList  # pyright: ignore[reportMissingTypeStub
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
 from konik.api.pb.internal_pb2 import OfferTickets
 from konik.api.pb.task_requests_pb2 import PollTaskResponse, ReportTaskRun, ScheduledTask
-from konik.statemachine import admission, meta, version
+from konik.statemachine import meta, version
 from konik.statemachine.commands import switch_plans
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Delivery, Effect, Result, rejected
+from konik.statemachine.limits import admission
 from konik.statemachine.machine import Machine
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code, Rejection, fields_of
-from konik.statemachine.release import THIS, Release
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
 from konik.statemachine.version import KNOWN
+from konik.statemachine.version.release import THIS, Release
 from konik.testing.streams import Streams
 
 NODE, NONCE = "node-1", b"n" * 16

@@ -23,8 +23,8 @@ from konik.api.pb.recovery_pb2 import RecoverPartitionRequest
 from konik.api.responses import RpcContext, abort, observed, write
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
-from konik.statemachine import admission
 from konik.statemachine.entry import Result, ok, refused
+from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Code
 
 SERVICE: Final = cluster_pb2.DESCRIPTOR.services_by_name["Cluster"].full_name

@@ -13,9 +13,9 @@ from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.responses import RpcContext, abort, observed
 from konik.cluster.gateway.router import Router
 from konik.cluster.tickets.standby import PollingWorker
-from konik.statemachine import admission
 from konik.statemachine.commands.workers import check_poll
 from konik.statemachine.entry import Result
+from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Code
 
 METHOD: Final = "PollTask"

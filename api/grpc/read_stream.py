@@ -9,8 +9,8 @@ from konik.api.pb.streams_pb2 import DESCRIPTOR, ReadStreamRequest
 from konik.api.responses import RpcContext, abort, observed, write
 from konik.cluster.gateway import streams
 from konik.cluster.gateway.router import Router
-from konik.statemachine import admission
 from konik.statemachine.entry import Result, ok
+from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Code
 
 METHOD: Final = "ReadStream"

@@ -17,8 +17,8 @@ from konik.api.responses import RpcContext, observed, shortened
 from konik.cluster.callers.proposer import UNKNOWN_OUTCOME
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
-from konik.statemachine import admission
 from konik.statemachine.entry import ClientId, Result, ok
+from konik.statemachine.limits import admission
 from konik.statemachine.registry import Kind
 from konik.statemachine.rejection import Code
 

@@ -30,8 +30,9 @@ from konik.api.responses import RpcContext, abort, timed
 from konik.cluster.gateway import starts
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
-from konik.statemachine import admission, meta
+from konik.statemachine import meta
 from konik.statemachine.entry import Result, ok, refused
+from konik.statemachine.limits import admission
 from konik.statemachine.registry import Kind
 from konik.statemachine.rejection import Code, Rejection
 

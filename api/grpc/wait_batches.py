@@ -9,8 +9,8 @@ from konik.api.pb.starts_pb2 import AwaitWfRunsRequest, AwaitWfRunsResponse
 from konik.api.responses import RpcContext, abort, observed, write
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
-from konik.statemachine import admission
 from konik.statemachine.entry import Result, ok
+from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Code
 
 METHOD: Final = "AwaitWfRuns"

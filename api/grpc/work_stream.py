@@ -29,9 +29,9 @@ from konik.cluster.gateway import mailboxes
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
 from konik.cluster.tickets.sources import AssignedTask
-from konik.statemachine import admission
 from konik.statemachine.commands.workers import check_poll, check_task_set
 from konik.statemachine.entry import Result, refused
+from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Code, invalid
 
 METHOD: Final = "Work"

@@ -27,7 +27,7 @@ from konik.cluster.clock import SystemClock
 from konik.cluster.gateway import streams
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
-from konik.statemachine import admission
+from konik.statemachine.limits import admission
 from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.statemachine.queries.streams import PATH, claimed_by
 from konik.statemachine.rejection import Code, Rejection

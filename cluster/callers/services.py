@@ -31,8 +31,8 @@ from konik.statemachine.entry import (
     Process,
     QueueChanged,
 )
-from konik.statemachine.release import Release
 from konik.statemachine.storage.transaction import View
+from konik.statemachine.version.release import Release
 
 
 class WatchableState(View, Protocol):

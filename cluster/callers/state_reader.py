@@ -13,8 +13,8 @@ from konik.statemachine.context import Analyser
 from konik.statemachine.entry import Result, rejected
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.release import Release
 from konik.statemachine.storage.transaction import View
+from konik.statemachine.version.release import Release
 
 QUERY_SECONDS = 0.004
 """After this long a search ends its page early if it can, because it blocks the event loop while it reads."""

@@ -24,10 +24,10 @@ from konik.statemachine.context import Context, Plans
 from konik.statemachine.entry import Batch, Command, Delivery, Result
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.release import THIS
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.timing import timers
+from konik.statemachine.version.release import THIS
 
 log = structlog.get_logger()
 

@@ -16,7 +16,7 @@ from konik.cluster.applier import Applier
 from konik.cluster.clock import Clock, Scheduler
 from konik.cluster.maintenance.replica_reports import ReplicaReports
 from konik.cluster.peers import frames
-from konik.statemachine import internal_errors
+from konik.statemachine.meta import internal_errors
 from konik.statemachine.storage.transaction import View
 
 ASK_SECONDS = 0.05

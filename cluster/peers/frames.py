@@ -9,7 +9,7 @@ The tags are part of the wire protocol and must not change.
 
 from konik.cluster.peers.wire import Field, data, flag, identifier, many, name, number, optional, record, text
 from konik.statemachine.entry import Command, CommandId
-from konik.statemachine.internal_errors import OUTCOME_BYTES_MAX
+from konik.statemachine.meta.internal_errors import OUTCOME_BYTES_MAX
 
 COMMANDS = "commands"
 BUSY = "busy"

@@ -18,7 +18,8 @@ from konik.cluster.raft.messages import Entry
 from konik.cluster.replica.replica import Replica
 from konik.cluster.store.state_checksum import Fold
 from konik.cluster.store.store import Store
-from konik.statemachine import internal_errors, meta
+from konik.statemachine import meta
+from konik.statemachine.meta import internal_errors
 from konik.statemachine.partitions import backups, generations
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.splits import records

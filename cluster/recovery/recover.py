@@ -42,10 +42,10 @@ from konik.statemachine import meta, version
 from konik.statemachine.entry import Accepted
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions
-from konik.statemachine.release import THIS
 from konik.statemachine.splits import plans, records
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import Routing
+from konik.statemachine.version.release import THIS
 
 _LEADING_TO_A_TABLE = ("konik.InitialisePartition", "konik.BeginSplit")
 

@@ -44,9 +44,9 @@ from konik.cluster.store.image import MAP_BYTES, MEMBERS, Checkpoint, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.statemachine import meta, version
 from konik.statemachine.partitions import backups, restores
-from konik.statemachine.release import THIS
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing
+from konik.statemachine.version.release import THIS
 
 UNFINISHED = ".restored"
 """The suffix of a partition's directory until it is complete. The supervisor ignores such a directory."""

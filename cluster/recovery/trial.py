@@ -12,9 +12,9 @@ from konik.cluster.recovery.source import Phases, RestoreSource
 from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.store import Store
 from konik.statemachine import version
-from konik.statemachine.release import THIS
 from konik.statemachine.splits.views import SplitViews
 from konik.statemachine.storage import keys
+from konik.statemachine.version.release import THIS
 
 
 def try_restore(

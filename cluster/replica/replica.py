@@ -46,12 +46,12 @@ from konik.cluster.store.scrubber import Scrubber
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.thread import StateThread
-from konik.statemachine import release as machine_release
 from konik.statemachine.dedup import NONCE_BYTES
 from konik.statemachine.entry import Process
 from konik.statemachine.partitions import generations, restores
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.topology.routing import REPLICAS_DEFAULT
+from konik.statemachine.version import release as machine_release
 
 TRANSFER_SECONDS_MAX = 0.5
 """How long a stopping leader waits for its successor."""

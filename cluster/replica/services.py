@@ -36,7 +36,7 @@ from konik.statemachine.entry import (
     TransactionOutput,
 )
 from konik.statemachine.machine import Machine
-from konik.statemachine.release import THIS, Release
+from konik.statemachine.version.release import THIS, Release
 
 log = structlog.get_logger()
 

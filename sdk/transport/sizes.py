@@ -1,7 +1,7 @@
 """The size limits of requests, for the one refusal that a node cannot word.
 
 gRPC drops a request above `RECEIVED_BYTES_MAX` before the node sees it, and names that size. Most requests have a lower
-limit, which is the one that the caller must meet. A test compares this table with `statemachine/admission.py`.
+limit, which is the one that the caller must meet. A test compares this table with `statemachine/limits/admission.py`.
 """
 
 from typing import Final

@@ -22,7 +22,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_MET
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.indexing import indexes
-from konik.statemachine.names import is_name
+from konik.statemachine.limits.names import is_name
 from konik.statemachine.partitions import outbox
 from konik.statemachine.queries.calls import union
 from konik.statemachine.queries.shared.pagination import between, created

@@ -8,11 +8,12 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR
 from konik.statemachine import version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context, Reader
+from konik.statemachine.moves.switch import plans as switch_plans
+from konik.statemachine.moves.switch import previews as switch_previews
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.queries import switch_previews
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import bulk_migration, migration_reports, run_actions, switch_plans
+from konik.statemachine.runs import bulk_migration, migration_reports, run_actions
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import SWITCH_RULES, switch_plan_key, switch_rule_key
 

@@ -23,11 +23,12 @@ from konik.api.pb.internal_pb2 import (
     Timer,
     WithdrawTickets,
 )
-from konik.statemachine import dedup, index_backfill, messages, meta, signatures, version
+from konik.statemachine import dedup, messages, meta, version
 from konik.statemachine.commands.definitions import limit_defs
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Process, ProcessLost
 from konik.statemachine.limits import ENDED_PROCESS_KEPT_MS
+from konik.statemachine.meta import signatures
 from konik.statemachine.metrics import counters
 from konik.statemachine.partitions import backup_records, restores
 from konik.statemachine.registry import internal
@@ -39,6 +40,7 @@ from konik.statemachine.runs.queues import backfill as call_backfill
 from konik.statemachine.runs.tasks import attempts, queue
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
+from konik.statemachine.version import index_backfill
 
 
 @internal("konik.ConfigureCluster", ConfigureCluster)

@@ -27,8 +27,8 @@ from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.indexing import indexes
+from konik.statemachine.moves.handover import plan_checks
 from konik.statemachine.partitions import outbox
-from konik.statemachine.plan import migrations
 from konik.statemachine.plan.checks.python import refuse_extensions
 from konik.statemachine.registry import StoredAnswer, command
 from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
@@ -62,7 +62,7 @@ def put_workflow_migration_plan(context: Context, request: PutWorkflowMigrationP
     destination, source = _require_spec(context, new, "Destination"), _require_spec(context, old, "Source")
     plan = WorkflowMigrationPlan(old_wfSpec=old, major_version=new.major_version, revision=new.revision)
     plan.workflow_migration_plan_id.name = request.name
-    for name, migration in migrations.checked(request.thread_migrations, source, destination, context).items():
+    for name, migration in plan_checks.checked(request.thread_migrations, source, destination, context).items():
         plan.thread_migrations[name].CopyFrom(migration)
     missing_variables(context, plan)
     key = migration_plan_key(context.tenant, plan.workflow_migration_plan_id)
@@ -84,7 +84,7 @@ def missing_variables(context: Context, plan: WorkflowMigrationPlan) -> list[str
     """Returns the variables for which a run with a module needs values. Raises FAILED_PRECONDITION for a bad plan."""
     old, new = (context.plan(wf_spec_key(context.tenant, id)) for id in (plan.old_wfSpec, wf_runs.destination(plan)))
     assert old is not None and new is not None, "the versions of a plan exist when it is stored"
-    return migrations.missing_variables(plan.thread_migrations, old, new, context)
+    return plan_checks.missing_variables(plan.thread_migrations, old, new, context)
 
 
 def _require_spec(context: Context, id: WfSpecId, role: str) -> WfSpec:
@@ -155,7 +155,7 @@ def _check_values(context: Context, plan: WorkflowMigrationPlan, request: ApplyW
     target = None if context.txn.get(key) is None else context.plan(key)
     if target is None:
         raise failed_precondition(f"WfSpec {new.name} {new.major_version}.{new.revision} is gone")
-    migrations.check_values(plan, request.migration_vars_by_thread, target, context)
+    plan_checks.check_values(plan, request.migration_vars_by_thread, target, context)
 
 
 @command("MigrateWfSpec", MigrateWfSpecRequest, (ACL_WORKFLOW, WRITE_METADATA), "old_wf_spec")

@@ -30,7 +30,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Context, Plans
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import GROUP_CHARACTERS_MAX, PRINCIPAL_BYTES_MAX
-from konik.statemachine.names import require_principal_id, require_tenant_id
+from konik.statemachine.limits.names import require_principal_id, require_tenant_id
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid, not_found

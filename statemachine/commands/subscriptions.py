@@ -18,7 +18,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
 from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context
 from konik.statemachine.feed import queues, subscriptions
-from konik.statemachine.names import TASK_PREFIX, require_name
+from konik.statemachine.limits.names import TASK_PREFIX, require_name
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import Code, Rejection, invalid
 from konik.statemachine.storage.encoding import set_timestamp

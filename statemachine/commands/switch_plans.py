@@ -6,7 +6,6 @@ A gateway sends the survey to each partition, and stores its answer in partition
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-import msgspec
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.enums_pb2 import ERROR
@@ -18,12 +17,13 @@ from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import version_ids
 from konik.statemachine.indexing import indexes
+from konik.statemachine.moves.switch import plans as switch_plans
+from konik.statemachine.moves.switch import previews as switch_previews
+from konik.statemachine.moves.switch import rules as switch_rules
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds import checks
-from konik.statemachine.queries import switch_previews
 from konik.statemachine.registry import Traits, internal, survey
-from konik.statemachine.rejection import Code, failed_precondition, invalid
-from konik.statemachine.runs import migration_reports, switch_plans, switch_rules
+from konik.statemachine.rejection import Code, failed_precondition
+from konik.statemachine.runs import migration_reports
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import SWITCH_PLANS, WF_RUNS, switch_plan_key, wf_run_key, wf_spec_key
 
@@ -103,13 +103,7 @@ def put_switch_plan(context: Context, request: PutSwitchPlan) -> Empty:
     if old is None or old.name != new.name or plan.fingerprints != [old.spec.fingerprint, new.spec.fingerprint]:
         raise failed_precondition(f"a version of {new.name} was deleted while its switch was planned; try again")
     context.create(SWITCH_PLANS, switch_plan_key(context.tenant, new.name, plan.new, plan.old), plan)
-    try:
-        loops = switch_plans.decoded(plan).loops
-    except msgspec.DecodeError:
-        raise invalid(f"the plan of a switch to {new.name} cannot be read") from None
-    for head, loop in loops.items():
-        if loop.carry and (problem := checks.problem(old, new, head, loop.carry)):
-            raise invalid(f"the plan of a switch to {new.name} is refused: {problem}")
+    switch_plans.check(old, new, plan)
     return Empty()
 
 

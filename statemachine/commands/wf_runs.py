@@ -22,11 +22,12 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, RUN, WRITE_METADATA
 from konik.api.pb.values_pb2 import Header
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.statemachine import idempotency, limits, version
+from konik.statemachine import limits, version
 from konik.statemachine.commands import events, repetitions
 from konik.statemachine.context import Context
+from konik.statemachine.dedup import idempotency
 from konik.statemachine.definitions import latest_key
-from konik.statemachine.names import is_name, is_task_name
+from konik.statemachine.limits.names import is_name, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import (

@@ -14,11 +14,11 @@ from konik.statemachine.queries.merging import merges
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import SURVEYS, Kind, Method, StoredAnswer
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.requests import Requests
 from konik.statemachine.runs import ownership
 from konik.statemachine.security import access, audit, identity, narrowing
 from konik.statemachine.security.subject import name_of
 from konik.statemachine.topology import routes, routing
+from konik.statemachine.version.requests import Requests
 
 Shortcut = Callable[[EntryProgress, Context, Command, Message], bytes | StoredAnswer | None]
 """Runs an admitted command in place of its method, or returns None."""

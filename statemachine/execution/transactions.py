@@ -4,17 +4,18 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from konik.statemachine import internal_errors, limits, version
-from konik.statemachine.budget import FuelBudget
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context, Counted, Plans, size_refusal
 from konik.statemachine.entry import Command
 from konik.statemachine.feed import recording
+from konik.statemachine.limits.budget import FuelBudget
+from konik.statemachine.meta import internal_errors
 from konik.statemachine.partitions import definitions, outbox
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.release import Release
 from konik.statemachine.storage.transaction import View
 from konik.statemachine.topology import routing
 from konik.statemachine.values.work import WorkExceeded, too_much
+from konik.statemachine.version.release import Release
 
 _INTERNAL = "An unexpected internal error occurred; the log of the server has the details."
 

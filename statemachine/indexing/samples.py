@@ -11,7 +11,7 @@ from hashlib import blake2b
 from typing import Final
 
 from konik.statemachine.indexing.index_keys import optional, under
-from konik.statemachine.names import is_task_name
+from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.storage import keys
 
 LETTER: Final = b"\x68"

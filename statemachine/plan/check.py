@@ -8,7 +8,7 @@ can be compiled.
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
 from konik.statemachine import limits, version
-from konik.statemachine.names import require_name
+from konik.statemachine.limits.names import require_name
 from konik.statemachine.plan.checks.python import check_input_index, check_python, refuse_extensions
 from konik.statemachine.plan.checks.threads import (
     check_each_event_has_one_use,

@@ -15,12 +15,12 @@ from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, LegacyEdgeCondition, Node, ThreadSpec, ThreadVarDef, WfSpec
 from konik.api.programs.notes import DeclaredTask
 from konik.statemachine import limits, version
-from konik.statemachine.names import is_task_name
+from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.plan.batches import CollectCall, batches_of
 from konik.statemachine.plan.checks.references import node_outputs_used
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.plan.task_options import POLICY
-from konik.statemachine.released.untyped.programs import UntypedPrograms
+from konik.statemachine.version.released.untyped.programs import UntypedPrograms
 
 
 class EdgePlan(NamedTuple):

@@ -2,10 +2,9 @@
 
 import json
 from collections import Counter
-from collections.abc import Callable
 from contextlib import suppress
-from functools import cached_property, lru_cache, partial
-from typing import Any, Final
+from functools import cached_property
+from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import exchanges, tree
@@ -24,7 +23,6 @@ from konik.statemachine.plan.fixed_values import FixedValues
 from konik.statemachine.plan.labels import Label, label
 from konik.statemachine.plan.node_code import CodeSearch
 from konik.statemachine.plan.notes import checked_notes
-from konik.statemachine.plan.restart_arguments import RestartArguments
 from konik.statemachine.plan.structure import WorkflowStructure
 from konik.statemachine.plan.usages import Usages
 from konik.statemachine.plan.value_flows import ValueFlows
@@ -35,8 +33,6 @@ from konik.statemachine.programs.module import Expression, Module, Program, link
 from konik.statemachine.programs.values.classes import ExceptionClass
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.values.walk import walk
-
-_SETS_OF_HANDLERS_KEPT: Final = 16
 
 
 class Programs:
@@ -165,11 +161,6 @@ class Programs:
             return {("result", ""): self.typed.document["result"]} if self._of_job_types else {}
         exchanged = exchanges.exchanged(self._spec, self.document)
         return {key: each for key, each in exchanged if key[0] in ("result", "reply", "failure")}
-
-    @cached_property
-    def restart_arguments(self) -> Callable[[frozenset[str] | None, bool], RestartArguments]:
-        """A cached function that analyses the restarts, given the events that a run handled before its last one."""
-        return lru_cache(_SETS_OF_HANDLERS_KEPT)(partial(RestartArguments, self._spec, self.document, self.search))
 
     @cached_property
     def structure(self) -> WorkflowStructure:

@@ -24,7 +24,7 @@ from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest, TaskOptions
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, WfSpec
 from konik.statemachine import limits, version
-from konik.statemachine.names import TASK_OPTIONS, TASK_PREFIX
+from konik.statemachine.limits.names import TASK_OPTIONS, TASK_PREFIX
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.plan.nodes.task import apply_default_timeout, check_limits
 from konik.statemachine.plan.task_options import CALL

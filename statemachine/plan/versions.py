@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from konik.api.pb.metadata_requests_pb2 import MINOR_REVISION_UPDATES, NO_UPDATES, AllowedUpdateType
 from konik.api.pb.wf_spec_pb2 import PUBLIC_VAR, Node, ThreadVarDef, WfSpec
-from konik.statemachine.names import INPUT
+from konik.statemachine.limits.names import INPUT
 from konik.statemachine.plan.annotations import clear_annotations, copy_annotations
 from konik.statemachine.plan.checks.threads import thread_output
 from konik.statemachine.plan.definitions import Definitions

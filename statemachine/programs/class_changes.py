@@ -18,7 +18,7 @@ from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.values.classes import Classes, EnumClass, EnumMember, RecordClass
 from konik.statemachine.programs.values.kinds import Record, Sequence
 from konik.statemachine.programs.values.mappings import Dict, HashTable
-from konik.statemachine.released.untyped.lists import factory_texts
+from konik.statemachine.version.released.untyped.lists import factory_texts
 
 _CONTAINERS: Final = ("list", "set", "frozenset", "vartuple", "tuple", "dict", "counter")
 

@@ -1,7 +1,7 @@
 """The language version of a module, which selects the evaluator's operations, results and fuel.
 
 A language version has the number of the state machine's version that introduced it. Each change of the evaluator is
-therefore a row of `version.py`, and code asks `is_in(meter.language)`. The active version only decides which modules
+therefore a row of `version/`, and code asks `is_in(meter.language)`. The active version only decides which modules
 can be registered: a stored WfSpec keeps its behaviour for ever.
 
 A module states its version in a function that is never called. Release 0.2.0 would ignore a new key of the module or a

@@ -11,7 +11,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import call_lists, indexes
 from konik.statemachine.limits import PAGE_LOOKUPS_MIN
-from konik.statemachine.names import TASK_PREFIX, is_task_name
+from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.pagination import Pair, Scan, everything, fill
 from konik.statemachine.registry import query

@@ -27,7 +27,7 @@ from konik.api.programs.notes import BLANK
 from konik.api.programs.tree import Json
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import latest_key
-from konik.statemachine.names import TASK_OPTIONS, is_task_name
+from konik.statemachine.limits.names import TASK_OPTIONS, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec.checks import pointer
 from konik.statemachine.queries import forms, outcomes, schemas

@@ -39,7 +39,7 @@ from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import fingerprint_key, latest_key
 from konik.statemachine.indexing import indexes
-from konik.statemachine.names import TASK_PREFIX, is_task_name
+from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.intake import admitted_schema
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.pagination import Pair, Scan, beginning_with, everything, fill

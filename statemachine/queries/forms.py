@@ -11,7 +11,7 @@ from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.schemas_pb2 import ConvertAnswerRequest
 from konik.api.pb.security_pb2 import ACL_USER_TASK, ANSWER, READ
 from konik.api.pb.user_task_pb2 import ASSIGNED, DONE, UNASSIGNED, UserTaskRun, UserTaskRunStatus
-from konik.statemachine import index_backfill, limits
+from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.indexing.index_keys import bounded_text
@@ -30,6 +30,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import USER_TASK_DEFS, USER_TASK_RUNS, user_task_def_key, user_task_run_key
 from konik.statemachine.values import work
+from konik.statemachine.version import index_backfill
 
 _READ: Final = (ACL_USER_TASK, READ)
 _ANSWER: Final = (ACL_USER_TASK, ANSWER)

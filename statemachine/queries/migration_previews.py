@@ -15,9 +15,9 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import StoredDefinitions
+from konik.statemachine.moves.switch import previews as switch_previews
 from konik.statemachine.plan import candidates
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.queries import switch_previews
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid, not_found

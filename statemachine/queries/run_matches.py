@@ -20,7 +20,7 @@ from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.indexing.index_keys import bounded_text, version
-from konik.statemachine.names import is_task_name
+from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.queries.overview import summary
 from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.pagination import Pair, ShareReader, everything, fill, limit_of

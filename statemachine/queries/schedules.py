@@ -10,7 +10,7 @@ from konik.api.pb.queries_pb2 import ScheduledWfRunIdList, SearchScheduledWfRunR
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import Firing, ScheduleState
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
-from konik.statemachine import index_backfill, version
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import latest_key
 from konik.statemachine.indexing import indexes
@@ -32,6 +32,7 @@ from konik.statemachine.storage.tables import (
 )
 from konik.statemachine.timing import cron, timers
 from konik.statemachine.values.value import MASK
+from konik.statemachine.version import index_backfill
 
 
 @query("GetScheduledWfRun", ScheduledWfRunId, (ACL_WORKFLOW, READ))

@@ -11,7 +11,7 @@ from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_TASK, ACL_USER_TAS
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
-from konik.statemachine.names import TASK_PREFIX, is_task_name
+from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.queries.definitions import get_latest_wf_spec
 from konik.statemachine.queries.schemas import types_of

@@ -9,10 +9,10 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.incidents_pb2 import Step
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.step_times_pb2 import GetStepTimesRequest, RunVisits, StepTime, StepTimes
-from konik.statemachine import index_backfill, limits
+from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes, samples
-from konik.statemachine.names import is_task_name
+from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.pagination import Pair, created, in_key
 from konik.statemachine.queries.shared.visits import VisitReader
@@ -20,6 +20,7 @@ from konik.statemachine.registry import query
 from konik.statemachine.rejection import Code, invalid
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
+from konik.statemachine.version import index_backfill
 
 _ROUNDING_ERROR: Final = 1e-9
 

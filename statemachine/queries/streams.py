@@ -7,8 +7,8 @@ from google.protobuf.message import DecodeError
 
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.streams_pb2 import GetStreamAddressRequest, ReadStreamRequest, StreamAddress, StreamGrant
-from konik.statemachine import signatures
 from konik.statemachine.context import Reader
+from konik.statemachine.meta import signatures
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.registry import METHODS, query, stream
 from konik.statemachine.rejection import failed_precondition, invalid

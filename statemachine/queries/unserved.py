@@ -13,7 +13,7 @@ from konik.api.pb.incidents_pb2 import Incident, IncidentRun
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE, CallGroup
 from konik.statemachine.limits import PAGE_RESULTS_MAX
-from konik.statemachine.names import TASK_PREFIX, is_task_name
+from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.queries import calls
 from konik.statemachine.runs.incidents import records, steps
 from konik.statemachine.runs.queues import groups

@@ -12,8 +12,9 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN, PAGE_MISSES_MAX, PAGE_SKIPPED_IDS_MAX
-from konik.statemachine.names import is_task_name
-from konik.statemachine.queries import calls, switch_previews
+from konik.statemachine.limits.names import is_task_name
+from konik.statemachine.moves.switch import previews as switch_previews
+from konik.statemachine.queries import calls
 from konik.statemachine.queries.shared.arguments import ArgumentFilter, argument_filters
 from konik.statemachine.queries.shared.input_filters import groups_of
 from konik.statemachine.queries.shared.intersections import Condition, intersection

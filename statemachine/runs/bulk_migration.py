@@ -15,8 +15,9 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import is_latest
+from konik.statemachine.moves.switch import rules as switch_rules
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import migration_reports, run_actions, switch_rules, wf_runs
+from konik.statemachine.runs import migration_reports, run_actions, wf_runs
 from konik.statemachine.runs.jobs import progress
 from konik.statemachine.storage import keys
 

@@ -3,7 +3,7 @@
 from konik.api.pb.retention_pb2 import Retention
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import latest_key
-from konik.statemachine.names import TASK_PREFIX, is_task_name
+from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.runs import retention_rules
 from konik.statemachine.runs.tasks import job_versions
 from konik.statemachine.runs.wf_runs import TERMINAL, Run

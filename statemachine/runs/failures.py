@@ -11,7 +11,7 @@ from konik.api.pb.values_pb2 import ClassOrigins, VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs.class_names import ROOTS, bare
 from konik.statemachine import limits, version
-from konik.statemachine.names import TECHNICAL_FAILURES
+from konik.statemachine.limits.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.operations.exception_attributes import ALL_LOST
 from konik.statemachine.rejection import Rejection

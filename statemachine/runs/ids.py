@@ -9,8 +9,9 @@ from typing import Final
 
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
-from konik.statemachine import limits, meta, signatures, version
+from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context
+from konik.statemachine.meta import signatures
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.wf_runs import Run

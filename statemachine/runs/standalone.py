@@ -16,7 +16,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import fingerprint_key
-from konik.statemachine.names import TASK_OPTIONS, TASK_PREFIX
+from konik.statemachine.limits.names import TASK_OPTIONS, TASK_PREFIX
 from konik.statemachine.plan.compiled import Plan, fresh_task_run
 from konik.statemachine.plan.standalone import call_of, has_same_options, options_in, with_options
 from konik.statemachine.rejection import not_found

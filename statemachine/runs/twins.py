@@ -9,7 +9,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.context import Context
-from konik.statemachine.names import is_task_name
+from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import delays, expiry, wf_runs
 from konik.statemachine.runs.tasks import task_runs

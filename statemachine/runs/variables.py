@@ -11,7 +11,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, PRIVATE_VAR, ThreadVarDef
 from konik.statemachine.limits import VALUE_BYTES_MAX
-from konik.statemachine.names import INPUT, TASK_OPTIONS
+from konik.statemachine.limits.names import INPUT, TASK_OPTIONS
 from konik.statemachine.plan.compiled import EdgePlan, ThreadPlan
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import variable_waiters, wf_runs

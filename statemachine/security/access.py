@@ -33,7 +33,7 @@ from konik.api.pb.security_pb2 import (
     ServerACLs,
 )
 from konik.statemachine import version
-from konik.statemachine.names import TASK_PREFIX, is_task_name
+from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.registry import Permission
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.security import carriers, identity

@@ -8,7 +8,7 @@ name must select both.
 from typing import Final
 
 from konik.statemachine import version
-from konik.statemachine.names import TASK_PREFIX, is_task_name
+from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.storage.transaction import Readable, Transaction

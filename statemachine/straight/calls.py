@@ -11,11 +11,12 @@ from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.statemachine import limits, signatures
+from konik.statemachine import limits
 from konik.statemachine.commands.tasks import reported_end_ms
 from konik.statemachine.context import Context, Written
 from konik.statemachine.entry import Delivery, Process
 from konik.statemachine.indexing import call_lists
+from konik.statemachine.meta import signatures
 from konik.statemachine.runs.permits import claims
 from konik.statemachine.runs.tasks import attempts, holds, queue
 from konik.statemachine.runs.tasks.revisions import Pair

@@ -14,7 +14,6 @@ from konik.statemachine.entry import Command
 from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.messages import MessageKind
 from konik.statemachine.registry import StoredAnswer
-from konik.statemachine.release import THIS
 from konik.statemachine.runs import failures, ownership
 from konik.statemachine.runs.wf_runs import WAKE, WAKE_THREAD, Run
 from konik.statemachine.storage.tables import TASK_RUNS
@@ -24,6 +23,7 @@ from konik.statemachine.straight.guards import Declined
 from konik.statemachine.timing import timers
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.work import WorkExceeded
+from konik.statemachine.version.release import THIS
 
 T = TypeVar("T")
 

@@ -18,7 +18,7 @@ from konik.statemachine.commands import wf_runs
 from konik.statemachine.context import Context, Written
 from konik.statemachine.engines.python.live.steps import standalone
 from konik.statemachine.indexing import index_entries, indexes
-from konik.statemachine.names import TASK_OPTIONS
+from konik.statemachine.limits.names import TASK_OPTIONS
 from konik.statemachine.plan.standalone import options_in, with_options
 from konik.statemachine.runs import ids, starts, variables
 from konik.statemachine.runs.engine import engine_of

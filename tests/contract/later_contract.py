@@ -5,7 +5,7 @@ from typing import Any
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorProto
 from google.protobuf.message import Message
 
-from konik.statemachine.requests import altered
+from konik.statemachine.version.requests import altered
 
 
 def with_field(kind: type[Message], of: str, name: str, **how: Any) -> type[Message]:

@@ -8,9 +8,9 @@ from google.protobuf.descriptor import Descriptor
 from konik.statemachine import machine as _registers_the_methods
 from konik.statemachine import version
 from konik.statemachine.registry import METHODS, Kind
-from konik.statemachine.release import FIELDS
-from konik.statemachine.requests import Requests
 from konik.statemachine.version import KNOWN
+from konik.statemachine.version.release import FIELDS
+from konik.statemachine.version.requests import Requests
 
 assert _registers_the_methods
 

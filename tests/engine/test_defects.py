@@ -11,14 +11,15 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutExter
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
-from konik.statemachine import internal_errors, limits
+from konik.statemachine import limits
 from konik.statemachine.entry import Result
+from konik.statemachine.meta import internal_errors
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
-from konik.statemachine.release import THIS
 from konik.statemachine.runs.node_type import NODE_TYPES, At
 from konik.statemachine.runs.tasks import queue
 from konik.statemachine.storage import keys
+from konik.statemachine.version.release import THIS
 from tests.engine.reading import status_of
 from tests.engine.workshop import Cluster
 

@@ -12,9 +12,9 @@ from konik.api.pb.security_pb2 import DeletePrincipalRequest, PutPrincipalReques
 from konik.statemachine import limits
 from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.rejection import Code
-from konik.statemachine.release import THIS, NewIndex
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.version import KNOWN, Change
+from konik.statemachine.version.release import THIS, NewIndex
 from konik.testing.engine import Refused
 from tests.engine.workshop import Cluster
 

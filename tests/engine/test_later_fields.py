@@ -15,10 +15,10 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.statemachine.limits import DEFINITION_DEPTH_MAX
 from konik.statemachine.registry import METHODS, Method
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.release import FIELDS, THIS, Release
-from konik.statemachine.requests import Requests
 from konik.statemachine.storage import keys
 from konik.statemachine.version import KNOWN
+from konik.statemachine.version.release import FIELDS, THIS, Release
+from konik.statemachine.version.requests import Requests
 from konik.testing.engine import Engine
 from tests.contract.later_contract import with_field
 

@@ -11,9 +11,9 @@ from konik.statemachine.entry import Batch
 from konik.statemachine.machine import Machine
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
-from konik.statemachine.release import THIS, Release
 from konik.statemachine.storage import keys
 from konik.statemachine.version import KNOWN, UnknownVersion
+from konik.statemachine.version.release import THIS, Release
 from konik.testing.engine import Engine, MemoryView
 
 LATER = KNOWN + 1

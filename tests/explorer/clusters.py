@@ -13,7 +13,8 @@ from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.sdk.registration.workflows import register_workflows
-from konik.statemachine import budget, limits
+from konik.statemachine import limits
+from konik.statemachine.limits import budget
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFINITIONS, WF_RUNS

@@ -22,7 +22,9 @@ def test_every_change_is_asked_for_and_has_a_known_version():
 
 
 def test_changes_are_declared_only_in_the_table():
-    assert [name for name, text in SOURCES.items() if re.search(r"\bChange\(\d", text)] == ["statemachine/version.py"]
+    assert [name for name, text in SOURCES.items() if re.search(r"\bChange\(\d", text)] == [
+        "statemachine/version/__init__.py"
+    ]
 
 
 def test_no_code_compares_the_active_version_with_a_constant():

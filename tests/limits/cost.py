@@ -13,8 +13,8 @@ import traceback
 import warnings
 from typing import NamedTuple
 
-from konik.statemachine import admission
 from konik.statemachine.entry import rejected
+from konik.statemachine.limits import admission
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Rejection
 

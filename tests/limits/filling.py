@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from google.protobuf.message import Message
 
-from konik.statemachine import admission
+from konik.statemachine.limits import admission
 from tests.limits.contract import descend, is_map, limit_names, message_type, sized_fields
 
 

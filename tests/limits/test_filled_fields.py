@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from konik.statemachine import admission
+from konik.statemachine.limits import admission
 from konik.statemachine.registry import METHODS, Kind
 from konik.statemachine.rejection import Code
 from tests.limits.contract import sized_fields

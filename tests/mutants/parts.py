@@ -482,7 +482,7 @@ _APPLYING = (
     ),
     Mutant(
         "a field that a release does not know reaches neither behaviour nor state",
-        "konik.statemachine.requests",
+        "konik.statemachine.version.requests",
         "    message.DiscardUnknownFields()\n",
         "",
         LATER_FIELDS + "test_states_are_equal_and_have_the_field_from_the_entry_on_that_raises_the_version",

@@ -245,7 +245,7 @@ _UPGRADES = (
     ),
     Mutant(
         "a later field counts for nothing until its version is in force",
-        "konik.statemachine.requests",
+        "konik.statemachine.version.requests",
         "self._complete > (now := version.active(state)):",
         "(now := self._complete) < 0:",
         UPGRADES,
@@ -322,7 +322,7 @@ _TENANTS_AND_INDEXES = (
     ),
     Mutant(
         "a new index is filled with all that is there",
-        "konik.statemachine.index_backfill",
+        "konik.statemachine.version.index_backfill",
         "    if cursor is not None:\n",
         "    if False:\n",
         UPGRADES,

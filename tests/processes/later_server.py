@@ -12,8 +12,9 @@ from unittest.mock import patch
 from konik.cluster.consensus import network
 from konik.cluster.replica import replica
 from konik.sdk.cli.main import main
-from konik.statemachine import machine, release, version  # noqa: F401  # the machine registers all methods
+from konik.statemachine import machine, version  # noqa: F401  # the machine registers all methods
 from konik.statemachine.registry import METHODS
+from konik.statemachine.version import release
 
 LATER = version.KNOWN + 1
 DESCRIPTION = f"put when version {LATER} was in force"

@@ -3,7 +3,7 @@
 import pytest
 
 from konik.api.auth.tokens import Tokens
-from konik.statemachine.names import require_principal_id
+from konik.statemachine.limits.names import require_principal_id
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.security.identity import name_in
 from tests.security.provider import AUDIENCE, call_with, mock_provider

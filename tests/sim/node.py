@@ -34,7 +34,7 @@ from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.thread import StateThread
 from konik.statemachine.entry import Process, Result
-from konik.statemachine.release import THIS
+from konik.statemachine.version.release import THIS
 from tests.sim.disk import Disk, SimJournal
 from tests.sim.world import Event, NodeTime, Violation, World
 

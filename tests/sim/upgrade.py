@@ -22,10 +22,10 @@ from konik.statemachine import version
 from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.release import THIS, NewIndex, Release
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.version import KNOWN, Change, UnknownVersion
+from konik.statemachine.version.release import THIS, NewIndex, Release
 from tests.contract.later_contract import with_field
 from tests.sim.faults import Cause, stop
 from tests.sim.guarantees import query

@@ -10,7 +10,7 @@ from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Workflow, task, workflow
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
-from konik.statemachine.names import TASK_OPTIONS, TASK_PREFIX
+from konik.statemachine.limits.names import TASK_OPTIONS, TASK_PREFIX
 from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import routing, slots

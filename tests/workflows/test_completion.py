@@ -30,7 +30,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.language.completion import parse_token, token_of
-from konik.statemachine import signatures
+from konik.statemachine.meta import signatures
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 

@@ -12,7 +12,7 @@ from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
 from konik.api.pb.run_requests_pb2 import StopWfRunRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import Event, ask, first, interrupt, parallel, sleep, timeout, undo, workflow
-from konik.statemachine.engines.python.live.repairs.handover import hand_over
+from konik.statemachine.moves.handover.unchecked import hand_over
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.registry import METHODS
 from konik.statemachine.runs import wf_runs

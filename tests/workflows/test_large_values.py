@@ -7,7 +7,7 @@ from enum import Enum
 import pytest
 
 from konik.sdk import Event, interrupt, task, wait_until, workflow
-from konik.statemachine.budget import FuelBudget
+from konik.statemachine.limits.budget import FuelBudget
 from konik.testing import Cluster
 
 pytestmark = pytest.mark.slow

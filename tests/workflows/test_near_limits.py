@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 
 from konik.sdk import task, workflow
-from konik.statemachine.near_limits import KEPT_MS, SERIES_MAX, NearLimits
+from konik.statemachine.limits.near_limits import KEPT_MS, SERIES_MAX, NearLimits
 from konik.testing import Cluster
 
 

@@ -6,7 +6,7 @@ from rich.console import Console
 from konik.sdk import Limit, WorkflowError, undo, workflow
 from konik.sdk.cli.commands.incidents import _incident_table
 from konik.sdk.registration.workflows import register_workflows
-from konik.statemachine.release import THIS
+from konik.statemachine.version.release import THIS
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine
 from tests.workflows.test_limits import HOUR, Desk, fail_on, go, note

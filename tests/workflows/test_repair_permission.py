@@ -11,7 +11,7 @@ from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import FailedPrecondition, PermissionDenied, WorkflowError, undo, workflow
 from konik.statemachine.rejection import Code
-from konik.statemachine.release import THIS
+from konik.statemachine.version.release import THIS
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine, Refused
 from tests.engine.python import specs

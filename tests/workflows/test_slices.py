@@ -14,8 +14,9 @@ from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Aborted, Event, interrupt, sleep, task, workflow
-from konik.statemachine import budget, limits, version
+from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.scheduling import wakeups
+from konik.statemachine.limits import budget
 from konik.statemachine.machine import Machine
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.storage import keys

@@ -20,8 +20,9 @@ from konik.api.programs.http_routes import JsonRoute
 from konik.api.responses import observed
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
-from konik.statemachine import admission, dedup, version
+from konik.statemachine import dedup, version
 from konik.statemachine.entry import IdempotencyKey, Result, rejected
+from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Code, RefusalTag, Rejection
 
 _NO_KEYS: Final = (

@@ -23,7 +23,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs import http_routes
 from konik.statemachine.commands.wf_runs import TRACE_PARENT
-from konik.statemachine.names import TASK_PREFIX, is_task_name
+from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.rejection import Code, RefusalTag
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.values.text import json_text

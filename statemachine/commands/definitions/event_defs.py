@@ -14,7 +14,7 @@ from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.limits import EVENTS_QUEUED_MAX
-from konik.statemachine.names import require_name, require_workflow_event_name
+from konik.statemachine.limits.names import require_name, require_workflow_event_name
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, invalid, not_found

@@ -9,7 +9,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
 from konik.statemachine import limits, version
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.names import require_name
+from konik.statemachine.limits.names import require_name
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs.permits import limit_keys, sweeps, waiters

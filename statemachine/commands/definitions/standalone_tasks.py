@@ -10,7 +10,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.commands.definitions import wf_specs
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, latest_key, version_ids
-from konik.statemachine.names import TASK_PREFIX
+from konik.statemachine.limits.names import TASK_PREFIX
 from konik.statemachine.plan.standalone import call_of, has_same_options, inputs_of, spec_of
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import not_found

@@ -17,7 +17,7 @@ from konik.api.pb.values_pb2 import InlineStructDef
 from konik.statemachine import limits
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.names import require_name
+from konik.statemachine.limits.names import require_name
 from konik.statemachine.plan.intake import admitted_schema
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import invalid, not_found

@@ -9,7 +9,7 @@ from konik.statemachine.commands.definitions import standalone_tasks
 from konik.statemachine.commands.definitions.task_def_revisions import merge_masks, revise
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.names import require_name
+from konik.statemachine.limits.names import require_name
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, not_found

@@ -19,7 +19,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import child_key, latest_key
 from konik.statemachine.indexing import indexes
-from konik.statemachine.names import is_task_name
+from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, wf_spec_key

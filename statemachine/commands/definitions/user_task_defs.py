@@ -11,7 +11,7 @@ from konik.api.pb.user_task_requests_pb2 import DeleteUserTaskDefRequest, PutUse
 from konik.statemachine.commands.definitions.usage import Definition, require_unused
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import StoredDefinitions
-from konik.statemachine.names import require_name
+from konik.statemachine.limits.names import require_name
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import invalid, not_found

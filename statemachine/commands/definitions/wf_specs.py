@@ -18,13 +18,13 @@ from konik.statemachine.commands.definitions.usage import require_unused, wf_spe
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, latest_key
 from konik.statemachine.limits import DELETED_WF_SPEC_LOOK_MS
-from konik.statemachine.names import TASK_PREFIX, is_task_name
+from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
+from konik.statemachine.moves.switch import rules as switch_rules
 from konik.statemachine.plan.check import check
 from konik.statemachine.plan.checks.references import dialect_for
 from konik.statemachine.plan.versions import copy_sources, succeed
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, not_found
-from konik.statemachine.runs import switch_rules
 from konik.statemachine.runs.tasks import job_versions
 from konik.statemachine.storage import counts
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp

@@ -15,7 +15,7 @@ from konik.statemachine.commands.schedules import firings, inputs, runs
 from konik.statemachine.commands.schedules.schedule import Schedule, require
 from konik.statemachine.commands.wf_runs import check_headers, plan_to_start
 from konik.statemachine.context import Context
-from konik.statemachine.names import is_task_name
+from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.queries.schedules import masked_inputs, shown, state_of
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import already_exists, invalid

@@ -16,7 +16,7 @@ from konik.api.pb.wf_run_pb2 import (
 )
 from konik.api.pb.wf_spec_pb2 import FailureHandlerDef
 from konik.statemachine.engines.littlehorse import disclosure, halts, threads
-from konik.statemachine.names import TECHNICAL_FAILURES
+from konik.statemachine.limits.names import TECHNICAL_FAILURES
 from konik.statemachine.runs import variables
 from konik.statemachine.runs.failures import NodeFailure, recorded
 from konik.statemachine.runs.node_type import NODE_TYPES, At

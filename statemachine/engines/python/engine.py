@@ -1,7 +1,6 @@
 """The operations of `runs/engine.py` with Python's semantics."""
 
 from collections.abc import Mapping
-from functools import partial
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
@@ -15,10 +14,9 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.programs.notes import Note
 from konik.api.programs.tree import Json
-from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.engines.python import early_switches, scheduler
-from konik.statemachine.engines.python.live import migration, timeouts
+from konik.statemachine.engines.python import scheduler
+from konik.statemachine.engines.python.live import timeouts
 from konik.statemachine.engines.python.live.control import abort, failure_holds, pause, termination
 from konik.statemachine.engines.python.live.repairs import rescue, unread_outputs
 from konik.statemachine.engines.python.live.scheduling import races
@@ -26,17 +24,14 @@ from konik.statemachine.engines.python.live.sessions import checks, declared_res
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps import answers, standalone
 from konik.statemachine.engines.python.live.steps.task import TASK
-from konik.statemachine.engines.python.retrace import assignments, inspection, rewinds
-from konik.statemachine.engines.python.retrace.failures import cleanups
-from konik.statemachine.engines.python.retrace.migration import moves
-from konik.statemachine.engines.python.retrace.tracing import workspace
+from konik.statemachine.moves import operations
+from konik.statemachine.moves.handover import migration_plans
 from konik.statemachine.plan.compiled import PYTHON, Plan
-from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import failures, wf_runs
 from konik.statemachine.runs.engine import Engine
 from konik.statemachine.runs.node_type import at_node, current_node
 from konik.statemachine.runs.wf_runs import Run
-from konik.statemachine.storage.tables import wf_spec_key
 from konik.statemachine.values.errors import EvaluationError
 
 
@@ -89,13 +84,13 @@ class PythonEngine(Engine):
 
     def migrate(self, run: Run) -> None:
         standalone.require_code(run.plan)
-        migration.check(run)
+        migration_plans.check(run)
 
     def is_rescuable(self, thread: ThreadRun) -> bool:
         return thread.rescuable
 
     def rescue(self, run: Run, thread: int | None, *, skip: bool) -> None:
-        cleanups.refuse_plain_rescue(run)
+        operations.refuse_plain_rescue(run)
         rescue.rescue(run, thread or 0, skip=skip)
 
     def end_hold(self, run: Run, thread: int, outcome: FailureHold.Outcome) -> None:
@@ -103,7 +98,7 @@ class PythonEngine(Engine):
         if not failure_holds.is_held(at):
             return  # The retry of another thread's code has continued this one too.
         if outcome == FailureHold.RETRIED and failure_holds.is_of_code(at) and not unread_outputs.step_before(at):
-            moves.retry(run)
+            operations.retry_failed_code(run)
         else:
             rescue.end_hold(at, outcome)
 
@@ -111,37 +106,13 @@ class PythonEngine(Engine):
         rescue.on_child_rescued(child)
 
     def repair(self, run: Run, action: RepairAction, *, is_of_job: bool = False) -> RepairResult:
-        standalone.require_code(run.plan)
-        if run.wf_run.has_earlier_heap:
-            raise failed_precondition("it has not finished a restart; try again")
-        fuel = limits.FUEL_PER_RETRACED_SLICE // limits.JOB_SLICES_PER_SLICE if is_of_job else 0
-        match action.WhichOneof("action"):
-            case "migrate":
-                plan = run.context.plan(key := wf_spec_key(run.context.tenant, action.migrate.wf_spec_id))
-                # `plan` also finds a deleted version. A run may be retried in that, but must not move to it.
-                if plan is None or (run.context.txn.get(key) is None and plan.spec.id != run.wf_run.wf_spec_id):
-                    raise not_found("the version to which the run is to move is not registered")
-                move = early_switches.switch if action.migrate.from_now_on else moves.migrate
-                result = move(run, plan, action.migrate, fuel)
-            case "rewind":
-                result = rewinds.rewind(run, action.rewind, fuel)
-            case "assign":
-                result = RepairResult(is_done=True, unread=assignments.assign(run, action.assign))
-            case _:
-                raise invalid("the action is missing: migrate, assign or rewind")
-        return result
+        return operations.repair(run, action, is_of_job=is_of_job)
 
     def preview(self, reader: Reader, id: WfRunId, plan: Plan, request: RepairAction.Migrate) -> RepairResult:
-        with reader.as_context() as context:
-            run = wf_runs.require(context, id)
-            standalone.require_code(run.plan)
-            return workspace.in_query(run, request, plan, partial(moves.preview, run, plan, request))
+        return operations.preview(reader, id, plan, request)
 
     def variables_at(self, reader: Reader, id: NodeRunId) -> StepVariables:
-        with reader.as_context() as context:
-            run = wf_runs.require(context, id.wf_run_id)
-            standalone.require_code(run.plan)
-            return workspace.in_query(run, id, None, partial(inspection.variables_at, run, id))
+        return operations.variables_at(reader, id)
 
     def evaluate(self, run: Run, thread: int, assignment: VariableAssignment) -> VariableValue:
         with evaluator(run, thread) as programs:

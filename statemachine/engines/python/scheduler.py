@@ -16,7 +16,7 @@ from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.api.pb.wf_spec_pb2 import FailureEdge
 from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import flow
-from konik.statemachine.engines.python.live import holds, migration, states, timeouts, transitions
+from konik.statemachine.engines.python.live import holds, states, timeouts, transitions
 from konik.statemachine.engines.python.live.control import (
     abort,
     blocks,
@@ -28,14 +28,15 @@ from konik.statemachine.engines.python.live.control import (
     termination,
 )
 from konik.statemachine.engines.python.live.history import node_runs, pruning
-from konik.statemachine.engines.python.live.repairs import continuations, first_waits, rescue, stalls
+from konik.statemachine.engines.python.live.repairs import continuations, rescue, stalls
 from konik.statemachine.engines.python.live.scheduling import backlog, external_events, races, threads
 from konik.statemachine.engines.python.live.sessions import slices
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.states import ThreadState, ThreadTurn
 from konik.statemachine.engines.python.live.steps import STEPS, group, restarts, simple, waits
-from konik.statemachine.engines.python.live.switches import attempts
-from konik.statemachine.engines.python.retrace import rewinds
+from konik.statemachine.moves import operations
+from konik.statemachine.moves.handover import migration_plans
+from konik.statemachine.moves.switch import attempts
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
@@ -162,7 +163,7 @@ def _on_in_line(turn: ThreadTurn) -> Next:
 
 def _on_migrating(turn: ThreadTurn) -> Next:
     run, thread, left = turn.run, turn.thread, turn.at
-    if (target := migration.leave_wait(left)) is not None:
+    if (target := migration_plans.leave_wait(left)) is not None:
         transitions.arrive(run, thread, target.node, preamble=target.carryover.preamble, waited_ms=target.waited_ms)
     turn.at = node_type.current_node(run, thread)
     turn.at.turn = left.turn
@@ -193,7 +194,7 @@ def _on_at_step(turn: ThreadTurn) -> Next:
             if at.plan.has_time_limit:
                 timeouts.on_waiting(at)
             if at.run.wf_run.HasField("pending_switch") and at.thread.number == 0:
-                first_waits.try_again(at.run)
+                operations.retry_switch(at.run)
             return []
         races.on_member_started(at, member)
         return [member.number, at.thread.number]
@@ -201,7 +202,7 @@ def _on_at_step(turn: ThreadTurn) -> Next:
 
 
 def _on_rewinding(turn: ThreadTurn) -> Next:
-    if not rewinds.takes_over(turn.at):
+    if not operations.continue_rewind(turn.at):
         return ThreadState.FAILED
     return _continue(turn) if turn.run.wf_run.HasField("rewind") else [0]
 

@@ -11,7 +11,7 @@ from konik.api.pb.wf_spec_pb2 import (
     ThreadSpec,
     WfSpec,
 )
-from konik.statemachine.names import INPUT
+from konik.statemachine.limits.names import INPUT
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.places import within
 from konik.statemachine.plan.scope import ThreadScope

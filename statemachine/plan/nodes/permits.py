@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from konik.api.pb.expressions_pb2 import PermitRequest
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits
-from konik.statemachine.names import require_name
+from konik.statemachine.limits.names import require_name
 from konik.statemachine.plan.nodes.plain import no_output
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
 from konik.statemachine.rejection import invalid

@@ -1,7 +1,7 @@
 """Checks the nodes that do no work: ENTRYPOINT, NOP and EXIT."""
 
 from konik.api.pb.wf_spec_pb2 import FailureDef, Node
-from konik.statemachine.names import TECHNICAL_FAILURES, is_name
+from konik.statemachine.limits.names import TECHNICAL_FAILURES, is_name
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
 from konik.statemachine.rejection import invalid
 from konik.statemachine.values.static import inference

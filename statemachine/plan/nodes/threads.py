@@ -6,7 +6,7 @@ from konik.api.pb.enums_pb2 import INT, JSON_ARR
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, FailureHandlerDef, Node, ThreadSpec, WaitForThreadsStrategy
-from konik.statemachine.names import INPUT, TECHNICAL_FAILURES, is_name
+from konik.statemachine.limits.names import INPUT, TECHNICAL_FAILURES, is_name
 from konik.statemachine.plan.nodes.plain import no_output
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
 from konik.statemachine.rejection import invalid

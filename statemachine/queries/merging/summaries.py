@@ -14,15 +14,8 @@ from konik.api.pb.queries_pb2 import Count, ScheduledWfRunIdList, SearchSchedule
 from konik.api.pb.shares_pb2 import TaskTime
 from konik.api.pb.step_times_pb2 import GetStepTimesRequest, RunVisits, StepTimes
 from konik.statemachine.limits import PAGE_RESULTS_MAX, RUNS_TIMED_MAX, TASK_RUNS_TIMED_MAX
-from konik.statemachine.queries import (
-    migration_previews,
-    overview,
-    queues,
-    schedules,
-    step_times,
-    steps,
-    switch_previews,
-)
+from konik.statemachine.moves.switch import previews as switch_previews
+from konik.statemachine.queries import migration_previews, overview, queues, schedules, step_times, steps
 from konik.statemachine.queries.forms import set_count
 from konik.statemachine.queries.incidents import only_reported
 from konik.statemachine.queries.merging import pages

@@ -21,7 +21,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import every_version
 from konik.statemachine.indexing import indexes
-from konik.statemachine.names import TASK_OPTIONS
+from konik.statemachine.limits.names import TASK_OPTIONS
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.masks import visible

@@ -10,12 +10,12 @@ from typing import Any, Final, NamedTuple, Protocol, TypeVar
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.pb.shares_pb2 import Share
-from konik.statemachine import index_backfill
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import PAGE_BYTES_MAX, PAGE_MISSES_MAX, PAGE_RESULTS_DEFAULT, PAGE_RESULTS_MAX
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.version import index_backfill
 
 
 class ShareReader(Reader):

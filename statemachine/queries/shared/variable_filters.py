@@ -12,7 +12,7 @@ from konik.statemachine.context import Reader
 from konik.statemachine.definitions import every_version
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import INDEX_TEXT_BYTES_MAX, VERSIONS_COMPARED_MAX
-from konik.statemachine.names import INPUT
+from konik.statemachine.limits.names import INPUT
 from konik.statemachine.plan.places import within
 from konik.statemachine.queries.shared.joins import Entries
 from konik.statemachine.queries.shared.lookups import require_version

@@ -10,8 +10,9 @@ from konik.api.pb.internal_pb2 import BulkBatchResult, BulkRepair, BulkWork, Inc
 from konik.api.pb.repairs_pb2 import Finding, RepairAction, Verdict
 from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
+from konik.statemachine.moves.switch import rules as switch_rules
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import bulk_migration, repairs, run_actions, switch_rules, wf_runs
+from konik.statemachine.runs import bulk_migration, repairs, run_actions, wf_runs
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records, resolution
 from konik.statemachine.runs.jobs import progress

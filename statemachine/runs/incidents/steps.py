@@ -11,7 +11,7 @@ from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
-from konik.statemachine.names import TECHNICAL_FAILURES
+from konik.statemachine.limits.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import ThreadPlan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.tasks import history

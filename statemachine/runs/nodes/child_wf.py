@@ -10,7 +10,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.definitions import child_key
-from konik.statemachine.names import is_name
+from konik.statemachine.limits.names import is_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs import ids, starts, wf_runs
 from konik.statemachine.runs.failures import NodeFailure, recorded

@@ -8,7 +8,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import call_lists
-from konik.statemachine.names import TASK_OPTIONS
+from konik.statemachine.limits.names import TASK_OPTIONS
 from konik.statemachine.plan.standalone import call_of, options_in, with_options
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys

@@ -10,7 +10,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.indexing.call_lists import CallGroup
-from konik.statemachine.names import TASK_PREFIX
+from konik.statemachine.limits.names import TASK_PREFIX
 from konik.statemachine.runs.tasks import plain_workers, queue_pauses, task_sets
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_RUNS, task_run_key

@@ -13,7 +13,8 @@ function has left the lock, has returned or has timed out.
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TaskStatus
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import LateFailure, LHTaskError, PostponedEnd
-from konik.statemachine import limits, signatures, version
+from konik.statemachine import limits, version
+from konik.statemachine.meta import signatures
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.tasks import attempts, blocks, history, queue, retry_policy
 from konik.statemachine.runs.tasks.task_runs import Task

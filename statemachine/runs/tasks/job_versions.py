@@ -14,7 +14,7 @@ from konik.api.pb.internal_pb2 import ServedVersions, Timer
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import limits
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.names import TASK_PREFIX
+from konik.statemachine.limits.names import TASK_PREFIX
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs.tasks import presence
 from konik.statemachine.storage import keys

@@ -35,9 +35,10 @@ from struct import Struct
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.internal_pb2 import AttemptRef, RemainingKeys, Ticket, TicketRef, WaitingTicket
 from konik.api.pb.task_requests_pb2 import TaskSet
-from konik.statemachine import messages, signatures, version
+from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Delivery, Process, ProcessLost, QueueChanged
+from konik.statemachine.meta import signatures
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs.tasks import (
     holds,

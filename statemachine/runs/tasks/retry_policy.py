@@ -6,7 +6,7 @@ from konik.api.pb.expressions_pb2 import ExponentialBackoffRetryPolicy
 from konik.api.pb.task_run_pb2 import LHTaskError, TaskRun
 from konik.api.programs import retried_classes
 from konik.api.programs.class_names import ClassNames
-from konik.statemachine.names import is_task_name
+from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds

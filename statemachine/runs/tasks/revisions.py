@@ -21,7 +21,7 @@ from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
-from konik.statemachine.names import is_task_name
+from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_DEFS, task_def_key
 from konik.statemachine.storage.transaction import Readable, View

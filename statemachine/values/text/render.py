@@ -8,7 +8,7 @@ from konik.api.pb.enums_pb2 import BOOL, DOUBLE, INT, JSON_ARR, JSON_OBJ, STR
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import JsonIndex
 from konik.statemachine.limits import INDEX_TEXT_CHARACTERS_MAX, INDEX_TEXT_DIGEST_CHARACTERS
-from konik.statemachine.names import INPUT
+from konik.statemachine.limits.names import INPUT
 from konik.statemachine.values import work
 from konik.statemachine.values.casts import to_text
 from konik.statemachine.values.errors import InvalidValue

@@ -8,7 +8,7 @@ from typing import Annotated
 import pytest
 
 from konik.sdk import InvalidArgument, Var, ask, first, reminder, sleep, struct, task, to_value, workflow
-from konik.statemachine.release import THIS
+from konik.statemachine.version.release import THIS
 from konik.testing import Cluster
 from konik.testing.engine import Engine
 from tests.workflows.test_migration import HOUR, Approval, Upgrade, note, paid

@@ -20,7 +20,8 @@ from konik.sdk import (
 from konik.sdk.outbox import commands
 from konik.sdk.values.markers import Sealed, Stored
 from konik.sdk.values.settings import configure_values
-from konik.statemachine import admission, limits
+from konik.statemachine import limits
+from konik.statemachine.limits import admission
 from konik.statemachine.runs import ids
 from konik.testing import Cluster
 from tests.integrations.outbox.applications import application, attempt

@@ -13,11 +13,11 @@ from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.sdk import from_value, to_value
 from konik.statemachine import limits
-from konik.statemachine.engines.python.live.switches import attempts
+from konik.statemachine.moves.analysis.rounds.budget import VisitBudget
+from konik.statemachine.moves.analysis.rounds.loops import Version as CompiledVersion
+from konik.statemachine.moves.switch import attempts
+from konik.statemachine.moves.switch import plans as switch_plans
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.rounds.budget import VisitBudget
-from konik.statemachine.plan.rounds.loops import Version as CompiledVersion
-from konik.statemachine.runs import switch_plans
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.version import KNOWN
 from tests.migrations.cluster import KEY, ROOT, Cluster, arguments_of, is_live

@@ -11,7 +11,7 @@ import pytest
 
 from konik.testing import Cluster
 from tests.migrations.cluster import compiled
-from tests.unit.statemachine.plan.rounds.edits import Edit
+from tests.unit.statemachine.moves.rounds.edits import Edit
 
 DAY = timedelta(days=1)
 ROUNDS = "for _ in range(4):"

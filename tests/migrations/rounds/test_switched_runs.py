@@ -4,9 +4,9 @@ from functools import cache
 
 import pytest
 
-from konik.statemachine.plan.rounds import comparison
-from konik.statemachine.plan.rounds.paired_edits import PairedEdits
-from konik.statemachine.runs import switch_plans
+from konik.statemachine.moves.analysis.rounds import comparison
+from konik.statemachine.moves.analysis.rounds.paired_edits import PairedEdits
+from konik.statemachine.moves.switch import plans as switch_plans
 from tests.fuzzing import FIRST_SEED
 from tests.migrations.rounds import campaigns
 from tests.migrations.rounds.cases import SwitchingCluster

@@ -10,7 +10,7 @@ A history is the name of the test that made it, and a list of steps. A step has 
 | term    | the index and the Raft term of a new leader's first entry                    |
 | write   | keys and values that the test wrote directly into the state                  |
 | restore | a snapshot that replaces the state, as its differences from the previous one |
-| limits  | constants of `statemachine/limits.py` that the test changed                  |
+| limits  | constants of `statemachine/limits/` that the test changed                    |
 """
 
 import gzip
@@ -84,7 +84,8 @@ def outcomes(steps):
     state, errors, charges = State(), [], Counter()
     replica = machine.Machine(state, lambda index, command, error: errors.append(error))
     with ExitStack() as patches:
-        if budget := getattr(sys.modules.get("konik.statemachine.budget"), "FuelBudget", None):
+        module = sys.modules.get("konik.statemachine.limits.budget") or sys.modules.get("konik.statemachine.budget")
+        if budget := getattr(module, "FuelBudget", None):
             charge = budget.charge
 
             def counted(budget, tenant, fuel):

@@ -20,11 +20,11 @@ from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import outbox
 from konik.statemachine.registry import METHODS, Kind, Method
-from konik.statemachine.release import THIS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFERRED, EXTERNAL_EVENTS, external_event_key
 from konik.statemachine.storage.transaction import View
 from konik.statemachine.topology import routes, routing, slots
+from konik.statemachine.version.release import THIS
 from tests.sim.workload import FIRST
 from tests.sim.world import Violation
 

@@ -8,7 +8,8 @@ from konik.sdk import InvalidArgument, KonikError, ResourceExhausted, task, work
 from konik.sdk.builder import Workflow
 from konik.sdk.cli.errors import UsageError, in_one_line
 from konik.sdk.transport import sizes
-from konik.statemachine import admission, limits
+from konik.statemachine import limits
+from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Rejection
 from konik.testing import Cluster
 from tests.limits.contract import REQUESTS

@@ -6,7 +6,8 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutExter
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.sdk import Event, RequestError, RunFailed, task, task_context, to_value, workflow
 from konik.sdk.transport import sizes
-from konik.statemachine import admission, limits
+from konik.statemachine import limits
+from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Rejection
 from konik.testing import Cluster
 from konik.testing.engine import Engine, Refused

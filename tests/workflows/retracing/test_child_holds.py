@@ -4,7 +4,7 @@ import pytest
 
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import restart, workflow
-from konik.statemachine.engines.python.retrace.failures import held_failures
+from konik.statemachine.moves.retrace.failures import held_failures
 from tests.workflows.retracing.library import DAY, charge, deploy, findings, note, paid, started
 
 pytestmark = pytest.mark.slow

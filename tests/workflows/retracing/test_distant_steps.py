@@ -3,7 +3,7 @@
 import pytest
 
 from konik.sdk import parallel, sleep, undo
-from konik.statemachine.engines.python.retrace.steps import reordering
+from konik.statemachine.moves.retrace.steps import reordering
 from tests.samples import sample
 from tests.workflows.retracing.library import DAY, charge, check, deploy, findings, note, release, started
 

@@ -15,7 +15,7 @@ from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import transitions
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
-from konik.statemachine.engines.python.retrace.steps import open_steps
+from konik.statemachine.moves.retrace.steps import open_steps
 from konik.statemachine.storage import keys as stored_keys
 from konik.statemachine.storage.tables import TASK_RUNS, USER_TASK_RUNS
 from konik.testing import Cluster

@@ -21,8 +21,8 @@ from konik.sdk.resources.machine_version import PROGRAMS
 from konik.statemachine.plan.nodes.task import check_limits
 from konik.statemachine.plan.task_options import CALL, CONVERTED, POLICY
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.release import FIELDS, THIS
 from konik.statemachine.version import KNOWN
+from konik.statemachine.version.release import FIELDS, THIS
 from konik.testing import Cluster
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine

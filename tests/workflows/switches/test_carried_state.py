@@ -16,7 +16,7 @@ from konik.sdk import (
     undo,
     workflow,
 )
-from konik.statemachine.engines.python.live.history import switch_origins
+from konik.statemachine.moves.switch import origins as switch_origins
 from konik.statemachine.storage import keys as storage_keys
 from tests.workflows.retracing.library import (
     DAY,

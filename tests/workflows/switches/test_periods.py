@@ -11,7 +11,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import restart, sleep, task, workflow
 from konik.sdk.errors import DeployError, PermissionDenied
 from konik.sdk.resources.switches import CHANGED_CHILDREN_MAX
-from konik.statemachine import admission
+from konik.statemachine.limits import admission
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.samples import sample

@@ -14,9 +14,9 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Var, sleep, workflow
 from konik.statemachine import version
 from konik.statemachine.commands import switch_plans as planning
-from konik.statemachine.plan.rounds.carry import Setup
-from konik.statemachine.plan.rounds.loops import Version
-from konik.statemachine.runs import switch_plans
+from konik.statemachine.moves.analysis.rounds.carry import Setup
+from konik.statemachine.moves.analysis.rounds.loops import Version
+from konik.statemachine.moves.switch import plans as switch_plans
 from konik.statemachine.storage import keys
 from tests.workflows.retracing.library import DAY, charge, deploy, note
 from tests.workflows.switches.subscriptions import charged, costing, from_now_on, obstacles

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.engines.littlehorse import threads
-from konik.statemachine.names import INPUT
+from konik.statemachine.limits.names import INPUT
 from konik.statemachine.runs import variables
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope

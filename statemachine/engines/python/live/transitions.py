@@ -9,17 +9,19 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
-from konik.statemachine.engines.python.live import migration, timeouts
+from konik.statemachine.engines.python.live import timeouts
 from konik.statemachine.engines.python.live.control import abort, blocks, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.live.history import node_runs, pruning
 from konik.statemachine.engines.python.live.scheduling import backlog, threads
 from konik.statemachine.engines.python.live.sessions import recording, slices
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.live.steps import STEPS, batches
-from konik.statemachine.engines.python.live.switches import attempts
+from konik.statemachine.moves.handover import migration_plans
+from konik.statemachine.moves.switch import attempts
+from konik.statemachine.moves.switch import rules as switch_rules
 from konik.statemachine.plan.compiled import NodePlan, ThreadPlan
 from konik.statemachine.plan.dataflow import Preamble
-from konik.statemachine.runs import failures, switch_rules
+from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.starts import new_node_run
@@ -192,7 +194,7 @@ def continue_at(
                 break
             target = None
             if failure is None and run.migration is not None:
-                target = migration.target_of(run, thread, node, programs.logs.append, programs.has_record_keys)
+                target = migration_plans.target_of(run, thread, node, programs.logs.append, programs.has_record_keys)
             if failure is None and target is None and node.name not in heads:
                 programs.refill()
                 if node.kind == "task" and run.start_task is not None and run.start_task(run, thread, node, programs):
@@ -207,7 +209,7 @@ def continue_at(
             continue
         if failure is None:
             assert target is not None
-            migration.change_version(run, target.carryover)
+            migration_plans.change_version(run, target.carryover)
             with evaluator(run, thread.number) as programs:
                 programs.host.step_output, programs.host.failure = output, caught
                 arrive(run, thread, target.node, preamble=target.carryover.preamble)

@@ -6,8 +6,9 @@ from typing import Any
 import pytest
 
 from konik.cluster.maintenance.checksums import Checksums, fingerprint
-from konik.statemachine import release, version
+from konik.statemachine import version
 from konik.statemachine.limits import CHECKSUM_EVERY_ENTRIES
+from konik.statemachine.version import release
 from tests.unit.cluster.hand_clock import HandClock
 
 

@@ -6,7 +6,7 @@ from obstore.exceptions import GenericError
 from konik.api.pb.continuous_backup_pb2 import BackupReport
 from konik.sdk.admin.backup_locations import Bucket, NotStored
 from konik.sdk.admin.backup_reports import backup_report, destination_name
-from konik.statemachine import admission
+from konik.statemachine.limits import admission
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from tests.unit.statemachine.programs.harness import PythonRun, in_evaluator, in
 from tests.unit.statemachine.programs.samples import CLASSES
 
 RECORDED = [int(path.name.partition(".")[0]) for path in sorted(recording.DIRECTORY.iterdir())]
-ADVICE = "Put the change behind a row of statemachine/version.py, as CONTRIBUTING.md describes."
+ADVICE = "Put the change behind a row of statemachine/version/__init__.py, as CONTRIBUTING.md describes."
 
 
 def test_every_earlier_language_version_is_recorded():

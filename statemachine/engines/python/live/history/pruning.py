@@ -14,10 +14,10 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.engines.python.live.history import switch_origins
 from konik.statemachine.engines.python.live.scheduling import size_limits, threads, wakeups
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.sessions.host import RunHost
+from konik.statemachine.moves.switch import origins as switch_origins
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session

@@ -1,1 +1,1 @@
-"""Finds stuck runs, and changes a run at the step where it stands: by a rescue, a handover or an early switch."""
+"""Finds stuck runs, and continues a thread at the step where it has failed or was repaired."""

@@ -11,9 +11,10 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import budget, limits, messages, meta, version
+from konik.statemachine import limits, messages, meta, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.scheduling import wakeups
+from konik.statemachine.limits import budget
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys

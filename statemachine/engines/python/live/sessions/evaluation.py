@@ -11,7 +11,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.scheduling import wakeups
 from konik.statemachine.engines.python.live.sessions import mirror, seeds
 from konik.statemachine.engines.python.live.sessions.host import RunHost
-from konik.statemachine.near_limits import HALF_FUEL, HALF_VALUE_BYTES
+from konik.statemachine.limits.near_limits import HALF_FUEL, HALF_VALUE_BYTES
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.plan.programs import Programs

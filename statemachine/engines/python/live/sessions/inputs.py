@@ -9,7 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions.host import ReadOnlyHost
-from konik.statemachine.near_limits import HALF_VALUE_BYTES
+from konik.statemachine.limits.near_limits import HALF_VALUE_BYTES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.codec import Codec

@@ -4,14 +4,13 @@ from collections.abc import Iterable
 
 from konik.statemachine.plan import disclosures, mask_tables
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.plan.disclosures import would_show as would_show
 from konik.statemachine.plan.value_flows import Source
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.released.helper_masks import may_show_helper
 from konik.statemachine.runs import failures, indexed_inputs
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.version.released.helper_masks import may_show_helper
 
 
 def protect(run: Run, inputs: Iterable[str]) -> None:

@@ -17,11 +17,11 @@ from konik.statemachine import limits, version
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.released.untyped.dataflow import after_change
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES, child_result_part, first_input_part, wf_spec_key
+from konik.statemachine.version.released.untyped.dataflow import after_change
 
 _COUNTER_BITS: Final = 24
 """The part of a sequence number that counts within one log entry. An entry's fuel pays for far fewer NodeRuns."""

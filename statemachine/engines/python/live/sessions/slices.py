@@ -16,10 +16,11 @@ from typing import Any, Final, TypeVar, cast
 from google.protobuf.message import Message
 from greenlet import getcurrent, greenlet
 
-from konik.statemachine import budget, limits, version
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.scheduling import backlog, wakeups
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
+from konik.statemachine.limits import budget
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.runs.wf_runs import TERMINAL, Run

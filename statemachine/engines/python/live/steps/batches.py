@@ -17,7 +17,6 @@ from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.plan.batches import CollectCall
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.cut_batches import Raise, is_read
-from konik.statemachine.released import batch_readers
 from konik.statemachine.runs import failures, node_type, wf_runs
 from konik.statemachine.runs.events import open_batches
 from konik.statemachine.runs.events.external_events import Unclaimed
@@ -25,6 +24,7 @@ from konik.statemachine.runs.node_type import WARNING, At
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.expressions.evaluate import evaluate
+from konik.statemachine.version.released import batch_readers
 
 
 def require_time(at: At) -> None:

@@ -10,7 +10,7 @@ from konik.api.pb.wf_run_pb2 import CHILD, WfRun
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.sessions import masks, recording
 from konik.statemachine.engines.python.live.steps.step import value_of
-from konik.statemachine.names import is_name
+from konik.statemachine.limits.names import is_name
 from konik.statemachine.runs import failures, ids, run_actions, termination, wf_runs
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.incidents import compensations

@@ -12,10 +12,11 @@ from typing import NamedTuple
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
-from konik.statemachine.engines.python.live.history import pruning, switch_origins
+from konik.statemachine.engines.python.live.history import pruning
 from konik.statemachine.engines.python.live.scheduling import wakeups
 from konik.statemachine.engines.python.live.sessions import masks
 from konik.statemachine.engines.python.live.steps import current_version
+from konik.statemachine.moves.switch import origins as switch_origins
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage import cells
 from konik.statemachine.runs import indexed_inputs, variables

@@ -14,7 +14,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import requests
-from konik.statemachine.names import TASK_OPTIONS
+from konik.statemachine.limits.names import TASK_OPTIONS
 from konik.statemachine.plan.compiled import Plan, fresh_task_run
 from konik.statemachine.plan.standalone import call_of, options_in, with_options
 from konik.statemachine.rejection import failed_precondition, invalid, not_found

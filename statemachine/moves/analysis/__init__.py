@@ -1,0 +1,1 @@
+"""What moves need to know about the code of two versions. It reads no run."""

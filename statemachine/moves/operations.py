@@ -1,0 +1,61 @@
+"""What the engine and its scheduler ask of this package: an operator's requests, and the turns that continue them."""
+
+from functools import partial
+
+from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
+from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, StepVariables
+from konik.statemachine import limits
+from konik.statemachine.context import Reader
+from konik.statemachine.engines.python.live.steps import standalone
+from konik.statemachine.moves import early_switches
+from konik.statemachine.moves.retrace import assignments, inspection, rewinds
+from konik.statemachine.moves.retrace.failures import cleanups
+from konik.statemachine.moves.retrace.migration import moves
+from konik.statemachine.moves.retrace.tracing import workspace
+from konik.statemachine.moves.switch import first_waits
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.wf_runs import Run
+from konik.statemachine.storage.tables import wf_spec_key
+
+retry_failed_code = moves.retry
+refuse_plain_rescue = cleanups.refuse_plain_rescue
+continue_rewind = rewinds.takes_over
+retry_switch = first_waits.try_again
+
+
+def repair(run: Run, action: RepairAction, *, is_of_job: bool) -> RepairResult:
+    standalone.require_code(run.plan)
+    if run.wf_run.has_earlier_heap:
+        raise failed_precondition("it has not finished a restart; try again")
+    fuel = limits.FUEL_PER_RETRACED_SLICE // limits.JOB_SLICES_PER_SLICE if is_of_job else 0
+    match action.WhichOneof("action"):
+        case "migrate":
+            plan = run.context.plan(key := wf_spec_key(run.context.tenant, action.migrate.wf_spec_id))
+            # `plan` also finds a deleted version. A run may be retried in that, but must not move to it.
+            if plan is None or (run.context.txn.get(key) is None and plan.spec.id != run.wf_run.wf_spec_id):
+                raise not_found("the version to which the run is to move is not registered")
+            move = early_switches.switch if action.migrate.from_now_on else moves.migrate
+            result = move(run, plan, action.migrate, fuel)
+        case "rewind":
+            result = rewinds.rewind(run, action.rewind, fuel)
+        case "assign":
+            result = RepairResult(is_done=True, unread=assignments.assign(run, action.assign))
+        case _:
+            raise invalid("the action is missing: migrate, assign or rewind")
+    return result
+
+
+def preview(reader: Reader, id: WfRunId, plan: Plan, request: RepairAction.Migrate) -> RepairResult:
+    with reader.as_context() as context:
+        run = wf_runs.require(context, id)
+        standalone.require_code(run.plan)
+        return workspace.in_query(run, request, plan, partial(moves.preview, run, plan, request))
+
+
+def variables_at(reader: Reader, id: NodeRunId) -> StepVariables:
+    with reader.as_context() as context:
+        run = wf_runs.require(context, id.wf_run_id)
+        standalone.require_code(run.plan)
+        return workspace.in_query(run, id, None, partial(inspection.variables_at, run, id))
