@@ -31,7 +31,7 @@ from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
 from konik.cluster.operations.health.presence import announce_callers
-from konik.statemachine.registry import Kind
+from konik.statemachine.registry import MethodKind
 
 CLIENTS = "clients"
 
@@ -43,7 +43,7 @@ log = structlog.get_logger()
 
 def followed(serving: Router, admin: AdminService, listener: Listener) -> Mapping[str, Follow]:
     """Returns the methods that support live updates: every query, the status and the health."""
-    queries = [rpc for rpc in RPCS.values() if rpc.kind is Kind.QUERY]
+    queries = [rpc for rpc in RPCS.values() if rpc.kind is MethodKind.QUERY]
     return {rpc.path: Unary(rpc, serving, listener).follow for rpc in queries} | admin.follows
 
 

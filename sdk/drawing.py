@@ -17,6 +17,9 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.values_pb2 import Comparator, TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, FailureHandlerDef, Node, ThreadSpec
 from konik.api.programs.serialization import parse_argument, parse_block
+from konik.api.programs.steps import fields
+from konik.api.programs.steps.fields import ARGUMENT
+from konik.api.programs.steps.kinds import Kind, kind_of
 from konik.sdk import listing
 from konik.sdk.values.conversion import from_value
 
@@ -121,47 +124,45 @@ def _default(variable: VariableDef) -> str:
 
 
 def _inputs(node: Node) -> str:
-    match node.WhichOneof("node"):
-        case "task":
+    match kind_of(node):
+        case Kind.TASK:
             return f"({', '.join(map(expression, node.task.variables))})"
-        case "external_event":
+        case Kind.EXTERNAL_EVENT:
             event = node.external_event
             within = f", within {expression(event.timeout_seconds)} s" if event.HasField("timeout_seconds") else ""
             return f"({expression(event.correlation_key)}{within})"
-        case "sleep":
+        case Kind.SLEEP:
             slept: Message = getattr(node.sleep, str(node.sleep.WhichOneof("sleep_length")))
             return f"({expression(slept)})" if isinstance(slept, VariableAssignment) else ""
-        case "user_task":
-            names = "user_id", "user_group", "notes", "title", "shown", "initial", "excluded", "distinct"
-            given = (name for name in names if node.user_task.HasField(name))
-            return f"({', '.join(f'{name}={expression(getattr(node.user_task, name))}' for name in given)})"
-        case "acquire":
+        case Kind.ACQUIRE:
             return f"({', '.join(expression(each.key) for each in node.acquire.permits if each.HasField('key'))})"
-        case "throw_event":
+        case Kind.THROW_EVENT:
             return f"({expression(node.throw_event.content)})"
-        case "send_event":
+        case Kind.SEND_EVENT:
             send, recipient = node.send_event, str(node.send_event.WhichOneof("recipient"))
             return f"({recipient}={expression(getattr(send, recipient))}, {expression(send.content)})"
-        case "wait_for_condition":
+        case Kind.WAIT_FOR_CONDITION:
             return f"({expression(node.wait_for_condition.condition)})"
-        case "start_multiple_threads" if node.start_multiple_threads.HasField("group"):
+        case Kind.START_MULTIPLE_THREADS if node.start_multiple_threads.HasField("group"):
             group = node.start_multiple_threads.group
             each = f"{expression(group.count)} times {node.start_multiple_threads.thread_spec_name}"
             limit = f", at most {expression(group.limit)} at once" if group.HasField("limit") else ""
             counted = [f"{expression(n)} times {name}" for n, name in zip(group.counts, group.branches, strict=False)]
             return f"({', '.join(counted or group.branches) or each}{limit})"
-        case "run_child_wf" | "exit" if not node.HasField("exit") or node.exit.HasField("restart"):
+        case Kind.RUN_CHILD_WF | Kind.EXIT if not node.HasField("exit") or node.exit.HasField("restart"):
             inputs = sorted((node.exit.restart if node.HasField("exit") else node.run_child_wf).inputs.items())
             return f"({', '.join(f'{name}={expression(given)}' for name, given in inputs)})"
-        case "exit" if node.exit.HasField("return_content"):
+        case Kind.EXIT if node.exit.HasField("return_content"):
             return f"({expression(node.exit.return_content)})"
-        case "exit" if node.exit.HasField("failure_def"):
+        case Kind.EXIT if node.exit.HasField("failure_def"):
             failure = node.exit.failure_def
             return (
                 f"({failure.failure_name}{f': {expression(failure.content)}' if failure.HasField('content') else ''})"
             )
-        case _:
-            return ""
+        case kind:
+            named = ((it.path, value) for it in fields.with_role(kind, ARGUMENT) for value in fields.values(node, it))
+            given = [f"{name}={expression(value)}" for name, value in named if value.WhichOneof("source")]
+            return f"({', '.join(given)})" if given else ""
 
 
 def _caught(handler: FailureHandlerDef) -> str:

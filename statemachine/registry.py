@@ -18,7 +18,7 @@ from konik.statemachine.storage.tables import Table
 from konik.statemachine.version import Change
 
 
-class Kind(Enum):
+class MethodKind(Enum):
     """How a method is served.
 
     A COMMAND changes the state and goes through the log. A QUERY only reads. INTERNAL is a command that only nodes
@@ -71,7 +71,7 @@ class Method:
     """
 
     name: str
-    kind: Kind
+    kind: MethodKind
     request: type[Message]
     permission: Permission
     about: Callable[[Any], Any]
@@ -126,21 +126,21 @@ def command(
     `about` is the path of the field that names the request's subject, such as `id.name`, or a function that returns
     the name. By default the subject is the request itself.
     """
-    return _register(Kind.COMMAND, name, request, permission, about, since, traits)
+    return _register(MethodKind.COMMAND, name, request, permission, about, since, traits)
 
 
 def query(
     name: str, request: type[Message], permission: Permission, about: str = "", traits: Traits = _PLAIN
 ) -> Callable[[Handler], Handler]:
     """Registers `handler(reader, request) -> response` for a query. See `command` for `about`."""
-    return _register(Kind.QUERY, name, request, permission, about, traits=traits)
+    return _register(MethodKind.QUERY, name, request, permission, about, traits=traits)
 
 
 def internal(
     name: str, request: type[Message], since: Change | None = None, traits: Traits = _PLAIN
 ) -> Callable[[Handler], Handler]:
     """Registers a command that only nodes send."""
-    return _register(Kind.INTERNAL, name, request, None, "", since, traits)
+    return _register(MethodKind.INTERNAL, name, request, None, "", since, traits)
 
 
 def stream(name: str, request: type[Message], permission: Permission, about: str = "") -> None:
@@ -149,7 +149,7 @@ def stream(name: str, request: type[Message], permission: Permission, about: str
     def run(context: Any, request: Any) -> Message:
         raise AssertionError(f"{name} is a stream, not a command or query")
 
-    _register(Kind.STREAM, name, request, permission, about)(run)
+    _register(MethodKind.STREAM, name, request, permission, about)(run)
 
 
 def survey(name: str) -> Callable[[Survey], Survey]:
@@ -167,7 +167,7 @@ def survey(name: str) -> Callable[[Survey], Survey]:
 
 
 def _register(
-    kind: Kind,
+    kind: MethodKind,
     name: str,
     request: type[Message],
     permission: Permission,

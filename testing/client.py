@@ -39,7 +39,7 @@ from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.transport.statuses import BY_STATUS
 from konik.statemachine.entry import ClientId
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.testing.engine import Endless, Engine, Refused
@@ -143,7 +143,7 @@ class EngineClient(Client):
 
 
 def _is_command(name: str) -> bool:
-    return name in METHODS and METHODS[name].kind is Kind.COMMAND
+    return name in METHODS and METHODS[name].kind is MethodKind.COMMAND
 
 
 class EngineClock:

@@ -15,7 +15,7 @@ from konik.statemachine.commands import switch_plans
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Delivery, Effect, Result, rejected
 from konik.statemachine.limits import admission
 from konik.statemachine.machine import Machine
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code, Rejection, fields_of
 from konik.statemachine.storage import keys
 from konik.statemachine.timing import timers
@@ -305,5 +305,5 @@ class Engine:
 
 
 def _admitted(method: str, request: Message) -> Message:
-    is_public = method in METHODS and METHODS[method].kind is not Kind.INTERNAL
+    is_public = method in METHODS and METHODS[method].kind is not MethodKind.INTERNAL
     return admission.read(type(request), request.SerializeToString()) if is_public else request

@@ -18,7 +18,7 @@ from konik.api.pb import (
     streams_pb2,
 )
 from konik.statemachine import machine as _registers_the_methods
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 
 WIRE_SERVICE: Final = f"{WIRE_PACKAGE}.LittleHorse"
 
@@ -42,7 +42,7 @@ class Rpc:
     service: str
     name: str
     request: type[Message]
-    kind: Kind
+    kind: MethodKind
 
     @property
     def path(self) -> str:
@@ -55,7 +55,9 @@ def _join() -> dict[str, Rpc]:
         request, built = GetMessageClass(method.input_type), METHODS[method.name]
         assert built.request is request, f"{method.name} is registered for another request"
         rpc = Rpc(service, method.name, request, built.kind)
-        assert (rpc.kind is Kind.STREAM) <= method.server_streaming, f"{method.name} is not a stream in the contract"
+        assert (rpc.kind is MethodKind.STREAM) <= method.server_streaming, (
+            f"{method.name} is not a stream in the contract"
+        )
         rpcs[rpc.path] = rpc
     return rpcs
 
@@ -63,7 +65,7 @@ def _join() -> dict[str, Rpc]:
 RPCS: Final = _join()
 """Every RPC by its path."""
 
-assert {name for name, built in METHODS.items() if built.kind is not Kind.INTERNAL} <= {
+assert {name for name, built in METHODS.items() if built.kind is not MethodKind.INTERNAL} <= {
     rpc.name for rpc in RPCS.values()
 }, "a method is registered that is not in the contract"
 assert _registers_the_methods

@@ -25,7 +25,7 @@ from konik.api.responses import RpcContext
 from konik.api.runtime import CONNECTIONS_MAX
 from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
-from konik.statemachine.registry import Kind
+from konik.statemachine.registry import MethodKind
 
 RECEIVE_BYTES_MAX = 8 << 20
 
@@ -85,7 +85,7 @@ def handlers(serving: Router, admin: AdminService, listener: Listener) -> Handle
     found: Handlers = {
         path: grpc.unary_unary_rpc_method_handler(answers(rpc).serve)
         for path, rpc in RPCS.items()
-        if rpc.kind is not Kind.STREAM
+        if rpc.kind is not MethodKind.STREAM
     }
     found[f"/{WIRE_SERVICE}/{poll_stream.METHOD}"] = grpc.stream_stream_rpc_method_handler(
         PollHandler(serving, listener).serve

@@ -19,10 +19,12 @@ from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import ClientId, Result, ok
 from konik.statemachine.limits import admission
-from konik.statemachine.registry import Kind
+from konik.statemachine.registry import MethodKind
 from konik.statemachine.rejection import Code
 
-RPC: Final = Rpc(starts_pb2.DESCRIPTOR.services_by_name["Starts"].full_name, "RunWfs", RunWfsRequest, Kind.COMMAND)
+RPC: Final = Rpc(
+    starts_pb2.DESCRIPTOR.services_by_name["Starts"].full_name, "RunWfs", RunWfsRequest, MethodKind.COMMAND
+)
 
 _START: Final = "RunWf"
 

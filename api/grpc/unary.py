@@ -33,7 +33,7 @@ from konik.cluster.replica.frontend import Call
 from konik.statemachine import meta
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.limits import admission
-from konik.statemachine.registry import Kind
+from konik.statemachine.registry import MethodKind
 from konik.statemachine.rejection import Code, Rejection
 
 REGISTRATION: Final = "RegisterTaskWorker"
@@ -73,7 +73,7 @@ class Unary:
             trailers = (*trailers, (PARTITIONS, f"{len(self._serving.partitions.serving)}/{count}"))
         if self._serving.partitions.config.random_run_ids:  # A client generates the id of a run with objects.
             trailers = (*trailers, (RANDOM_RUN_IDS, "true"))
-        if self._rpc.kind is Kind.QUERY:
+        if self._rpc.kind is MethodKind.QUERY:
             trailers = (*trailers, (TIMING, f"total;dur={seconds * 1000:.3f}"))
         return trailers
 
@@ -91,7 +91,7 @@ class Unary:
     async def _run(self, request: bytes, context: RpcContext) -> Result:
         call, checked = await self._read(request, context)
         deadline_s = context.time_remaining()
-        if self._rpc.kind is Kind.COMMAND:
+        if self._rpc.kind is MethodKind.COMMAND:
             return await self._serving.command(call, checked, deadline_s)
         return await self._serving.query(call, checked, deadline_s)
 

@@ -31,7 +31,7 @@ class Graph:
     @property
     def is_ended(self) -> bool:
         """Whether the last node is an EXIT, which no step can follow."""
-        return bool(self.last) and self.nodes[self.last].WhichOneof("node") == "exit"
+        return bool(self.last) and self.nodes[self.last].HasField("exit")
 
     def add(self, label: str, node: Node) -> str:
         """Appends a node and returns its name. Only the NOP that closes a branch may come after an EXIT."""

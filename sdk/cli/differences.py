@@ -12,11 +12,12 @@ from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node, SourceText, WfSpec
+from konik.api.programs.steps.fields import ANNOTATIONS
 from konik.sdk.cli.outline import policy_text
 from konik.sdk.language.limits import DEFAULT_QUEUE
 from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
-from konik.sdk.registration.specs import ANNOTATIONS, nodes_of, task_calls
+from konik.sdk.registration.specs import nodes_of, task_calls
 from konik.sdk.registration.standalone import public_default
 from konik.sdk.resources.machine_version import language_of
 from konik.sdk.values.conversion import from_value

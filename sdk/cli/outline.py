@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import Node, ThreadGroup, ThreadSpec, WorkflowRetentionPolicy
+from konik.api.programs.steps.kinds import Kind, kind_of
+from konik.api.programs.steps.traits import traits_of
 from konik.sdk.cli.values import duration
 from konik.sdk.names import step_label
 
@@ -99,11 +101,7 @@ class _Writer:
 
 def _steps(thread: ThreadSpec) -> list[str]:
     """The names of the steps in source order. They start with a number that is unique in the workflow."""
-    names = (
-        name
-        for name, node in thread.nodes.items()
-        if node.WhichOneof("node") not in ("entrypoint", "nop", "exit") or node.exit.HasField("restart")
-    )
+    names = (name for name, node in thread.nodes.items() if traits_of(node).does_work or node.exit.HasField("restart"))
     return sorted(names, key=lambda name: int(name.partition("-")[0]))
 
 
@@ -136,18 +134,18 @@ def _reachable(thread: ThreadSpec, first: str) -> Iterator[tuple[str, str]]:
 
 def _title(name: str, node: Node) -> str:
     label = step_label(name)
-    match node.WhichOneof("node"):
-        case "task":
+    match kind_of(node):
+        case Kind.TASK:
             return f"undo with {label}" if node.compensates else f"task {label}"
-        case "sleep" if node.sleep.HasField("raw_seconds"):
+        case Kind.SLEEP if node.sleep.HasField("raw_seconds"):
             return f"sleep {duration(node.sleep.raw_seconds.literal_value.int)}"
-        case "external_event":
+        case Kind.EXTERNAL_EVENT:
             return f"wait for the event {label}"
-        case "send_event":
+        case Kind.SEND_EVENT:
             return f"send the event {node.send_event.external_event_def_id.name}"
-        case "user_task":
+        case Kind.USER_TASK:
             return f"ask for the form {label}"
-        case "wait_for_child_wf":
+        case Kind.WAIT_FOR_CHILD_WF:
             return f"wait for the child workflow {label}"
         case _:
             return label

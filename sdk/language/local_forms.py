@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Final, cast
 from uuid import uuid4
 
+from konik.api.programs.steps import forms
 from konik.sdk.language import rehearsal
 from konik.sdk.language.forms import Answer, Assignment, Escalation
 from konik.sdk.language.tasks import Task
@@ -25,29 +26,29 @@ class LocalForm:
 
     def check(self, user: str | None, escalations: Sequence[Escalation]) -> None:
         """Raises the ValueError that the cluster would raise."""
-        if not isinstance(self.excluded, list | tuple | set | frozenset) or not all(map(_is_name, self.excluded)):
-            raise ValueError("exclude takes a list of names, and none of them can be empty or None")
-        if self.distinct is not None and not _is_name(self.distinct):
-            raise ValueError("distinct got an empty key")
-        if user and self._refuses(user):
-            raise ValueError(f"exclude or distinct keeps the user of the form {self.name} from answering it")
-        for each in escalations:
-            if not (names := [name for name in (each.user, each.group) if name is not None]):
-                raise ValueError("reassign() needs a user or a group")
-            if not all(map(_is_name, names)):
-                raise ValueError("reassign() got an empty name")
+        forms.checked_excluded(self.excluded, ValueError)
+        forms.check_distinct(self.distinct, ValueError)
+        self._four_eyes.check_user(user, ValueError)
+        for escalation in escalations:
+            forms.checked_escalation((escalation.user, escalation.group), ValueError)
+
+    @property
+    def _four_eyes(self) -> forms.FourEyes:
+        def has_answered(user: str) -> bool:
+            return (self.distinct, forms.folded(user)) in rehearsal.distinct_answers()
+
+        return forms.FourEyes(self.name, self.excluded, self.distinct, has_answered)
 
     def assign(self, user: str | None, group: str | None) -> None:
-        user = None if user and self._refuses(user) else user
-        if self.notify is not None and (user or group):
+        if self.notify is not None and (assignee := self._four_eyes.allowed(user, group)):
             with suppress(Exception):
-                self.notify(Assignment(self.id, self.title, user, group, ""))
+                self.notify(Assignment(self.id, self.title, *assignee, ""))
 
     def take_answer(self, deadline: timedelta | None, late: Exception) -> object:
         """Skips the answers that the cluster would refuse."""
         while True:
             given = rehearsal.take_event(self.name, deadline, late)
-            if not isinstance(given, Answer) or not self._refuses(given.user):
+            if not isinstance(given, Answer) or not self._four_eyes.refusal([given.user]):
                 return cast(object, given)
 
     def accept(self, given: object, user: str | None) -> Answer[Any]:
@@ -55,17 +56,5 @@ class LocalForm:
             given = Answer(given, user or "somebody", ANONYMOUS, datetime.now(UTC))
         answer = cast(Answer[object], given)
         if self.distinct is not None:
-            rehearsal.distinct_answers().add((self.distinct, _folded(answer.user)))
+            rehearsal.distinct_answers().add((self.distinct, forms.folded(answer.user)))
         return answer
-
-    def _refuses(self, user: str) -> bool:
-        name = _folded(user)
-        return name in map(_folded, self.excluded) or (self.distinct, name) in rehearsal.distinct_answers()
-
-
-def _is_name(name: object) -> bool:
-    return isinstance(name, str) and bool(name.strip())
-
-
-def _folded(name: str) -> str:
-    return name.strip().casefold()

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, Protocol
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
+from konik.api.programs.steps.traits import traits_of
 from konik.sdk.errors import PermissionDenied
 from konik.sdk.logs import logger
 from konik.sdk.registration.compatibility import declared_input, declared_result
@@ -78,7 +79,7 @@ async def look_up(client: ApiClient, workflows: Sequence[Workflow]) -> Declared:
 
 def has_code(spec: Spec) -> bool:
     """Whether the version is not a placeholder, so that no declaration may replace it."""
-    if any(each.WhichOneof("node") not in ("entrypoint", "nop", "exit") for each in nodes_of(spec)):
+    if any(traits_of(each).does_work for each in nodes_of(spec)):
         return True
     return (function := _function(spec)) is None or not is_stub_body(function)
 

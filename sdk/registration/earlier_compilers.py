@@ -16,6 +16,7 @@ from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import dump, parse_functions, stored
+from konik.api.programs.steps.fields import ANNOTATIONS
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration import declarations
@@ -43,10 +44,10 @@ SAME_OUTPUT_SINCE: Final = 4
 """The first language version whose output this compiler reproduces."""
 
 _DERIVED: Final = frozenset(
-    "places source defaults action_defaults masked mask_correlation_key outgoing_edges failure_edges shielded_if "
-    "deadline task_def_revision major_version revision prefers_current passed defaulted starts_all branches "
-    "thread_spec_name user_task_def_version child_wf_run_id child_wf_run_source_node default_digests".split()
-)
+    "masked mask_correlation_key outgoing_edges failure_edges shielded_if deadline task_def_revision major_version "
+    "revision prefers_current passed defaulted starts_all branches thread_spec_name user_task_def_version "
+    "child_wf_run_id child_wf_run_source_node".split()
+).union(ANNOTATIONS)
 """The fields of a step that the compiler or the registration derives."""
 
 _DEFAULT_TIMEOUT: Final = ("timeout_seconds", 60)

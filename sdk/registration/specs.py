@@ -28,9 +28,6 @@ COUNTED_RUNS_MAX: Final = 1_000
 
 Spec = PutWfSpecRequest | WfSpec
 
-ANNOTATIONS: Final = ("places", "source", "defaults", "action_defaults", "default_digests")
-"""The fields of a Node that only describe its source code. The SDK cannot import the state machine's list."""
-
 
 @contextmanager
 def skipped_if_denied(check: str) -> Generator[None]:

@@ -23,6 +23,7 @@ from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.notes import NOTES
+from konik.api.programs.steps.fields import ANNOTATIONS
 from konik.sdk.errors import DeployError, PermissionDenied, WorkflowError, abridged
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.tasks import Task
@@ -43,7 +44,6 @@ from konik.sdk.registration import (
 from konik.sdk.registration.contracts import Contract, retention_of
 from konik.sdk.registration.signatures import Signature, digest
 from konik.sdk.registration.specs import (
-    ANNOTATIONS,
     latest_version,
     nodes_of,
     pinned_children,

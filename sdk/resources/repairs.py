@@ -13,6 +13,7 @@ from konik.api.pb.repairs_pb2 import RepairAction, RepairResult, RepairWfRunRequ
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
+from konik.api.programs.steps.traits import traits_of
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, ValueConversionError, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.forms import form_name
@@ -174,7 +175,7 @@ async def _latest(client: "ApiClient", run: WfRunId, name: str) -> NodeRunId:
     specs, seen = dict[bytes, WfSpec](), dict[str, None]()
     latest: NodeRun | None = None
     async for page in pages(client, "ListNodeRuns", ListNodeRunsRequest(wf_run_id=run, limit=_PAGE), NodeRunList):
-        for step in (each for each in page.results if not each.HasField("entrypoint") and not each.HasField("exit")):
+        for step in (each for each in page.results if traits_of(each).does_work):
             if (version := step.wf_spec_id.SerializeToString()) not in specs:
                 specs[version] = await client.call("GetWfSpec", step.wf_spec_id, WfSpec)
             names = _names(specs[version].thread_specs[step.thread_spec_name], step.node_name)

@@ -16,6 +16,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import PutRequestRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.commands.repetitions import content_digest
 from konik.statemachine.context import Context
@@ -317,7 +318,7 @@ def _takes(plan: Plan, name: str) -> bool:
     return any(
         name in thread.interrupts
         or any(
-            node.kind == "external_event" and node.node.external_event.external_event_def_id.name == name
+            node.kind == Kind.EXTERNAL_EVENT and node.node.external_event.external_event_def_id.name == name
             for node in thread.nodes.values()
         )
         for thread in plan.threads.values()

@@ -122,7 +122,7 @@ def _is_group_of(task: UserTaskRun, group: str) -> bool:
 
 def _require_eligible(context: Context, task: UserTaskRun, names: list[str]) -> None:
     """Raises PERMISSION_DENIED if `exclude` or `distinct` keeps one of the names from answering."""
-    if refusal := four_eyes.refusal(context, task, names):
+    if refusal := four_eyes.of(context, task).refusal(names):
         raise people.denied(refusal)
 
 

@@ -12,7 +12,7 @@ from konik.statemachine.execution.deliveries import Deliveries
 from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.queries.merging import merges
 from konik.statemachine.queries.shared.masks import visible
-from konik.statemachine.registry import SURVEYS, Kind, Method, StoredAnswer
+from konik.statemachine.registry import SURVEYS, Method, MethodKind, StoredAnswer
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs import ownership
 from konik.statemachine.security import access, audit, identity, narrowing
@@ -56,7 +56,7 @@ class CallRunner:
             else lambda: name_of(view, tenant, registered, self._read(registered, request, view))
         )
         alternatives = registered.traits.alternatives
-        if registered.kind is Kind.QUERY:
+        if registered.kind is MethodKind.QUERY:
             alternatives += access.query_alternatives(registered.permission)
         access.authorise(view, tenant, principal, registered.permission, name, alternatives)
         return parsed
@@ -74,7 +74,7 @@ class CallRunner:
         parsed = self._read(registered, request, self._transactions.view)
         if share:
             return ok(merges.share_of(registered, parsed, reader, self._transactions.view).SerializeToString())
-        run = registered.run if registered.kind is Kind.QUERY else SURVEYS[method]
+        run = registered.run if registered.kind is MethodKind.QUERY else SURVEYS[method]
         answer = run(reader, parsed)
         if answer is None:
             return ok()
@@ -109,7 +109,7 @@ class CallRunner:
     def _execute(self, progress: EntryProgress, context: Context, command: Command) -> bytes | StoredAnswer:
         method, context.command = self._method(command.method), command
         request = None
-        if method.kind is not Kind.INTERNAL:
+        if method.kind is not MethodKind.INTERNAL:
             request = self.admit(command.method, command.tenant, command.principal, command.request, checks_slot=True)
         if request is None:
             request = self._read(method, command.request, self._transactions.view)

@@ -5,7 +5,6 @@ from hashlib import sha256
 from typing import Final
 
 from konik.statemachine.limits import INDEX_DIGEST_CHARACTERS, INDEX_TEXT_BYTES_MAX
-from konik.statemachine.programs.strings.unicode import is_assigned
 from konik.statemachine.storage import keys
 
 
@@ -26,16 +25,6 @@ def bounded_text(text: str, encode: Callable[[str], bytes] = keys.text) -> bytes
         digest = sha256(raw).hexdigest()[:INDEX_DIGEST_CHARACTERS]
         text = raw[: INDEX_TEXT_BYTES_MAX - INDEX_DIGEST_CHARACTERS].decode(errors="ignore") + digest
     return encode(text)
-
-
-def folded(name: str) -> str:
-    """Returns a person's name without letter case and surrounding spaces.
-
-    A character that only some Python versions know stays as it is, so that all replicas agree.
-    """
-    if name.isascii():
-        return name.strip().lower()
-    return "".join(each.casefold() if is_assigned(each) else each for each in name.strip())
 
 
 ANY: Final = b"\0"

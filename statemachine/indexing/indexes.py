@@ -27,8 +27,9 @@ from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskDef, UserTaskEve
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs.steps.forms import folded
 from konik.statemachine.indexing import samples
-from konik.statemachine.indexing.index_keys import ANY, bounded_text, folded, optional, under, version
+from konik.statemachine.indexing.index_keys import ANY, bounded_text, optional, under, version
 from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.security.access import is_admin

@@ -8,6 +8,7 @@ from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.user_task_pb2 import DONE
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.live.control import blocks
 from konik.statemachine.engines.python.live.history import node_runs, pruning
@@ -97,7 +98,7 @@ def move_variables(run: Run, thread: ThreadRun) -> None:
 
 def is_answered(at: At) -> bool:
     """A paused run can stand at a form that has its answer, which must not be lost."""
-    if at.plan.kind != "user_task":
+    if at.plan.kind != Kind.USER_TASK:
         return False
     return user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id).status == DONE
 

@@ -1,10 +1,7 @@
-"""The fields of a Node that describe its source code. They do not affect what it does, so comparisons ignore them."""
-
-from typing import Final
+"""Removes and copies the fields of a Node that describe its source code."""
 
 from konik.api.pb.wf_spec_pb2 import Node
-
-ANNOTATIONS: Final = ("places", "source", "defaults", "action_defaults", "default_digests")
+from konik.api.programs.steps.fields import ANNOTATIONS
 
 
 def clear_annotations(node: Node) -> None:

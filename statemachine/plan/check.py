@@ -7,6 +7,7 @@ can be compiled.
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import ThreadSpec, WfSpec
+from konik.api.programs.steps.kinds import kind_of
 from konik.statemachine import limits, version
 from konik.statemachine.limits.names import require_name
 from konik.statemachine.plan.checks.python import check_input_index, check_python, refuse_extensions
@@ -111,7 +112,7 @@ def _require_node_types(spec: WfSpec, what: str) -> None:
 def _normalise_nodes(spec: WfSpec, definitions: Definitions) -> None:
     for thread in spec.thread_specs.values():
         for node in thread.nodes.values():
-            RULES[node.WhichOneof("node") or ""].normalise(node, definitions)
+            RULES[kind_of(node)].normalise(node, definitions)
             if spec.module and node.HasField("run_child_wf"):
                 pin_revision(node.run_child_wf, definitions)
 

@@ -14,6 +14,8 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Edge, LegacyEdgeCondition, Node, ThreadSpec, ThreadVarDef, WfSpec
 from konik.api.programs.notes import DeclaredTask
+from konik.api.programs.steps.kinds import Kind, kind_of
+from konik.api.programs.steps.traits import TRAITS, StepTraits
 from konik.statemachine import limits, version
 from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.plan.batches import CollectCall, batches_of
@@ -37,25 +39,25 @@ class EdgePlan(NamedTuple):
 class NodePlan:
     """One graph node.
 
-    `kind` is the name of its protobuf case, such as `task`. `fresh` is the template of its NodeRuns, and `fresh_task`
-    of a TASK node's TaskRuns; copy them, and never change them. `keeps_output` says whether its output is read after a
-    thread has left it.
+    `fresh` is the template of its NodeRuns, and `fresh_task` of a TASK node's TaskRuns; copy them, and never change
+    them. `keeps_output` says whether its output is read after a thread has left it.
     """
 
     name: str
-    kind: str
+    kind: Kind
     node: Node
     edges: tuple[EdgePlan, ...]
     fresh: NodeRun
     fresh_task: TaskRun | None = None
     keeps_output: bool = False
+    traits: StepTraits = field(init=False)
     program: str = field(init=False)
     places: Sequence[str] = field(init=False)
     has_time_limit: bool = field(init=False)
 
     def __post_init__(self) -> None:
         """Copies the fields that every step reads, because each read of a protobuf field makes a new object."""
-        self.program, self.places = self.node.nop.program, tuple(self.node.places)
+        self.traits, self.program, self.places = TRAITS[self.kind], self.node.nop.program, tuple(self.node.places)
         self.has_time_limit = self.node.HasField("deadline") or self.node.HasField("timeout")
 
 
@@ -76,14 +78,14 @@ class ThreadPlan:
     """The declared type of each variable."""
     interrupts: dict[str, str] = field(default_factory=dict)
     retention_ms: int | None = None
-    kinds: frozenset[str] = frozenset()
+    kinds: frozenset[Kind] = frozenset()
     indexed_documents: tuple[str, ...] = ()
     """The variables that are indexed and may hold more than a scalar."""
 
     @property
     def waits_for_others(self) -> bool:
         """Whether it has a node that waits for the actions of other threads, which need not be its children."""
-        return "wait_for_threads" in self.kinds or "wait_for_condition" in self.kinds
+        return Kind.WAIT_FOR_THREADS in self.kinds or Kind.WAIT_FOR_CONDITION in self.kinds
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -156,7 +158,7 @@ class Plan:
         """Whether its runs are standalone tasks (`standalone.py`)."""
         self.threads = {name: _thread(spec.id, name, thread) for name, thread in sorted(spec.thread_specs.items())}
         self.entrypoint = self.threads[spec.entrypoint_thread_name]
-        self.task_node = next((x for x in self.entrypoint.nodes.values() if self.is_task and x.kind == "task"), None)
+        self.task_node = next((x for x in self.entrypoint.nodes.values() if self.is_task and x.kind == Kind.TASK), None)
         """The step of a standalone task."""
         declared = self.entrypoint.types if spec.module else {}
         self.string_inputs = [name for name, each in declared.items() if each.primitive_type == STR]
@@ -168,14 +170,14 @@ class Plan:
         for thread in self.threads.values():
             self.variables.update(thread.variables)
         self.indexed_variables = {name for name, each in self.variables.items() if each.searchable or each.json_indexes}
-        self.has_conditions = any("wait_for_condition" in thread.kinds for thread in self.threads.values())
+        self.has_conditions = any(Kind.WAIT_FOR_CONDITION in thread.kinds for thread in self.threads.values())
         waits = (each.node.external_event for thread in self.threads.values() for each in thread.nodes.values())
         self.events_since_start = sorted(
             {each.external_event_def_id.name for each in waits if each.drops_earlier}
             | {each.external_event_def_id.name for each in self.entrypoint.spec.interrupt_defs if each.drops_earlier}
         )
         """The events that a run drops if they were sent before its start."""
-        self.has_blocks = any("acquire" in thread.kinds for thread in self.threads.values())
+        self.has_blocks = any(Kind.ACQUIRE in thread.kinds for thread in self.threads.values())
         """Whether it has blocks under a limit."""
         self.has_limits = any(limits_of(x.node) for thread in self.threads.values() for x in thread.nodes.values())
         self.handlers_may_need_permits = self.has_blocks and _handlers_may_need_permits(spec)
@@ -217,17 +219,16 @@ def _is_indexed_document(variable: ThreadVarDef) -> bool:
 def _thread(wf_spec_id: WfSpecId, name: str, spec: ThreadSpec) -> ThreadPlan:
     plan = ThreadPlan(name, spec)
     for node_name, node in sorted(spec.nodes.items()):
-        kind = node.WhichOneof("node")
-        if kind is None:
+        if (kind := kind_of(node)) == Kind.UNKNOWN:
             raise ValueError(f"node {node_name} of thread {name} has no type; registration refuses such WfSpecs")
         fresh = NodeRun(wf_spec_id=wf_spec_id, thread_spec_name=name, node_name=node_name, status=RUNNING)
         # The contract has no NodeRun of type NOP; clients know it by its `node_name`.
-        getattr(fresh, "entrypoint" if kind == "nop" else kind).SetInParent()
+        getattr(fresh, Kind.ENTRYPOINT if kind == Kind.NOP else kind).SetInParent()
         edges = tuple(_edge(edge, node_name) for edge in node.outgoing_edges)
         plan.nodes[node_name] = NodePlan(node_name, kind, node, edges, fresh)
-        if kind == "entrypoint":
+        if kind == Kind.ENTRYPOINT:
             plan.entrypoint = node_name
-        elif kind == "task":
+        elif kind == Kind.TASK:
             plan.nodes[node_name].fresh_task = fresh_task_run(node.task, wf_spec_id)
     for interrupt in reversed(spec.interrupt_defs):  # the first handler for an event wins
         plan.interrupts[interrupt.external_event_def_id.name] = interrupt.handler_spec_name

@@ -11,6 +11,7 @@ from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import ReturnType, TypeDefinition
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
+from konik.api.programs.steps.kinds import Kind, kind_of
 from konik.statemachine import limits
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.rejection import invalid
@@ -40,7 +41,7 @@ class ThreadScope:
         name: str,
         declared_anywhere: Mapping[str, TypeDefinition],
         definitions: Definitions,
-        rules: Mapping[str, NodeRules],
+        rules: Mapping[Kind, NodeRules],
     ) -> None:
         self.spec = spec
         self.name = name
@@ -53,7 +54,7 @@ class ThreadScope:
         self._resolving: list[str] = []
 
     def rules(self, node: Node) -> NodeRules:
-        return self._rules[node.WhichOneof("node") or ""]
+        return self._rules[kind_of(node)]
 
     def variable(self, name: str) -> TypeDefinition | None:
         """Returns the declared type. This thread's own declaration takes precedence."""
@@ -93,7 +94,7 @@ def declared_output(returned: ReturnType) -> StaticType:
     return Known(returned.return_type) if returned.HasField("return_type") else VOID
 
 
-def scopes(spec: WfSpec, definitions: Definitions, rules: Mapping[str, NodeRules]) -> list[ThreadScope]:
+def scopes(spec: WfSpec, definitions: Definitions, rules: Mapping[Kind, NodeRules]) -> list[ThreadScope]:
     """Returns a scope for each ThreadSpec, sorted by name."""
     names = sorted(spec.thread_specs)
     declared: dict[str, TypeDefinition] = {}

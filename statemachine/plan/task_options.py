@@ -7,8 +7,10 @@ from typing import Final
 
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.programs.steps.fields import FIELDS, OPTION
+from konik.api.programs.steps.kinds import Kind
 
-CALL: Final = frozenset(("task_def_id", "dynamic_task", "task_def_revision", "variables"))
+CALL: Final = frozenset(field.path for field in FIELDS[Kind.TASK] if field.role is not OPTION)
 """The fields of a TaskNode that are not options."""
 
 CONVERTED: Final = ("retries", "retries_from", "timeout_seconds", "timeout_from", "permits", "queue")

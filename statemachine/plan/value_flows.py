@@ -13,6 +13,8 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import parse_argument, parse_block, parse_functions, stored
+from konik.api.programs.steps.kinds import Kind
+from konik.api.programs.steps.traits import traits_of
 from konik.api.programs.walker import Code, children
 from konik.statemachine.plan import mask_tables
 from konik.statemachine.plan.dataflow import OUTCOME, branches_of, local_name
@@ -22,7 +24,6 @@ from konik.statemachine.values.walk import walk
 
 _DRAWS: Final = ("uuid.uuid4", "random.")
 _STORING_METHODS: Final = ("add", "append", "appendleft", "extend", "extendleft", "insert", "setdefault", "update")
-_MEANT_TO_BE_READ: Final = ("user_task", "throw_event", "sleep", "start_multiple_threads")
 _VISITS_MAX: Final = 500_000
 """The analysis is not metered, so this bounds its time."""
 
@@ -93,7 +94,7 @@ class ValueFlows:
         for source, _ in held.get(OUTCOME, ()):
             if self.table and source.kind == "result" and (fields := self.table.outputs.get("/".join(at))):
                 self.fields[source] = fields
-        if kind == "nop":
+        if kind == Kind.NOP:
             if node.nop.masked:
                 self.masked_code[at] = node.nop.program
             self._read(self._parsed(node.nop.program, parse_block), held)
@@ -119,7 +120,7 @@ class ValueFlows:
                 for source, _ in parts:
                     self.steps[source].add(step)
                 # A result, a published event and a form are meant to be read, so they do not count as showing a secret.
-                if argument.masked or "variables[" in path or not (is_result or kind in _MEANT_TO_BE_READ):
+                if argument.masked or "variables[" in path or not (is_result or traits_of(self._node).shows_arguments):
                     self._reach(parts, argument.masked)
                     self._note(step, code, argument.masked)
                 if argument.masked:

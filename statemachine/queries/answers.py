@@ -7,10 +7,10 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from konik.api.pb.forms_pb2 import AnsweredForm, AnswerList, ListAnswersRequest
 from konik.api.pb.security_pb2 import ACL_USER_TASK, READ
 from konik.api.pb.user_task_pb2 import UserTaskRun
+from konik.api.programs.steps.forms import folded
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
-from konik.statemachine.indexing.index_keys import folded
 from konik.statemachine.queries import answer_lines, forms, schemas
 from konik.statemachine.queries.calls import union
 from konik.statemachine.queries.form_masks import FormMasks, step_of

@@ -58,7 +58,7 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
     form = Form(user_task_run=task, fields=definition.fields if definition else ())
     form.schema, form.shown_schema = schemas.of_form(reader, task, definition)
     if task.status in _OPEN:
-        form.refusal = four_eyes.refusal(reader, task, people.bound_names(reader, user))
+        form.refusal = four_eyes.of(reader, task).refusal(people.bound_names(reader, user))
     if request.with_json:
         form.json = as_json(reader, task)
     return form

@@ -9,6 +9,7 @@ from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import FailureHold, NodeRun
 from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
@@ -167,7 +168,7 @@ def _delete_with_children(run: Run, begin: NodeRunId) -> None:
         run.save()
         return
     has_other_versions = run.wf_run.old_wf_spec_versions or run.wf_run.restarts
-    if has_other_versions or any("wait_for_child_wf" in each.kinds for each in run.plan.threads.values()):
+    if has_other_versions or any(Kind.WAIT_FOR_CHILD_WF in each.kinds for each in run.plan.threads.values()):
         found = context.scan(node_run_key(context.tenant, begin), keys.after(run.prefix + keys.PART_NODE_RUN))
         node_runs = [NODE_RUNS.parse(raw) for _, raw in islice(found, limits.DROPPED_PER_TRANSACTION_MAX + 1)]
         for node_run in node_runs[: limits.DROPPED_PER_TRANSACTION_MAX]:

@@ -3,10 +3,10 @@
 They are evaluated when the form opens, and stored with it. One timer runs for the next of them.
 """
 
-from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.internal_pb2 import Timer, UserTaskAction
 from konik.api.pb.user_task_pb2 import UserTaskEscalation, UserTaskRun
 from konik.api.pb.wf_spec_pb2 import UserTaskEscalationDef
+from konik.api.programs.steps.forms import Assignee, checked_escalation
 from konik.statemachine import limits, version
 from konik.statemachine.runs import four_eyes
 from konik.statemachine.runs.form_options import invalid_option, string
@@ -16,9 +16,6 @@ from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import user_task_run_key
 from konik.statemachine.timing import timers
 from konik.statemachine.values.expressions.evaluate import evaluate
-
-Assignee = tuple[str | None, str | None]
-"""A user and a group."""
 
 
 def plan(at: At, form: UserTaskRun) -> None:
@@ -34,18 +31,11 @@ def plan(at: At, form: UserTaskRun) -> None:
 
 
 def _evaluated(at: At, given: UserTaskEscalationDef) -> UserTaskEscalation:
-    found = UserTaskEscalation(user_id=_name(at, given.user_id), user_group=_name(at, given.user_group))
-    if not found.user_id and not found.user_group:
-        raise invalid_option("reassign() needs a user or a group")
+    user, group = checked_escalation((string(at, name) for name in (given.user_id, given.user_group)), invalid_option)
+    found = UserTaskEscalation(user_id=user, user_group=group)
     delay_ms = max(evaluate(given.delay_seconds, Scope(at.run, at.thread)).int, 0) * 1000
     set_timestamp(found.time, min(milliseconds(at.node_run.arrival_time) + delay_ms, limits.TIME_MS_MAX))
     return found
-
-
-def _name(at: At, given: VariableAssignment) -> str | None:
-    if (name := string(at, given)) is not None and not name.strip():
-        raise invalid_option("reassign() got an empty name")
-    return name
 
 
 def advance(at: At, form: UserTaskRun) -> Assignee | None:
@@ -63,9 +53,7 @@ def advance(at: At, form: UserTaskRun) -> Assignee | None:
             form.due_time.CopyFrom(due.time)
             return assignee
         due.is_done = True
-        user_id = "" if four_eyes.refusal(context, form, [due.user_id]) else due.user_id
-        if user_id or due.user_group:
-            assignee = user_id or None, due.user_group or None
+        assignee = four_eyes.of(context, form).allowed(due.user_id, due.user_group) or assignee
     form.ClearField("due_time")
     if ends_ms:
         set_timestamp(form.due_time, max(min(ends_ms), 0))

@@ -10,6 +10,7 @@ from konik.api.pb.task_run_pb2 import ReportedCause
 from konik.api.pb.values_pb2 import ClassOrigins, VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs.class_names import ROOTS, bare
+from konik.api.programs.steps.kinds import Kind, kind_of
 from konik.statemachine import limits, version
 from konik.statemachine.limits.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import Plan
@@ -178,12 +179,12 @@ def task_timeout(task: str, *, is_lost: bool) -> Failure:
 def not_in_time(node: Node) -> Failure:
     """A form that nobody answers is a business outcome, so its name ends the run as EXCEPTION and not as ERROR."""
     classes = ("NotInTime", "TaskFailed", *_TIMEOUT, *ROOTS)
-    match node.WhichOneof("node"):
-        case "user_task":
+    match kind_of(node):
+        case Kind.USER_TASK:
             return _make("not-answered", f"{node.user_task.user_task_def_name} was not answered in time", classes)
-        case "external_event":
+        case Kind.EXTERNAL_EVENT:
             message = f"{node.external_event.external_event_def_id.name} did not arrive in time"
-        case "wait_for_condition":
+        case Kind.WAIT_FOR_CONDITION:
             message = "the condition did not become true in time"
         case _:
             message = "the step did not finish in time"

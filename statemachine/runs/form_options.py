@@ -9,6 +9,7 @@ from konik.api.pb.enums_pb2 import BYTES, DOUBLE, STR, TIMESTAMP, VariableType
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps import forms
 from konik.statemachine import limits
 from konik.statemachine.programs.codec import times
 from konik.statemachine.runs import failures
@@ -41,10 +42,11 @@ def fill(at: At, form: UserTaskRun) -> None:
     if isinstance(initial := _only_item(at, node.initial), dict) and not at.run.masks(node.initial):
         _propose(at, form, initial)
     if node.HasField("excluded"):
-        form.excluded.extend(_names(json_text.from_value(_evaluated(at, node.excluded))))
+        form.excluded.extend(
+            forms.checked_excluded(json_text.from_value(_evaluated(at, node.excluded)), invalid_option)
+        )
     if (key := string(at, node.distinct)) is not None:
-        if not key.strip():
-            raise invalid_option("distinct got an empty key")
+        forms.check_distinct(key, invalid_option)
         form.distinct = key
 
 
@@ -78,13 +80,6 @@ def _only_item(at: At, option: VariableAssignment) -> Json:
 def _one_line(title: str) -> str:
     line, most = " ".join(title.split()), limits.FORM_TITLE_CHARACTERS_MAX
     return line if len(line) <= most else f"{line[: most - 1]}…"
-
-
-def _names(given: Json) -> list[str]:
-    names = [each for each in given if isinstance(each, str) and each.strip()] if isinstance(given, list) else []
-    if names != given:
-        raise invalid_option("exclude takes a list of names, and none of them can be empty or None")
-    return names
 
 
 def _hidden(at: At, document: Json, path: Sequence[Json]) -> Json:

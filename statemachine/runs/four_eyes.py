@@ -1,11 +1,11 @@
-"""Who must not answer a form: the names that it excludes, and those that have answered another with its `distinct` key.
+"""Stores who has answered a form with a `distinct` key, for the four-eyes rule.
 
 The run has one row for each key and name, so the cost does not depend on the number of its forms. A rewind or a restart
 changes no row: the reader decides whether the answer still counts. `steps_kept` only saves space, so the row of an
 answer that counts outlasts its form.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from hashlib import blake2b
 from typing import Final
 
@@ -13,8 +13,8 @@ from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.internal_pb2 import DistinctAnswer
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.user_task_pb2 import UserTaskRun
+from konik.api.programs.steps.forms import FourEyes, folded
 from konik.statemachine.context import Context, Reader
-from konik.statemachine.indexing.index_keys import folded
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import NODE_RUNS, WF_RUNS, node_run_part
@@ -22,21 +22,12 @@ from konik.statemachine.storage.tables import NODE_RUNS, WF_RUNS, node_run_part
 _DIGEST_BYTES: Final = 16
 
 
-def refusal(reader: Reader, form: UserTaskRun, names: Sequence[str]) -> str:
-    """Returns why one of these names keeps its person from claiming or answering the form, or an empty string."""
-    if not form.excluded and not form.distinct:
-        return ""
-    subject = f"the form {form.user_task_def_id.name}"
-    if not names or not all(map(folded, names)):
-        return f"not everybody may answer {subject}, so it needs the name of a user"
-    excluded = set(map(folded, form.excluded))
-    for name in names:
-        if folded(name) in excluded:
-            return f"{name} is excluded from {subject}. Somebody else must answer it"
-        if form.distinct and (earlier := _counted_answer(reader, form, name)) is not None:
-            if (earlier.thread, earlier.position) != (form.node_run_id.thread_run_number, form.node_run_id.position):
-                return f"{name} has already answered another form of this run, so somebody else must answer {subject}"
-    return ""
+def of(reader: Reader, form: UserTaskRun) -> FourEyes:
+    def has_answered(name: str) -> bool:
+        earlier, step = _counted_answer(reader, form, name), form.node_run_id
+        return earlier is not None and (earlier.thread, earlier.position) != (step.thread_run_number, step.position)
+
+    return FourEyes(form.user_task_def_id.name, form.excluded, form.distinct, has_answered)
 
 
 def record(context: Context, form: UserTaskRun, names: Iterable[str]) -> None:

@@ -1,6 +1,6 @@
 """The interface of a node type: the functions that the engine calls while a thread is at such a node.
 
-Each type is a module in `nodes/` that registers itself under the name of its case in the protobuf `Node`.
+Each type is a module in `nodes/` that registers itself under its kind.
 """
 
 from collections.abc import Callable
@@ -13,6 +13,7 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.kinds import Kind, kind_of
 from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.plan.compiled import NodePlan
@@ -80,7 +81,7 @@ class NodeType:
     * `always_waits` says that the work is never done when `arrive` returns, which saves a pass.
     """
 
-    kind: str
+    kind: Kind
     arrive: Callable[[At], None] = _nothing
     proceed: Callable[[At], bool] = _always
     output: Callable[[At], VariableValue | None] = _no_output
@@ -89,7 +90,7 @@ class NodeType:
     always_waits: bool = False
 
 
-NODE_TYPES: dict[str, NodeType] = {}
+NODE_TYPES: dict[Kind, NodeType] = {}
 
 
 def register(node_type: NodeType) -> NodeType:
@@ -109,7 +110,7 @@ def start_timer(at: At, due_ms: int, subject: str) -> None:
     timers.start(at.run.context, due_ms, node_run_key(at.run.context.tenant, at.node_run.id), timer)
 
 
-def on_timer(subject: str, node_type: str) -> Callable[[TimerHandler], TimerHandler]:
+def on_timer(subject: str, kind: Kind) -> Callable[[TimerHandler], TimerHandler]:
     """Registers `handler(context, node_run)`. If it returns True, the NodeRun is saved and its thread is woken.
 
     The handler is not called if the NodeRun has finished or its WfRun was deleted. Comparing the arrival time also
@@ -123,7 +124,7 @@ def on_timer(subject: str, node_type: str) -> Callable[[TimerHandler], TimerHand
             node_run = None if run is None else run.find_node_run(id.thread_run_number, id.position)
             if run is None or node_run is None or node_run.status in TERMINAL:
                 return
-            if milliseconds(node_run.arrival_time) != created_ms or node_run.WhichOneof("node_type") != node_type:
+            if milliseconds(node_run.arrival_time) != created_ms or kind_of(node_run) != kind:
                 return
             if handler(context, node_run):
                 run.save_node_run(node_run)

@@ -30,7 +30,7 @@ from konik.api.pb.cluster_pb2 import AuditRecord
 from konik.api.pb.ids_pb2 import CorrelatedEventId, WfRunId
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.statemachine.entry import Accepted
-from konik.statemachine.registry import METHODS, Kind, Method
+from konik.statemachine.registry import METHODS, Method, MethodKind
 from konik.statemachine.security import identity
 from konik.statemachine.storage import keys
 
@@ -63,7 +63,7 @@ _CONTRACT: Final = {
 
 def audited(methods: Mapping[str, Method]) -> frozenset[str]:
     """Returns the names of the audited commands: all public ones except those of workers."""
-    public = (method for method in methods.values() if method.kind is Kind.COMMAND and method.name in _CONTRACT)
+    public = (method for method in methods.values() if method.kind is MethodKind.COMMAND and method.name in _CONTRACT)
     return frozenset(method.name for method in public if not method.traits.from_worker)
 
 

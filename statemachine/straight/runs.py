@@ -7,6 +7,7 @@ from konik.api.pb.internal_pb2 import RunInputs, Timer
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context, Written
 from konik.statemachine.engines.python.live.scheduling import backlog
@@ -41,7 +42,7 @@ class Runs:
         self.retention = retention_rules.choose(context, plan.name, plan.retention)
         self.is_retention_declared = self.retention == plan.retention
         kinds = {kind for thread in plan.threads.values() for kind in thread.kinds}
-        self.has_children, self.has_events = "wait_for_child_wf" in kinds, "external_event" in kinds
+        self.has_children, self.has_events = Kind.WAIT_FOR_CHILD_WF in kinds, Kind.EXTERNAL_EVENT in kinds
         self.bare_parts = {keys.PART_HEAP, keys.PART_KEPT_VALUE, keys.PART_NODE_OUTPUT, keys.PART_INACTIVE_THREAD_RUN}
         """The parts of a run to which no other key refers."""
         if not plan.indexed_variables:

@@ -5,6 +5,7 @@ from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
 from konik.api.pb.ids_pb2 import UserTaskRunId, WfRunId
+from konik.api.programs.steps.fields import SINCE
 from konik.statemachine import version
 from konik.statemachine.indexing import indexes, samples
 from konik.statemachine.registry import METHODS, Method
@@ -44,8 +45,6 @@ _ADDED_IN_2: Final = {
     "LHTaskException": "classes",
     "ListNodes": "members table_version",
     "MessageBatch": "receiver sender updates messages",
-    "Node": "places failure_edges timeout deadline shielded compensates source",
-    "NopNode": "program source masked",
     "OutgoingMessage": "origin sequence slot partition tenant kind request",
     "PartitionProgress": "table_version definitions backup version",
     "PlacePartition": "partition before after",
@@ -58,7 +57,6 @@ _ADDED_IN_2: Final = {
     "ReportCopy": "split node directory error term",
     "ResolveIncidentRequest": "wf_spec_name id action reason totals",
     "RoutingTable": "version ranges placements nodes draining rebalancing",
-    "RunChildWfNode": "detached revision",
     "RunWfRequest": "if_exists trace_parent event_def_id event_content event_guid",
     "ScheduleOptions": "time_zone overlap catch_up_seconds time_variable",
     "ScheduleWfRequest": "options",
@@ -68,10 +66,7 @@ _ADDED_IN_2: Final = {
     "SourceText": "name file first_line text",
     "Split": "id partition new_partition first_slot end_slot phase copying keys_read reason",
     "SplitPlan": "id parent child first_slot end_slot table",
-    "StartMultipleThreadsNode": "group",
-    "TaskNode": "retries_from timeout_from unlimited_retries non_retryable task_def_revision",
     "TerminateWfRunRequest": "wf_run_id reason",
-    "ThreadGroup": "branches count limit first",
     "ThreadSpec": "temporaries",
     "Ticket": "task_def_revision",
     "TimeZone": "name version transitions offsets",
@@ -83,9 +78,6 @@ _ADDED_IN_2: Final = {
 _ADDED_IN_3: Final = {
     "InterruptDef": "concurrent",
     "PutCorrelatedEventRequest": "guid",
-    "Node": "shielded_if acquire blocks send_event",
-    "SendEventNode": "external_event_def_id correlation_key wf_run_id content",
-    "ThreadGroup": "counts is_task_group",
     "ThreadSpec": "deadline",
     "ClassOrigins": "paths namesakes incomplete",
     "LHTaskError": "origins attributes",
@@ -95,9 +87,6 @@ _ADDED_IN_3: Final = {
     "IncidentTotals": "is_failed_compensation",
     "FailWfRunRequest": "wf_run_id",
     "RetryCompensationsRequest": "wf_run_id",
-    "ExitNode": "restart",
-    "Restart": "inputs",
-    "RunChildWfNode": "prefers_current",
     "MigrateWfRunsRequest": "migrate",
     "RepairWfRunRequest": "wf_run_id action",
     "RepairAction": "migrate assign rewind",
@@ -105,20 +94,16 @@ _ADDED_IN_3: Final = {
     "RepairAction.Assign": "variables typed",
     "RepairAction.Rewind": "position step compensate",
     "ResolveIncidentRequest": "repair",
-    "AcquireNode": "permits",
     "DeleteLimitRequest": "name force",
-    "ExternalEventNode": "gives_way",
     "LimitRate": "count period_ms burst",
     "LimitSettings": "concurrent rate",
     "OverrideLimitRequest": "name key settings reset",
-    "PermitRequest": "limit key cost priority share weight",
     "PutLimitRequest": "name settings unless_known",
     "ReportTaskRun": "retry_after completes_within_ms",
     "CompleteTaskRequest": "report signature",
     "RunWfRequest": "headers",
     "Header": "name value",
     "RetryDelay": "delay_ms closes_limit",
-    "TaskNode": "permits queue",
     "Ticket": "queue",
     "AcknowledgeChangesRequest": "name id cursor",
     "DeleteSubscriptionRequest": "name",
@@ -136,13 +121,9 @@ _ADDED_IN_4: Final = {
     "LHTaskError": "causes",
     "LHTaskException": "causes",
     "ReportedCause": "classes origins text attributes name content",
-    "ExternalEventNode": "drops_earlier",
     "InterruptDef": "drops_earlier",
     "LimitRate": "strict",
-    "ThreadGroup": "starts_all",
     "CompleteUserTaskRunRequest": "scheduled_time",
-    "RunChildWfNode": "passed defaulted",
-    "Node": "defaults action_defaults",
     "IncidentTotals": "last_joined_ms",
     "TaskBlockId": "task_run_id attempt_number number",
     "AcquireTaskPermitRequest": "id limit key cost priority share weight within call_permit",
@@ -182,8 +163,6 @@ _ADDED_IN_5: Final = {
     "OverrideLimitRequest": "except_overridden",
     "RunWfRequest": "expires_ms expires_from unless_waiting",
     "ScheduleOptions": "expires_ms headers",
-    "Node": "default_digests",
-    "TaskNode": "retry_on",
     "TypeDefinition": "is_any",
     "VariableValue": "unset",
 }
@@ -208,7 +187,6 @@ _ADDED_IN_6: Final = {
     "RecordContinuousBackup": "report",
     "ForgetContinuousBackupRequest": "destination",
     "Founding": "id name origin predecessor",
-    "UserTaskNode": "title shown hidden initial excluded distinct escalations",
     "UserTaskEscalationDef": "delay_seconds user_id user_group",
     "UTActionTrigger": "is_notification",
     "ThreadSpec": "awaited",
@@ -225,10 +203,11 @@ FIELDS: Final[Mapping[str, int]] = MappingProxyType(
         for message, fields in added.items()
         for field in fields.split()
     }
+    | dict(SINCE)
 )
 """Maps the full name of each request field that version 1 lacks to the version that added it.
 
-Never remove a field from this table: old log entries must keep their meaning.
+The table of steps has those of graph nodes. Never remove a field: old log entries must keep their meaning.
 """
 
 

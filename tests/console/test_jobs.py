@@ -7,7 +7,7 @@ from google.protobuf import json_format
 from playwright.sync_api import expect
 
 from konik.api.pb.bulk_job_pb2 import BulkJob, BulkJobIdList
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from tests.console.browsing import answer, look
 from tests.workflows.test_bulk_jobs import Shop
 
@@ -24,7 +24,7 @@ def test_running_jobs_are_listed_and_cancelled(page):
     def from_the_kit(route):
         method = METHODS[urlsplit(route.request.url).path.rpartition("/")[2]]
         request = json_format.Parse(route.request.post_data, method.request())
-        ask = shop.engine.call if method.kind is Kind.COMMAND else shop.engine.get
+        ask = shop.engine.call if method.kind is MethodKind.COMMAND else shop.engine.get
         response = ask(method.name, request, BulkJobIdList if method.name == "SearchBulkJob" else BulkJob)
         route.fulfill(json=json_format.MessageToDict(response))
 

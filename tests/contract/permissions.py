@@ -5,7 +5,7 @@ from pathlib import Path
 
 import konik.statemachine.machine  # noqa: F401  registers the methods
 from konik.api.pb.security_pb2 import ACLAction, ACLResource
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "permissions.md"
 BEGIN, END = "<!-- written by make permissions -->\n", "<!-- to here -->\n"
@@ -20,7 +20,7 @@ def written() -> str:
 def _table() -> list[str]:
     calls = defaultdict(list)
     for name, method in sorted(METHODS.items()):
-        if method.kind is not Kind.INTERNAL:
+        if method.kind is not MethodKind.INTERNAL:
             pairs = [(ACLResource.Name(resource), ACLAction.Name(action)) for resource, action in method.permissions]
             for pair in pairs or [("none", "")]:
                 calls[pair].append(name)

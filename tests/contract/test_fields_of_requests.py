@@ -7,7 +7,7 @@ from google.protobuf.descriptor import Descriptor
 
 from konik.statemachine import machine as _registers_the_methods
 from konik.statemachine import version
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.version import KNOWN
 from konik.statemachine.version.release import FIELDS
 from konik.statemachine.version.requests import Requests
@@ -32,7 +32,7 @@ def read_from_the_log() -> dict[str, frozenset[str]]:
                     visit(field.message_type)
 
     for method in METHODS.values():
-        if method.kind in (Kind.COMMAND, Kind.INTERNAL):
+        if method.kind in (MethodKind.COMMAND, MethodKind.INTERNAL):
             visit(method.request.DESCRIPTOR)
     return found
 

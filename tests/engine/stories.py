@@ -43,7 +43,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import meta
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Delivery, Result, refused
 from konik.statemachine.machine import Machine
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.version import FIRST, KNOWN
 from konik.testing.engine import NONCE, MemoryView
@@ -64,7 +64,7 @@ TASKS = ("work", "repair")
 EVENTS = ("paid", "signed", "changed")
 KEYS = ("k1", "k2")
 NODES = ("node-2", "node-3")
-COMMAND_METHODS = tuple(sorted(name for name, method in METHODS.items() if method.kind is not Kind.QUERY))
+COMMAND_METHODS = tuple(sorted(name for name, method in METHODS.items() if method.kind is not MethodKind.QUERY))
 VALUES: tuple[Any, ...] = (
     None,
     0,
@@ -382,7 +382,7 @@ def _nonsense(story: Story) -> None:
 
 
 _FORGOTTEN = refused(Code.ABORTED, "the outcome of this command is no longer known; look before you repeat it")
-_PUBLIC = tuple(name for name in COMMAND_METHODS if METHODS[name].kind is Kind.COMMAND)
+_PUBLIC = tuple(name for name in COMMAND_METHODS if METHODS[name].kind is MethodKind.COMMAND)
 _ACTIONS = (
     *(_run,) * 6,
     *(_offer,) * 8,

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.statemachine.context import Context
 from konik.statemachine.machine import Machine
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.testing.engine import NONCE, MemoryView
 from tests.engine.invariants import check_all
@@ -144,7 +144,7 @@ def test_the_order_of_hashes_does_not_reach_the_state(count: int) -> None:
 
 _STOPS_THE_REPLICA = "konik.RaiseVersion"  # if it is a later release's: see test_version.py
 _ANSWERED = sorted(
-    METHODS.keys() - {name for name, it in METHODS.items() if it.kind is Kind.STREAM} - {_STOPS_THE_REPLICA}
+    METHODS.keys() - {name for name, it in METHODS.items() if it.kind is MethodKind.STREAM} - {_STOPS_THE_REPLICA}
 )
 
 
@@ -166,7 +166,7 @@ def test_more_malformed_requests_are_refused_in_a_declared_way(method: str, data
 def _assert_no_internal_error(method: str, data: st.DataObject) -> None:
     raw = data.draw(st.binary(max_size=60) | st.builds(_mangled, st.just(method), CHANCE))
     story = _own_story(method) if method in _REROUTING else _READY
-    if METHODS[method].kind is Kind.QUERY:
+    if METHODS[method].kind is MethodKind.QUERY:
         result = story.machine.query(method, "default", "anonymous", raw)
     else:
         command = story.command(method, RunWfRequest())._replace(request=raw)

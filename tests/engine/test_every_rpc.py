@@ -21,7 +21,7 @@ from konik.api.pb.security_pb2 import (
     ServerACL,
     ServerACLs,
 )
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code, Rejection
 from konik.testing.engine import Engine
 
@@ -58,13 +58,13 @@ def acls(*pairs: tuple[Any, Any]) -> ServerACLs:
 def asked(engine: Engine, rpc: str, principal: str, tenant: str = "default") -> Code:
     """What an empty request is answered with; a stream is only opened."""
     method = METHODS[rpc]
-    if method.kind is Kind.STREAM:
+    if method.kind is MethodKind.STREAM:
         try:
             engine.machine.authorise(rpc, tenant, principal, None)
         except Rejection as rejection:
             return rejection.code
         return Code.OK
-    if method.kind is Kind.QUERY:
+    if method.kind is MethodKind.QUERY:
         return engine.machine.query(rpc, tenant, principal, b"").code
     return engine.answer(rpc, EMPTY, tenant=tenant, principal=principal).code
 
@@ -89,7 +89,7 @@ def test_a_tenant_that_does_not_exist_is_closed_to_admins_too(closed: Engine, rp
 @pytest.mark.parametrize("rpc", GUARDED)
 def test_all_other_permissions_together_are_not_enough(closed: Engine, rpc: str) -> None:
     enough = METHODS[rpc].permissions
-    if METHODS[rpc].kind is Kind.QUERY:
+    if METHODS[rpc].kind is MethodKind.QUERY:
         enough += [(resource, VIEW) for resource, action in enough if action == READ]
     put(closed, "ada", global_acls=acls(*(pair for pair in PAIRS if pair not in enough)))
     assert asked(closed, rpc, "ada") is Code.PERMISSION_DENIED

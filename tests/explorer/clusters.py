@@ -15,7 +15,7 @@ from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine import limits
 from konik.statemachine.limits import budget
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFINITIONS, WF_RUNS
 from konik.statemachine.topology import slots
@@ -113,7 +113,7 @@ class OnePartition:
 
     def call(self, method, request, response=None):
         """Runs a command or a query. Raises Refused."""
-        if METHODS[method].kind is Kind.QUERY:
+        if METHODS[method].kind is MethodKind.QUERY:
             return self.get(method, request, response)
         answer = self._command(method, request, response)
         self._settle()

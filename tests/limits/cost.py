@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from konik.statemachine.entry import rejected
 from konik.statemachine.limits import admission
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Rejection
 
 ADDRESS_SPACE_BYTES_MAX = 6 << 30
@@ -64,7 +64,7 @@ class Meter:
     def apply(self, method, raw):
         """Skips the limits, as an entry of an earlier release does."""
         cluster = self.cluster
-        if METHODS[method].kind is Kind.QUERY:
+        if METHODS[method].kind is MethodKind.QUERY:
             return self.counted(cluster.machine.query, method, cluster.tenant, cluster.principal, raw)
         command = cluster.command(method, METHODS[method].request())._replace(request=raw)
         return self.counted(cluster.apply, command)[0]

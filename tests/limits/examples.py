@@ -6,7 +6,7 @@ from konik.api.pb.changes_pb2 import Subscription
 from konik.api.pb.incidents_pb2 import IncidentList
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.queries_pb2 import UserTaskRunIdList
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from tests.engine.python import specs
 from tests.engine.workshop import Cluster
 
@@ -286,7 +286,7 @@ def world():
     ]
     made = [(method, request(method, **fields)) for method, fields in examples]
     made += [("PutWfSpec", spec) for spec in (*_builder_specs(), _python_spec())]
-    made += [(name, _plain_query(method)) for name, method in METHODS.items() if method.kind is Kind.QUERY]
+    made += [(name, _plain_query(method)) for name, method in METHODS.items() if method.kind is MethodKind.QUERY]
     return cluster, made
 
 

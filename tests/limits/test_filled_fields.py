@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from konik.statemachine.limits import admission
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from tests.limits.contract import sized_fields
 from tests.limits.cost import measure
@@ -14,7 +14,7 @@ from tests.limits.filling import cases
 
 pytestmark = pytest.mark.slow
 
-PUBLIC = sorted(name for name, method in METHODS.items() if method.kind in (Kind.COMMAND, Kind.QUERY))
+PUBLIC = sorted(name for name, method in METHODS.items() if method.kind in (MethodKind.COMMAND, MethodKind.QUERY))
 
 SHARES = (1, 0.9, 0.24, 0.1, 0.02)
 """Of a field's limit. A request that its handler refuses for its size never reaches the handler's later steps."""
@@ -25,7 +25,7 @@ def with_consequences(method, raw):
 
     def scenario(meter):
         result = meter.send(method, raw)
-        if result.code is Code.OK and METHODS[method].kind is Kind.COMMAND:
+        if result.code is Code.OK and METHODS[method].kind is MethodKind.COMMAND:
             sent = METHODS[method].request.FromString(raw)
             if method == "PutWfSpec":
                 meter.send("RunWf", request("RunWf", wf_spec_name=sent.name).SerializeToString())
@@ -63,7 +63,7 @@ def test_every_method_has_an_example():
 def test_every_command_accepts_its_examples():
     cluster, examples = world()
     for method, example in examples:
-        if METHODS[method].kind is Kind.COMMAND:
+        if METHODS[method].kind is MethodKind.COMMAND:
             cost = measure(cluster, with_consequences(method, example.SerializeToString()))
             assert cost.outcome == (Code.OK, ""), method
 
@@ -78,7 +78,7 @@ def test_a_sample_of_filled_fields_is_cheap():
 @pytest.mark.parametrize(
     "method",
     [
-        pytest.param(name, marks=pytest.mark.fuzz if METHODS[name].kind is Kind.QUERY else ())
+        pytest.param(name, marks=pytest.mark.fuzz if METHODS[name].kind is MethodKind.QUERY else ())
         for name in PUBLIC
         if sized_fields(METHODS[name].request.DESCRIPTOR)
     ],

@@ -8,7 +8,7 @@ from konik.sdk import ask, workflow
 from konik.sdk.admin.roles import ROLES
 from konik.statemachine import limits
 from konik.statemachine.entry import Accepted, ClientId
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.security import access, audit
 from konik.statemachine.security.identity import CallerIdentity, unpack
@@ -43,7 +43,7 @@ class Calls:
     def __call__(self, caller, method, /, client_id=None, **fields):
         engine, request = self.engine, METHODS[method].request(**fields)
         arguments = method, engine.tenant, caller.pack(), request.SerializeToString()
-        if METHODS[method].kind is Kind.QUERY:
+        if METHODS[method].kind is MethodKind.QUERY:
             result = engine.machine.query(*arguments)
         else:
             self.logged = engine.command(method, request, client_id, principal=engine.machine.narrowed(*arguments))
@@ -220,7 +220,7 @@ def test_a_viewer_is_admitted_to_each_query_that_reads_and_to_no_command_or_stre
         if method.permission is None:
             continue
         resource, action = method.permission
-        if method.kind is Kind.QUERY and action == READ and resource not in access.CLUSTER_SCOPED:
+        if method.kind is MethodKind.QUERY and action == READ and resource not in access.CLUSTER_SCOPED:
             call.engine.machine.authorise(name, "default", login("sam", role).pack(), None)
         else:
             with pytest.raises(Rejection) as refused:

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from konik.api.pb.security_pb2 import PutTenantRequest
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.security.access import CLUSTER_SCOPED
 from konik.statemachine.storage import keys
 from tests.contract.garbage import Garbage
@@ -19,7 +19,7 @@ ACTIONS, REQUESTS = 150, 1_500
 ASKED = sorted(
     name
     for name, method in METHODS.items()
-    if method.kind in (Kind.COMMAND, Kind.QUERY)
+    if method.kind in (MethodKind.COMMAND, MethodKind.QUERY)
     and (method.permission is None or method.permission[0] not in CLUSTER_SCOPED)
 )
 
@@ -95,6 +95,6 @@ def guids(story: Story) -> list[str]:
 
 
 def asked(engine: Cluster, method: str, request: Any) -> Any:
-    if METHODS[method].kind is Kind.QUERY:
+    if METHODS[method].kind is MethodKind.QUERY:
         return engine.machine.query(method, engine.tenant, engine.principal, request.SerializeToString())
     return engine.answer(method, request)

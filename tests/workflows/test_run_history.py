@@ -20,7 +20,7 @@ from konik.sdk.errors import FailedPrecondition, WorkflowError
 from konik.sdk.export import webhook_messages
 from konik.sdk.resources import machine_version
 from konik.statemachine import limits
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
@@ -120,7 +120,7 @@ OF_NO_RUN = """PutTenant PutPrincipal DeletePrincipal PutQuota DeleteQuota PutLi
 
 
 def test_every_command_is_recorded_or_known_to_need_no_record():
-    commands = {name for name, each in METHODS.items() if each.kind is Kind.COMMAND and not name.endswith("Def")}
+    commands = {name for name, each in METHODS.items() if each.kind is MethodKind.COMMAND and not name.endswith("Def")}
     others = f"{WITH_OWN_TESTS} {ONLY_IN_THE_FORM} {DATA_FOR_THE_CODE} {OF_NO_RUN}".split()
     assert commands == {*(each[0] for each in ACTIONS), *others}
 

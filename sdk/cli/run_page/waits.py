@@ -11,6 +11,8 @@ from konik.api.pb.node_run_pb2 import WaitForThreadsRun
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.programs.steps.kinds import Kind, kind_of
+from konik.api.programs.steps.traits import TRAITS
 from konik.sdk.cli.run_page.page import MASK, Step
 from konik.sdk.cli.values import duration, moment, shortened, upcoming
 from konik.sdk.client.open_forms import FormId
@@ -30,33 +32,35 @@ def explanation(step: Step, run: WfRun) -> list[str]:
         return running + _permit(step, step.permit) + _limit(step, run, is_expected=False)
     if step.task is not None:
         return _task(step, step.task, run) + _limit(step, run, is_expected=False)
-    match node_run.WhichOneof("node_type"):
-        case "sleep":
+    match kind_of(node_run):
+        case Kind.SLEEP:
             return [
                 f"It sleeps until {upcoming(node_run.sleep.maturation_time)}.",
                 *_limit(step, run, is_expected=False),
             ]
-        case "external_event":
+        case Kind.EXTERNAL_EVENT:
             what = _event(step, id)
-        case "user_task":
+        case Kind.USER_TASK:
             form = id if step.form is None else shlex.quote(str(FormId.of(step.form)))
             what = f"It waits for {_assignee(step)} to answer {step.label}: `konik answer {form} FIELD=VALUE …`"
-        case "wait_for_condition":
+        case Kind.WAIT_FOR_CONDITION:
             what = "It waits for a condition to become true."
-        case "send_event":
+        case Kind.SEND_EVENT:
             name = step.node.send_event.external_event_def_id.name
             return [f"It has sent the event {name}, and waits for the recipient's partition to store it."]
-        case "acquire":
+        case Kind.ACQUIRE:
             return [f"It waits for the {step.label}.", *_limit(step, run, is_expected=False)]
-        case "entrypoint" if node_run.continuation.awaits_permits:
+        case Kind.ENTRYPOINT if node_run.continuation.awaits_permits:
             return ["It waits for the limits of its blocks.", *_limit(step, run, is_expected=False)]
-        case "wait_for_child_wf":
+        case Kind.WAIT_FOR_CHILD_WF:
             child = shlex.quote(wf_run_id_text(node_run.wait_for_child_wf.child_wf_run_id))
             what = f"It waits for the child workflow {step.label}: `konik show {child}`"
-        case "start_multiple_threads" | "wait_for_threads":
+        case Kind.START_MULTIPLE_THREADS | Kind.WAIT_FOR_THREADS:
             return [_branches(step), *_limit(step, run, is_expected=False)]
-        case "task":
+        case Kind.TASK:
             return [f"It waits for the task {step.label}.", *_limit(step, run, is_expected=False)]
+        case kind if TRAITS[kind].is_wait:
+            what = f"It waits at {step.label}."
         case _:
             return []
     return [what, *_limit(step, run, is_expected=True)]

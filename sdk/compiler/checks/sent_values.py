@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from konik.api.programs import tree, walker
+from konik.api.programs.steps.traits import traits_of
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translation.masking import is_masked_whole
@@ -19,13 +20,11 @@ from konik.sdk.values.records import is_record, record_of
 from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import UNKNOWN, ArrayOf, DictOf, RecordRef, Type, without_none
 
-_SENDING = frozenset({"task", "run_child_wf", "send_event", "throw_event", "exit"})
-
 
 def check(source: Source, to: Translator) -> None:
     """The masks must be solved."""
     values = Values(to)
-    for step in (each for each in values.steps if each.node.WhichOneof("node") in _SENDING):
+    for step in (each for each in values.steps if traits_of(each.node).sends_values):
         messages = [
             loss
             for each in step.arguments

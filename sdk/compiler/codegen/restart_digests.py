@@ -13,6 +13,7 @@ from typing import Any
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.programs import tree, walker
+from konik.api.programs.steps.traits import traits_of
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.steps.deadlines import DEADLINE_REACHED
 from konik.sdk.compiler.ir import Variable
@@ -210,7 +211,7 @@ class _Slicer:
             if event := node.external_event.external_event_def_id.name:
                 line.reads.add(event)
                 line.writes.add(event)
-            if event or node.HasField("sleep") or node.HasField("wait_for_condition"):
+            if traits_of(node).is_pure_wait:
                 line.writes.add(_CLOCK)
                 # A wait decides the order in which branches update their shared variables.
                 line.writes.update(each for each in parents if isinstance(each.statement, ir.Step))
@@ -323,7 +324,7 @@ def _head(statement: tree.Statement, parents: Mapping[_Line, int]) -> walker.Cod
             ignored = [node.deadline, node.start_multiple_threads.group.limit]
             passed = node.task.variables[: len(node.task.variables) - node.defaults]
             passed += [each for name, each in child.inputs.items() if name not in child.defaulted]
-            is_call = kind in ("task", "run_child_wf", "acquire")
+            is_call = traits_of(node).has_callee or traits_of(node).has_own_permits
             listed = set(map(id, passed if is_call else ignored))
             # A call lists the arguments that count, and any other step those that do not.
             arguments = [each.code for each in statement.arguments if (id(each.field) in listed) == is_call]

@@ -33,6 +33,7 @@ from collections.abc import Callable
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, HALTING, RUNNING, LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.engines.littlehorse import failure_handlers, halts, interrupts, migration, suspension, threads
@@ -47,9 +48,6 @@ from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.values import work
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition
-
-_WAITS_FOR_WAKE_UP = frozenset(("task", "external_event", "user_task", "sleep", "wait_for_child_wf"))
-"""The node types whose work is done outside the WfRun."""
 
 
 def advance(run: Run, thread: ThreadRun | None = None) -> None:
@@ -149,7 +147,7 @@ def _pass(run: Run, progress: AdvanceState, idle: set[int]) -> bool:
         if thread.status != RUNNING:
             idle.discard(number)
         # A pass that was suspended continues at `next_thread`, so the earlier threads have had their step.
-        if number in idle or number < progress.next_thread or (progress.is_woken and _is_held(run, thread)):
+        if number in idle or number < progress.next_thread or (progress.is_woken and _awaits_next_advance(run, thread)):
             continue
         if run.context.has_spent_slice():
             progress.next_thread = number
@@ -162,9 +160,9 @@ def _pass(run: Run, progress: AdvanceState, idle: set[int]) -> bool:
     return True
 
 
-def _is_held(run: Run, thread: ThreadRun) -> bool:
+def _awaits_next_advance(run: Run, thread: ThreadRun) -> bool:
     """Returns whether the thread waits for the next advance. Otherwise its rounds would count as an endless loop."""
-    return thread.status == RUNNING and run.node_plan(run.node_run(thread)).kind in _WAITS_FOR_WAKE_UP
+    return thread.status == RUNNING and run.node_plan(run.node_run(thread)).traits.awaits_outside
 
 
 def _start_queued(run: Run, progress: AdvanceState) -> bool:
@@ -242,7 +240,7 @@ def _complete(at: At) -> bool:
         set_timestamp(at.node_run.end_time, at.run.now_ms)
     at.run.save_node_run(at.node_run)
     node_type.ended(at)
-    if at.plan.kind == "exit":
+    if at.plan.kind == Kind.EXIT:
         threads.complete(at.run, at.thread)
         return True
     output = node_type.output(at)

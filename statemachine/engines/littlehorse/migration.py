@@ -15,12 +15,10 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run, destination
 from konik.statemachine.values.conform import conform
 from konik.statemachine.values.expressions.evaluate import evaluate
 
-_INTERRUPTIBLE = frozenset(("external_event", "user_task", "wait_for_condition", "wait_for_threads", "sleep"))
-
 
 def leave(at: At) -> str | None:
     """Ends the thread's wait if it can migrate from this node. Returns the target node in the new version, or None."""
-    if at.plan.kind not in _INTERRUPTIBLE:
+    if not at.plan.traits.passes_time:
         return None
     target = redirected(at.run, at.thread, at.plan.name)
     if target is not None:

@@ -2,6 +2,7 @@
 
 from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.wf_run_pb2 import ThreadHaltReason, ThreadRun
+from konik.api.programs.steps.traits import traits_of
 from konik.statemachine import version
 from konik.statemachine.engines.littlehorse import advance
 from konik.statemachine.plan.compiled import LITTLEHORSE
@@ -109,7 +110,7 @@ def _revive_parent_thread(run: Run, thread: ThreadRun) -> None:
     if parent is None or parent.status != ERROR:
         return
     failed_at = run.node_run(parent)
-    waited = failed_at.WhichOneof("node_type") in ("wait_for_threads", "exit")
+    waited = traits_of(failed_at).joins_threads
     # A parent that failed for a reason of its own must stay failed.
     if waited and failed_at.failures and failed_at.failures[-1].failure_name == "CHILD_FAILURE":
         _revive(run, parent, skip=False)

@@ -14,6 +14,7 @@ from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.api.pb.wf_spec_pb2 import FailureEdge
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import holds, states, timeouts, transitions
@@ -174,22 +175,22 @@ def _on_at_step(turn: ThreadTurn) -> Next:
     """A group starts one member in each turn, so that members start in order and each pays for its own fuel."""
     at = turn.at
     output = _outcome(at)
-    if at.run.wf_run.has_been_idle and STEPS[at.plan.kind].has_children:
+    if at.run.wf_run.has_been_idle and at.plan.traits.has_children:
         idleness.review(at)
     if output is not None:
         node_runs.complete(at)
-        if at.plan.kind == "exit":
+        if at.plan.kind == Kind.EXIT:
             return _end(at) if at.work is None else _restart(at)
-        if at.run.plan.is_task and at.plan.kind == "task" and not at.thread.HasField("pending_failure"):
+        if at.run.plan.is_task and at.plan.kind == Kind.TASK and not at.thread.HasField("pending_failure"):
             return _end(at)  # Its EXIT is only needed to raise an abort that has come too late for the task.
-        if at.plan.kind == "entrypoint" and at.node_run.HasField("continuation"):
+        if at.plan.kind == Kind.ENTRYPOINT and at.node_run.HasField("continuation"):
             continuations.follow(at)
         else:
             transitions.leave(at, output)
-        if at.plan.kind == "wait_for_condition" and group.is_first_at_gate(at):
+        if at.plan.kind == Kind.WAIT_FOR_CONDITION and group.is_first_at_gate(at):
             return [*_run_from(_continue(turn), turn), at.thread.parent_thread_id]
     elif not at.node_run.failures:
-        member = group.start_member(at) if at.plan.kind == "start_multiple_threads" else None
+        member = group.start_member(at) if at.plan.kind == Kind.START_MULTIPLE_THREADS else None
         if member is None:
             if at.plan.has_time_limit:
                 timeouts.on_waiting(at)
@@ -280,14 +281,14 @@ def _continue(turn: ThreadTurn) -> Next:
     """Looks at the thread's NodeRun after a change. Without fuel the thread returns itself, and `wake` defers it."""
     run, thread = turn.run, turn.thread
     turn.at = at = node_type.current_node(run, thread)
-    if at.plan.kind == "task" and not at.node_run.failures:
+    if at.plan.kind == Kind.TASK and not at.node_run.failures:
         return []  # A task that has just been scheduled cannot have finished.
     # A pause or an abort reaches a child workflow through the node that waits for it, so the thread must get there.
-    if at.plan.kind == "run_child_wf" or discarding.is_committed(at):
+    if at.plan.kind == Kind.RUN_CHILD_WF or discarding.is_committed(at):
         return states.of_node(at)
     if run.wf_run.switch_position and attempts.lets_handlers_start(at):
         return [0]
-    has_fuel = backlog.may_catch(run.context) if at.plan.kind == "nop" else slices.may_move(run, thread.number)
+    has_fuel = backlog.may_catch(run.context) if at.plan.kind == Kind.NOP else slices.may_move(run, thread.number)
     if has_fuel:
         return states.of_node(at)
     if transitions.is_between_steps(at):

@@ -13,15 +13,14 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree
 from konik.api.programs.serialization import dump, parse_argument
+from konik.api.programs.steps.kinds import Kind
+from konik.api.programs.steps.traits import traits_of
 from konik.statemachine.plan.annotations import clear_annotations
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.dataflow import INPUT, OUTCOME, UNASSIGNED, Dataflow, Preamble, local_name, step_label
 from konik.statemachine.plan.node_code import code_of
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.values.walk import walk
-
-WAITS: Final = frozenset(("external_event", "user_task", "wait_for_condition", "sleep", "wait_for_child_wf"))
-"""A thread that stands at one of these migrates at once. At other steps it migrates only before they start."""
 
 _NO_VALUE: Final = frozenset((UNASSIGNED,))
 
@@ -98,12 +97,14 @@ class _Matcher:
         is_same_step = self._has_started or (
             not self._preamble and _definition(leaves.node, self._before) == _definition(arrives.node, self._after)
         )
-        if "wait_for_child_wf" in (leaves.kind, arrives.kind):
+        if Kind.WAIT_FOR_CHILD_WF in (leaves.kind, arrives.kind):
             is_same_step &= step_label(self._source) == step_label(self._target)
             if not is_same_step:
                 raise self._refusal("the wait for a child workflow can only become the wait for the same workflow")
         reads_outcome = OUTCOME in self._live
-        if reads_outcome and not (self._has_same_origins(OUTCOME) and (is_same_step or leaves.kind not in WAITS)):
+        if reads_outcome and not (
+            self._has_same_origins(OUTCOME) and (is_same_step or not leaves.traits.migrates_while_open)
+        ):
             raise self._refusal(
                 "the new step uses the result of the step before it, which the run does not have",
                 "the current step has changed, and needs the result of the step before it",
@@ -124,7 +125,7 @@ class _Matcher:
             inputs=self._kept_inputs(),
             preamble=self._preamble,
             is_same_step=is_same_step,
-            can_restart=not (reads_outcome or consumes or arrives.kind == "wait_for_child_wf"),
+            can_restart=not (reads_outcome or consumes or arrives.kind == Kind.WAIT_FOR_CHILD_WF),
             has_same_timer=step_label(self._source) == step_label(self._target)
             and self._computes_alike(*(Node(timeout=each.timeout, sleep=each.sleep) for each in steps)),
             has_same_deadline=self._computes_alike(*(Node(deadline=each.deadline) for each in steps)),
@@ -144,7 +145,8 @@ class _Matcher:
     def _arguments_consume(self, step: Node) -> bool:
         """Whether computing the old step's arguments can have had an effect, which the new step would repeat."""
         preamble = self._before.preamble(self._source)
-        arguments = code_of(step) if step.WhichOneof("node") in WAITS - {"wait_for_condition"} else []
+        has_evaluated = traits_of(step).migrates_while_open and not step.HasField("wait_for_condition")
+        arguments = code_of(step) if has_evaluated else []
         classes = self._old.programs.module.definitions.classes.values()
         methods = {"pop", "popitem", *(name for each in classes for name in each.methods)}
         for part in self._before.search.walk([arguments, preamble.statements if preamble else []]):

@@ -1,10 +1,11 @@
 """Finds the fields and enum members that one version has written, and that another would read as something else."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 
 from konik.api.programs import tree
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.moves.analysis import reachability
-from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.node_code import code_of
 from konik.statemachine.programs import class_changes
 
@@ -13,23 +14,27 @@ def of_events(old: Plan, new: Plan) -> set[str]:
     """Returns what would not arrive as itself from an event or interrupt that was queued for the old version."""
     if old.programs.document.get("classes") == new.programs.document.get("classes"):
         return set()
-    kinds = "external_event", "entrypoint"
-    return of_types(old, output_types(old, _steps(old, kinds)), new, kinds)
+    return of_types(old, output_types(old, _steps(old, _reads_event)), new, _reads_event)
+
+
+def _reads_event(step: NodePlan) -> bool:
+    return step.traits.reads_event
 
 
 def of_result(child: Plan, parent: Plan) -> set[str]:
     """Returns the fields and enum members of the child's result that would not arrive as themselves."""
     if not (child.semantics.can_be_retraced and parent.semantics.can_be_retraced):
         return set()
-    exits = [code_of(each.node) for each in child.entrypoint.nodes.values() if each.kind == "exit"]
-    return of_types(child, map(_types_of, child.programs.search.walk(exits)), parent, ["wait_for_child_wf"])
+    exits = [code_of(each.node) for each in child.entrypoint.nodes.values() if each.kind == Kind.EXIT]
+    types = map(_types_of, child.programs.search.walk(exits))
+    return of_types(child, types, parent, lambda step: step.kind == Kind.WAIT_FOR_CHILD_WF)
 
 
-def of_types(writer: Plan, types: Iterable[object], reader: Plan, kinds: Sequence[str]) -> set[str]:
-    """Only the classes that the reader gets from these kinds of steps count, also as renamed ones."""
+def of_types(writer: Plan, types: Iterable[object], reader: Plan, is_read: Callable[[NodePlan], bool]) -> set[str]:
+    """Only the classes that the reader gets from the steps that `is_read` selects count, also as renamed ones."""
     if not (written := classes_in(writer, types)):
         return set()
-    steps = _steps(reader, kinds)
+    steps = _steps(reader, is_read)
     read, document = sorted(classes_in(reader, output_types(reader, steps))), reader.programs.document
     old, new = (each.programs.module.definitions.classes for each in (writer, reader))
     fields = class_changes.doubts(
@@ -72,5 +77,5 @@ def classes_in(plan: Plan, types: Iterable[object]) -> set[str]:
     return found
 
 
-def _steps(plan: Plan, kinds: Sequence[str]) -> Iterator[reachability.Position]:
-    return ((spec, it.name) for spec, each in plan.threads.items() for it in each.nodes.values() if it.kind in kinds)
+def _steps(plan: Plan, is_read: Callable[[NodePlan], bool]) -> Iterator[reachability.Position]:
+    return ((spec, it.name) for spec, each in plan.threads.items() for it in each.nodes.values() if is_read(it))

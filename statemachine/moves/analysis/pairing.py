@@ -33,7 +33,7 @@ def counterpart(old: Plan, source: str, new: Plan) -> NodePlan:
 
 def _steps(plan: Plan) -> list[NodePlan]:
     """Returns the steps in the order of the source. The numbers in their names have no leading zeros."""
-    steps = (node for node in plan.entrypoint.nodes.values() if node.kind not in ("nop", "exit"))
+    steps = (node for node in plan.entrypoint.nodes.values() if not node.traits.ends_thread)
     return sorted(steps, key=lambda node: (len(node.name) - len(step_label(node.name)), node.name))
 
 

@@ -14,7 +14,7 @@ from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import version
 from konik.statemachine.engines.python.live.sessions.host import ReadOnlyHost
 from konik.statemachine.moves import adoption
-from konik.statemachine.moves.analysis.carryover import WAITS, Carryover, carryover
+from konik.statemachine.moves.analysis.carryover import Carryover, carryover
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.session import ProgramFailed, Session
@@ -86,7 +86,7 @@ def leave_wait(at: At) -> Target | None:
     wait takes over its start if the timer is unchanged.
     """
     run, node_run = at.run, at.node_run
-    if at.plan.kind not in WAITS or node_run.failures or node_run.HasField("cancellation"):
+    if not at.plan.traits.migrates_while_open or node_run.failures or node_run.HasField("cancellation"):
         return None
     if (target := target_of(run, at.thread, at.plan, node_run.logs.append)) is None:
         if run.migration is None:

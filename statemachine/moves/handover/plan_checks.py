@@ -11,6 +11,7 @@ from konik.api.pb.workflow_migration_pb2 import (
     ThreadMigrationPlanRequest,
     WorkflowMigrationPlan,
 )
+from konik.api.programs.steps.traits import traits_of
 from konik.api.programs.walker import closure
 from konik.statemachine.moves.analysis.carryover import carryover
 from konik.statemachine.plan.compiled import Plan
@@ -21,9 +22,6 @@ from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.static.inference import variables_used
 from konik.statemachine.values.struct_defs import StructDefs
-
-_PASSED_AT_ONCE = frozenset(("entrypoint", "exit", "nop"))
-"""The types of nodes at which no thread waits. A migration can neither start nor end at one."""
 
 
 def checked(
@@ -123,9 +121,9 @@ def _check_nodes(
     for name in sorted(migrations):
         leaves = _node(old, name, "source")
         arrives = _node(new, migrations[name].new_node_name, "destination")
-        if leaves.WhichOneof("node") in _PASSED_AT_ONCE:
+        if not traits_of(leaves).does_work:
             raise invalid(f"Cannot migrate from node {name}: no thread waits there")
-        if arrives.WhichOneof("node") in _PASSED_AT_ONCE:
+        if not traits_of(arrives).does_work:
             raise invalid(f"Cannot migrate to node {migrations[name].new_node_name}: no thread waits there")
 
 

@@ -9,6 +9,7 @@ from itertools import islice, product
 
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import transitions
 from konik.statemachine.engines.python.live.control import interrupts
@@ -19,7 +20,7 @@ from konik.statemachine.engines.python.live.sessions.host import ReadOnlyHost
 from konik.statemachine.engines.python.live.steps import task
 from konik.statemachine.moves import adoption
 from konik.statemachine.moves.analysis import pairing
-from konik.statemachine.moves.analysis.carryover import WAITS, Carryover, Mismatch, carryover, carryover_during
+from konik.statemachine.moves.analysis.carryover import Carryover, Mismatch, carryover, carryover_during
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.dataflow import UNASSIGNED
 from konik.statemachine.plan.disclosures import would_show
@@ -49,7 +50,7 @@ def hand_over(run: Run, plan: Plan, *, is_dry: bool) -> None:
     _require_readable_values(run, plan, found)
     if version.VALUE_IDENTITY.is_active(run.context.txn) and run.plan.programs.has_masks:
         _require_masks(at, plan, target.name, found)
-    takes_new_options = target.kind == "task" and version.WHOLE_REQUESTS.is_active(run.context.txn)
+    takes_new_options = target.kind == Kind.TASK and version.WHOLE_REQUESTS.is_active(run.context.txn)
     if takes_new_options:
         found = replace(found, temporaries=_computed_options(at, plan, target) | found.temporaries)
     if is_dry:
@@ -123,9 +124,9 @@ def _require_standing(at: At, plan: Plan) -> None:
         raise failed_precondition("the new version is not a @workflow function")
     if interrupts.handlers(run) or run.wf_run.pending_interrupts:
         raise failed_precondition("it has an unfinished interrupt handler")
-    if at.plan.kind == "exit" or (run.wf_run.status in TERMINAL and not at.thread.rescuable):
+    if at.plan.kind == Kind.EXIT or (run.wf_run.status in TERMINAL and not at.thread.rescuable):
         raise failed_precondition("it has ended")
-    if at.plan.kind == "nop":
+    if at.plan.kind == Kind.NOP:
         raise failed_precondition("it has failed between two steps")
     if at.thread.HasField("pending_failure"):
         raise failed_precondition("it has an abort or a handler's error to raise")
@@ -150,9 +151,9 @@ def _carryover(at: At, plan: Plan, target: str) -> tuple[Carryover, bool]:
     """Also returns whether the NodeRun continues, instead of being replaced."""
     node_run, old = at.node_run, at.run.plan
     is_over = bool(node_run.turn or node_run.failures) or node_run.HasField("cancellation") or adoption.is_answered(at)
-    has_started = at.plan.kind not in WAITS or at.plan.kind == "wait_for_child_wf"
+    has_started = not at.plan.traits.passes_time
     # A condition is evaluated again, so it needs its arguments in any case.
-    keeps_arguments = has_started or (is_over and at.plan.kind != "wait_for_condition")
+    keeps_arguments = has_started or (is_over and at.plan.kind != Kind.WAIT_FOR_CONDITION)
     try:
         found = (carryover_during if keeps_arguments else carryover)(old, at.plan.name, plan, target)
     except Mismatch as mismatch:

@@ -5,12 +5,12 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.repairs.recomputation import Recomputation
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.sessions.host import RunHost
-from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.moves.retrace import rewinds
 from konik.statemachine.moves.retrace.failures import cleanups
 from konik.statemachine.moves.retrace.tracing import history, outcomes, readers
@@ -88,8 +88,8 @@ def _unread(run: Run, names: list[str]) -> list[str]:
         spec, continuation = last.thread.thread_spec_name, last.node_run.continuation
         node = run.plan.threads[spec].nodes[continuation.node_name or last.plan.name]
         # A rescue resumes the members of a group or a child workflow, so such a step computes no arguments again.
-        is_retried = last.failure is not None and node.kind != "nop" and not STEPS[node.kind].has_children
-        starts = is_retried or (bool(continuation.node_name) and node.kind != "nop")
+        is_retried = last.failure is not None and node.kind != Kind.NOP and not node.traits.has_children
+        starts = is_retried or (bool(continuation.node_name) and node.kind != Kind.NOP)
         unread -= readers.needed(run.plan, spec, node.name, starts=starts)
         passed_on |= readers.passed_on(last, names)
         again = Recomputation(run, run.plan, spec, node.name, names if starts else ())

@@ -7,6 +7,7 @@ from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.node_run_pb2 import Continuation
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Alarm
@@ -68,7 +69,9 @@ def continue_thread(run: Run, thread: ThreadRun, cursor: TraceCursor, *, is_rewi
     cut, is_caught = cursor.cut, cursor.cut.position > thread.current_node_position
     first = None if is_caught else history.record(run, thread, cut.position)
     # Failed code has just run again, but the code before an abandoned step keeps its place in the history.
-    computed_at = recording.next_sequence(run) if first is None or first.plan.kind == "nop" else first.node_run.sequence
+    computed_at = (
+        recording.next_sequence(run) if first is None or first.plan.kind == Kind.NOP else first.node_run.sequence
+    )
     continuation = Continuation(replaces_from=cut.position, computed_at=computed_at, changed=cut.changed)
     _aim(continuation, cursor)
     if not is_rewind and (thread.HasField("failure") or history.last_record(run, thread).plan.node.shielded):
@@ -99,12 +102,12 @@ def carry_over(lasts: Iterable[PastStep], old: Tracer, new: Tracer) -> None:
 
 
 def _may_queue(step: PastStep) -> bool:
-    return step.plan.kind in ("task", "acquire") and step.node_run.status not in TERMINAL
+    return step.plan.traits.has_own_permits and step.node_run.status not in TERMINAL
 
 
 def _place_in_line(step: PastStep) -> tuple[int, int]:
     """Steps ask for their new permits in the order in which they began to wait."""
-    retry_ms = changes.retry_ms(task.task_of(step)) if step.plan.kind == "task" else None
+    retry_ms = changes.retry_ms(task.task_of(step)) if step.plan.kind == Kind.TASK else None
     return retry_ms or step.ms, step.node_run.sequence
 
 
@@ -113,17 +116,13 @@ def _carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
     own = old.cursors[last.thread.number]
     node, entrypoint = new.node(cursor), new.plan.threads[cursor.thread_spec].entrypoint
     # The new code's `except` clauses match by its own class names, so the stored failure gets those.
-    if (
-        node_run.failures
-        and last.plan.kind in ("task", "wait_for_child_wf")
-        and handler_failures.origin_of(last) is None
-    ):
+    if node_run.failures and last.plan.traits.has_result and handler_failures.origin_of(last) is None:
         node_run.failures[-1].classes[:] = outcomes.failure(last, new.plan).classes
     if node_run.HasField("continuation"):
         _aim(node_run.continuation, cursor)
         if node_run.HasField("deadline") and open_steps.awaits_permits(last):
             timeouts.reset(last, next((each.due_ms for each in cursor.alarms), None), None)
-    is_there = cursor.state == AT_STEP or last.plan.kind == node.kind == "nop"
+    is_there = cursor.state == AT_STEP or last.plan.kind == node.kind == Kind.NOP
     adoption.relabel(last.run, node_run, cursor.thread_spec, node.name if is_there else entrypoint)
     if node_run.status not in TERMINAL and cursor.state == AT_STEP and own.alarms != cursor.alarms:
         _set_alarms(last, own.alarms, cursor.alarms)
@@ -132,7 +131,7 @@ def _carry_over(last: PastStep, old: Tracer, new: Tracer) -> None:
     if version.WHOLE_REQUESTS.is_active(last.run.context.txn):
         if cursor.state == AT_STEP and node.kind != last.plan.kind and not outcomes.has_started(last):
             getattr(node_run, node.kind).SetInParent()  # A step that was kept from starting matches any kind of step.
-        if node_run.failures and last.plan.kind == node.kind == "exit" and last.thread.HasField("output"):
+        if node_run.failures and last.plan.kind == node.kind == Kind.EXIT and last.thread.HasField("output"):
             change_step(last, node)  # A handler has failed after the result was stored.
         if failure_holds.is_held(last):
             _change_hold(current_node(last.run, last.thread), cursor, hold_ms)
@@ -151,7 +150,7 @@ def _is_raising_abort(at: At) -> bool:
             return True
         node = step.plan.node
         is_cleanup = abort.is_cleanup(at) if step.is_last else node.shielded or node.HasField("shielded_if")
-        if not is_cleanup and step.plan.kind not in ("nop", "entrypoint"):
+        if not is_cleanup and step.plan.traits.is_step:
             return False
     return len(positions) > _CLEANUP_STEPS_MAX and not abort.is_pending(at.thread)
 
@@ -189,7 +188,7 @@ def _set_alarms(step: PastStep, old: Iterable[TraceCursor.Alarm], new: Iterable[
         timeouts.reset(step, due.get(Alarm.DEADLINE), due.get(Alarm.TIMEOUT))
     if Alarm.END_OF_SLEEP in due:
         sleep.schedule(step, max(due[Alarm.END_OF_SLEEP], 0))
-    if step.plan.kind == "user_task":
+    if step.plan.kind == Kind.USER_TASK:
         old_ms, new_ms = (
             {each.action: each.due_ms for each in side if each.kind == Alarm.REMINDER} for side in (old, new)
         )

@@ -17,6 +17,7 @@ from konik.api.pb.repairs_pb2 import Finding, RepairAction, RepairResult
 from konik.api.pb.retracing_pb2 import KeptRepair, RetracingProgress, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import PendingSwitch, ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow, requests
 from konik.statemachine.engines.python.live import timeouts, transitions
@@ -36,7 +37,7 @@ from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.sessions.host import RunHost
 from konik.statemachine.engines.python.live.steps import child_wf, task
 from konik.statemachine.moves.retrace import installation
-from konik.statemachine.moves.retrace.steps import alignment, losses, matching
+from konik.statemachine.moves.retrace.steps import losses, matching
 from konik.statemachine.moves.retrace.tracing import findings, history, outcomes, passes, readers, workspace
 from konik.statemachine.moves.retrace.tracing.history import PastStep, Untraceable
 from konik.statemachine.moves.retrace.tracing.passes import Pass
@@ -80,7 +81,7 @@ class _Rewinding(Pass):
             self._changed()
         if self._is_past_step and not record.node_run.HasField("abandoned"):
             _add(progress.findings, losses.of(record))
-        if was_past_step and record.thread.number == 0 and record.plan.kind not in ("nop", "entrypoint"):
+        if was_past_step and record.thread.number == 0 and record.plan.traits.is_step:
             _add(progress.findings, self._released_locks(record))
 
     def _released_locks(self, later: PastStep) -> Iterator[Finding]:
@@ -152,7 +153,7 @@ class _Rewinding(Pass):
         )
         if self.own.is_faithful:
             self._find_overwritten(main)
-            if step.kind == "sleep":
+            if step.kind == Kind.SLEEP:
                 self._restart_sleep(main)
         self.earlier.finish()
         self.earlier.session.skip_draws()
@@ -269,11 +270,11 @@ def _target(run: Run, request: RepairAction.Rewind) -> int:
     if _is_inside_batch(found):
         raise _refusal(f"position {found.position} is inside a batch of events; rewind to the batch's first wait")
     # A child workflow takes two records, the start and then the wait, and must be started again.
-    return found.position - (found.plan.kind == "wait_for_child_wf")
+    return found.position - (found.plan.kind == Kind.WAIT_FOR_CHILD_WF)
 
 
 def _is_step(record: PastStep) -> bool:
-    return record.plan.kind not in ("nop", "entrypoint", "exit") and not record.plan.node.compensates
+    return record.plan.traits.does_work and not record.plan.node.compensates
 
 
 def _is_inside_batch(record: PastStep) -> bool:
@@ -323,7 +324,7 @@ def _compensations(rewinding: _Rewinding) -> tuple[int, str]:
 
 def _owes_child(last: PastStep) -> bool:
     """The step of a paused parent stays open after its child has failed, but that child has nothing left to undo."""
-    if last.plan.kind != "wait_for_child_wf" or last.node_run.status in TERMINAL:
+    if last.plan.kind != Kind.WAIT_FOR_CHILD_WF or last.node_run.status in TERMINAL:
         return False
     if not version.SETTLED_CHILDREN.is_active(last.run.context.txn):
         return True
@@ -368,11 +369,11 @@ def _stops_at_once(last: PastStep) -> bool:
     """A task that has started may succeed. The code after it must then run, because it can register a compensation."""
     if last.failure is not None:
         return not last.plan.node.compensates or last.thread.status in TERMINAL
-    if last.plan.kind == "task":
+    if last.plan.kind == Kind.TASK:
         task_run = task.task_of(last).task_run
         # A queued call can simply be withdrawn, but a compensation must still be made.
         return task_run.status in OPEN and task_run.status != TASK_RUNNING and not last.plan.node.compensates
-    return last.plan.kind in alignment.WAITS or (last.plan.kind == "entrypoint" and not abort.is_compensating(last))
+    return last.plan.traits.is_wait or (last.plan.kind == Kind.ENTRYPOINT and not abort.is_compensating(last))
 
 
 def takes_over(at: At) -> bool:

@@ -10,6 +10,7 @@ from konik.api.pb.node_run_pb2 import Switch
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import PendingSwitch
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live.control import interrupts
 from konik.statemachine.engines.python.live.history import pruning
@@ -194,7 +195,7 @@ def lets_handlers_start(at: At) -> bool:
     """Returns whether thread 0 is at its first step after a switch, and must end its turn for queued interrupts."""
     wf_run = at.run.wf_run
     is_first = at.node_run.id.position <= wf_run.switch_position + 2  # A NodeRun with log lines can lie between.
-    return is_first and at.thread.number == 0 and at.plan.kind != "nop" and bool(wf_run.pending_interrupts)
+    return is_first and at.thread.number == 0 and at.plan.kind != Kind.NOP and bool(wf_run.pending_interrupts)
 
 
 def _update_variables(run: Run, old: Plan, draft: DraftHeap) -> None:

@@ -9,6 +9,7 @@ from typing import Final
 from konik.api.pb.enums_pb2 import RUNNING
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.repairs_pb2 import Verdict
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import flow, requests
@@ -29,7 +30,6 @@ from konik.statemachine.runs.node_type import At, current_node
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import milliseconds
 
-_REPLACEABLE: Final = ("sleep", "external_event", "wait_for_condition")
 _OUTDATED: Final = "a value that decides its wait has changed since the round began"
 
 
@@ -91,9 +91,9 @@ def _is_untouched(at: At, branches: Sequence[At]) -> bool:
         group = at.node_run.start_multiple_threads.group
         are_at_first_step = len(branches) == group.count and all(each.node_run.id.position == 1 for each in branches)
         return are_at_first_step and all(_is_undecided(each) and _is_untouched(each, ()) for each in branches)
-    if at.plan.kind == "sleep":
+    if at.plan.kind == Kind.SLEEP:
         return milliseconds(at.node_run.sleep.maturation_time) > at.run.now_ms
-    return at.plan.kind in _REPLACEABLE and (at.plan.kind != "external_event" or waits.is_unanswered(at))
+    return at.plan.traits.is_pure_wait and (at.plan.kind != Kind.EXTERNAL_EVENT or waits.is_unanswered(at))
 
 
 def _require_same_start(at: At, branches: Sequence[At], trial: attempts.Prepared) -> None:

@@ -13,6 +13,8 @@ from google.protobuf.message import Message
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, Node, ThreadSpec, WfSpec
+from konik.api.programs.steps.kinds import Kind, kind_of
+from konik.api.programs.steps.traits import TRAITS
 from konik.statemachine import limits, version
 from konik.statemachine.plan.checks.threads import check_each_event_has_one_use
 from konik.statemachine.plan.definitions import Definitions
@@ -96,14 +98,14 @@ def _require_thread(name: str, spec: WfSpec) -> None:
 
 
 def _check_node(name: str, node: Node, scope: ThreadScope, programs: Programs) -> None:
-    kind = node.WhichOneof("node")
-    if kind in ("start_thread", "wait_for_threads"):
+    kind = kind_of(node)
+    if TRAITS[kind].is_builder_only:
         raise invalid(f"A WfSpec with a module cannot use {kind.upper()}; use a thread group")
     if node.failure_handlers:
         raise invalid("A WfSpec with a module cannot use failure handlers; use failure edges")
-    if node.compensates and kind != "task":
+    if node.compensates and kind != Kind.TASK:
         raise invalid("Only a TASK node can compensate")
-    if kind in ("entrypoint", "nop") and (node.HasField("timeout") or node.HasField("deadline")):
+    if not TRAITS[kind].is_step and (node.HasField("timeout") or node.HasField("deadline")):
         raise invalid("Only a step can have a timeout or a deadline")
     for place in node.places:
         _check_length(place, "A place", limits.PLACE_BYTES_MAX)
@@ -112,9 +114,9 @@ def _check_node(name: str, node: Node, scope: ThreadScope, programs: Programs) -
     _check_language(node, programs.module.definitions.language)
     _check_edges(name, node, scope.thread)
     _check_assignments(node, programs)
-    if kind == "nop":
+    if kind == Kind.NOP:
         _check_program(node, programs)
-    elif kind == "start_multiple_threads":
+    elif kind == Kind.START_MULTIPLE_THREADS:
         _check_group(node, scope.spec)
     else:
         _check_step(node, scope)

@@ -106,7 +106,7 @@ def _check_sink(source: str, edge: Edge, scope: ThreadScope) -> None:
         raise invalid("Self loop not allowed!")
     if edge.sink_node_name not in scope.thread.nodes:
         raise invalid("There is no such node in this thread")
-    if scope.thread.nodes[edge.sink_node_name].WhichOneof("node") == "entrypoint":
+    if scope.thread.nodes[edge.sink_node_name].HasField("entrypoint"):
         raise invalid("No edge may lead to the ENTRYPOINT node")
 
 

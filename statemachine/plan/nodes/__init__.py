@@ -2,25 +2,22 @@
 
 from collections.abc import Mapping
 
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.plan.nodes import child_wf, permits, plain, task, threads, user_task, waits
 from konik.statemachine.plan.scope import NodeRules
 
-RULES: Mapping[str, NodeRules] = {
-    "entrypoint": plain.NOP,
-    "exit": plain.EXIT,
-    "task": task.RULES,
-    "external_event": waits.EXTERNAL_EVENT,
-    "nop": plain.NOP,
-    "sleep": waits.SLEEP,
-    "user_task": user_task.RULES,
-    "throw_event": waits.THROW_EVENT,
-    "run_child_wf": child_wf.RUN,
-    "wait_for_child_wf": child_wf.WAIT,
-    "start_thread": threads.ONE,
-    "start_multiple_threads": threads.MANY,
-    "wait_for_threads": threads.WAIT,
-    "wait_for_condition": waits.CONDITION,
-    "acquire": permits.ACQUIRE,
-    "send_event": waits.SEND_EVENT,
+RULES: Mapping[Kind, NodeRules] = {
+    Kind.ENTRYPOINT: plain.NOP,
+    Kind.EXIT: plain.EXIT,
+    Kind.TASK: task.RULES,
+    Kind.NOP: plain.NOP,
+    Kind.USER_TASK: user_task.RULES,
+    Kind.RUN_CHILD_WF: child_wf.RUN,
+    Kind.WAIT_FOR_CHILD_WF: child_wf.WAIT,
+    Kind.START_THREAD: threads.ONE,
+    Kind.START_MULTIPLE_THREADS: threads.MANY,
+    Kind.WAIT_FOR_THREADS: threads.WAIT,
+    Kind.ACQUIRE: permits.ACQUIRE,
+    **waits.RULES,
 }
-"""The rules by the name of the node's protobuf case."""
+assert RULES.keys() == set(Kind) - {Kind.UNKNOWN}, "each Kind needs its NodeRules"

@@ -2,7 +2,9 @@
 
 from konik.api.pb.enums_pb2 import JSON_OBJ
 from konik.api.pb.expressions_pb2 import VariableAssignment
-from konik.api.pb.wf_spec_pb2 import Node, UserTaskNode
+from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs.steps.fields import ARGUMENT, with_role
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.nodes.task import apply_default_timeout, check_limits
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
@@ -43,11 +45,12 @@ def check(node: Node, scope: ThreadScope) -> None:
         if action.HasField("task"):
             check_limits(action.task.task)
         inference.type_of_assignment(action.delay_seconds, scope)
-    _check_options(task, scope)
+    _check_options(node, scope)
 
 
-def _check_options(task: UserTaskNode, scope: ThreadScope) -> None:
-    options = [task.title, task.shown, task.initial, task.excluded, task.distinct]
+def _check_options(node: Node, scope: ThreadScope) -> None:
+    task = node.user_task
+    options = [getattr(task, field.path) for field in with_role(Kind.USER_TASK, ARGUMENT) if field.keyword]
     for each in task.escalations:
         inference.type_of_assignment(each.delay_seconds, scope)
         options += each.user_id, each.user_group

@@ -3,6 +3,7 @@
 from konik.api.pb.enums_pb2 import INT, STR, TIMESTAMP, VariableType
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.plan.nodes.plain import no_output
 from konik.statemachine.plan.scope import NodeRules, ThreadScope, declared_output
 from konik.statemachine.rejection import invalid
@@ -33,9 +34,6 @@ def _event_def(node: Node, scope: ThreadScope) -> ExternalEventDef:
     return found
 
 
-EXTERNAL_EVENT = NodeRules(_check_event, _event_output)
-
-
 def _check_throw(node: Node, scope: ThreadScope) -> None:
     name = node.throw_event.event_def_id.name
     if not scope.definitions.has_workflow_event_def(name):
@@ -44,18 +42,12 @@ def _check_throw(node: Node, scope: ThreadScope) -> None:
         inference.type_of_assignment(node.throw_event.content, scope)
 
 
-THROW_EVENT = NodeRules(_check_throw, no_output)
-
-
 def _check_send(node: Node, scope: ThreadScope) -> None:
     send = node.send_event
     if scope.definitions.external_event_def(name := send.external_event_def_id.name) is None:
         raise invalid(f"Refers to nonexistent ExternalEventDef {name}")
     if send.WhichOneof("recipient") is None or not send.HasField("content"):
         raise invalid("A SEND_EVENT node needs content, and a correlation_key or a wf_run_id")
-
-
-SEND_EVENT = NodeRules(_check_send, no_output)
 
 
 _LENGTHS: dict[str, tuple[VariableType, ...]] = {
@@ -75,9 +67,6 @@ def _check_sleep(node: Node, scope: ThreadScope) -> None:
         raise invalid(f"Invalid value: variable can't resolve to {names}")
 
 
-SLEEP = NodeRules(_check_sleep, no_output)
-
-
 def _check_condition(node: Node, scope: ThreadScope) -> None:
     kind = node.wait_for_condition.WhichOneof("node_condition")
     if kind is None:
@@ -85,4 +74,10 @@ def _check_condition(node: Node, scope: ThreadScope) -> None:
     inference.check_condition(getattr(node.wait_for_condition, kind), scope)
 
 
-CONDITION = NodeRules(_check_condition, no_output)
+RULES = {
+    Kind.EXTERNAL_EVENT: NodeRules(_check_event, _event_output),
+    Kind.THROW_EVENT: NodeRules(_check_throw, no_output),
+    Kind.SEND_EVENT: NodeRules(_check_send, no_output),
+    Kind.SLEEP: NodeRules(_check_sleep, no_output),
+    Kind.WAIT_FOR_CONDITION: NodeRules(_check_condition, no_output),
+}

@@ -8,6 +8,7 @@ from konik.api.pb.incidents_pb2 import Step
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.step_times_pb2 import RunVisits, StepTime
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.queries.shared.pagination import Pair
@@ -105,7 +106,7 @@ class VisitReader:
         step = steps.describe(self._reader, blank)
         named = StepTime(wf_spec_id=spec, thread_spec_name=thread, node_name=name, step=step)
         source = plan.threads[thread].nodes.get(node.wait_for_child_wf.child_wf_run_source_node)
-        continues = self._node(node_run, source.name).step if source and source.kind == "run_child_wf" else None
+        continues = self._node(node_run, source.name).step if source and source.kind == Kind.RUN_CHILD_WF else None
         return self._nodes.setdefault(key, _GraphNode(named.SerializeToString(), step.kind == Step.CODE, continues))
 
 

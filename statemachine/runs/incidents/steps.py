@@ -9,11 +9,12 @@ from konik.api.pb.incidents_pb2 import Step
 from konik.api.pb.node_run_pb2 import Failure, FailureHold, NodeRun, WaitForThreadsRun
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
+from konik.api.programs.steps import fields
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.limits.names import TECHNICAL_FAILURES
 from konik.statemachine.plan.compiled import ThreadPlan
-from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.tasks import history
 from konik.statemachine.runs.tasks.task_runs import OPEN, RETRIED
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
@@ -28,22 +29,6 @@ from konik.statemachine.storage.tables import (
     task_run_key,
     wf_spec_key,
 )
-
-_KINDS: Final = {
-    "task": Step.TASK,
-    "external_event": Step.EVENT,
-    "user_task": Step.FORM,
-    "sleep": Step.SLEEP,
-    "wait_for_condition": Step.CONDITION,
-    "run_child_wf": Step.CHILD_WORKFLOW,
-    "wait_for_child_wf": Step.CHILD_WORKFLOW,
-    "start_thread": Step.BRANCHES,
-    "start_multiple_threads": Step.BRANCHES,
-    "wait_for_threads": Step.BRANCHES,
-    "throw_event": Step.PUBLISH,
-    "acquire": Step.LIMIT,
-    "send_event": Step.SEND,
-}
 
 _LABELS: Final = {
     Step.CODE: "workflow code",
@@ -257,26 +242,18 @@ def describe(reader: Reader, node_run: NodeRun) -> Step:
     """Returns the step that a NodeRun visits. The place of failed code is that of its `raise`."""
     thread = _thread_plan(reader, node_run)
     planned = thread.nodes[node_run.node_name]
-    step, node = Step(kind=_KINDS.get(planned.kind, Step.CODE), place=next(iter(planned.places), "")), planned.node
+    step, node = Step(kind=planned.traits.shown_as, place=next(iter(planned.places), "")), planned.node
     match planned.kind:
-        case "task":
+        case Kind.TASK:
             task_run = None if node.task.HasField("task_def_id") else task_run_of(reader, node_run)
             step.name = (task_run or node.task).task_def_id.name
-        case "external_event":
-            step.name = node.external_event.external_event_def_id.name
-        case "user_task":
-            step.name = node.user_task.user_task_def_name
-        case "throw_event":
-            step.name = node.throw_event.event_def_id.name
-        case "acquire" | "send_event":
-            step.name = label(node).name
-        case "entrypoint" if node_run.HasField("continuation") and node_run.continuation.awaits_permits:
+        case Kind.ENTRYPOINT if node_run.HasField("continuation") and node_run.continuation.awaits_permits:
             step.kind = Step.LIMIT
-        case "run_child_wf":
-            step.name = node.run_child_wf.wf_spec_name
-        case "wait_for_child_wf":
+        case Kind.WAIT_FOR_CHILD_WF:
             source = thread.nodes.get(node.wait_for_child_wf.child_wf_run_source_node)
             step.name = "" if source is None else source.node.run_child_wf.wf_spec_name
+        case _:
+            step.name = fields.subject(node)
     if step.kind == Step.CODE and node_run.failures and node_run.failures[-1].place:
         step.place = node_run.failures[-1].place
     return labelled(step)

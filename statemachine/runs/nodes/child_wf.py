@@ -8,6 +8,7 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
 from konik.statemachine.definitions import child_key
 from konik.statemachine.limits.names import is_name
@@ -141,7 +142,7 @@ def _output(at: At) -> VariableValue | None:
     return at.work.output if at.work.HasField("output") else None
 
 
-register(NodeType("run_child_wf", arrive=start_child, output=_child_id))
+register(NodeType(Kind.RUN_CHILD_WF, arrive=start_child, output=_child_id))
 WAIT_FOR_CHILD_WF_NODE: Final = register(
-    NodeType("wait_for_child_wf", arrive=_wait, proceed=_has_ended, output=_output)
+    NodeType(Kind.WAIT_FOR_CHILD_WF, arrive=_wait, proceed=_has_ended, output=_output)
 )

@@ -7,6 +7,7 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.runs import node_type, wf_runs
@@ -67,7 +68,7 @@ def _ended(at: At) -> None:
     correlation.stop_waiting(at.run.context, at.node_run)
 
 
-@node_type.on_timer("event_timeout", "external_event")
+@node_type.on_timer("event_timeout", Kind.EXTERNAL_EVENT)
 def _on_timeout(context: Context, node_run: NodeRun) -> bool:
     run = wf_runs.require(context, node_run.id.wf_run_id)
     if wf_runs.is_suspended(context, run.wf_run.id) and external_events.claimable(context, run.prefix, node_run):
@@ -81,5 +82,5 @@ def _on_timeout(context: Context, node_run: NodeRun) -> bool:
 
 
 EXTERNAL_EVENT_NODE: Final = register(
-    NodeType("external_event", arrive=_arrive, proceed=_proceed, output=_output, ended=_ended)
+    NodeType(Kind.EXTERNAL_EVENT, arrive=_arrive, proceed=_proceed, output=_output, ended=_ended)
 )

@@ -6,6 +6,7 @@ from typing import Final
 from konik.api.pb.enums_pb2 import INT
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
 from konik.statemachine.context import Context
 from konik.statemachine.runs import node_type
@@ -73,11 +74,11 @@ def _proceed(at: At) -> bool:
     return False
 
 
-@node_type.on_timer("sleep", "sleep")
+@node_type.on_timer("sleep", Kind.SLEEP)
 def _on_timer(context: Context, node_run: NodeRun) -> bool:
     """Ignores an outdated timer. Each change of the wake-up time starts a new timer and leaves the old one running."""
     node_run.sleep.matured = context.now_ms >= milliseconds(node_run.sleep.maturation_time)
     return node_run.sleep.matured
 
 
-SLEEP_NODE: Final = register(NodeType("sleep", arrive=_arrive, proceed=_proceed))
+SLEEP_NODE: Final = register(NodeType(Kind.SLEEP, arrive=_arrive, proceed=_proceed))

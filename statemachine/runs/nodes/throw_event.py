@@ -4,6 +4,7 @@ from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.variables import Scope
@@ -51,4 +52,4 @@ def _next_number(at: At) -> int:
     return number
 
 
-THROW_EVENT_NODE: Final = register(NodeType("throw_event", arrive=_arrive))
+THROW_EVENT_NODE: Final = register(NodeType(Kind.THROW_EVENT, arrive=_arrive))

@@ -5,6 +5,7 @@ from typing import Any, Final
 from konik.api.pb.expressions_pb2 import UTActionTrigger
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.runs import escalations, form_options, four_eyes, user_tasks
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, NodeType, register
@@ -38,7 +39,7 @@ def _arrive(at: At) -> None:
     task.user_task_def_id.version = node.user_task_def_version
     set_timestamp(task.scheduled_time, at.run.now_ms)
     form_options.fill(at, task)
-    _require_allowed(at, task, user_id)
+    four_eyes.of(context, task).check_user(user_id, form_options.invalid_option)
     escalations.plan(at, task)
     user_tasks.hand_over(at, task, user_id, user_group)
     user_tasks.escalate(at, task)
@@ -59,18 +60,11 @@ def change(at: At) -> None:
     assignee = task.user_id, task.user_group
     user_tasks.correct_assignee(at.run.context, task, *_arguments(at)[:2])
     if is_reassigned := assignee != (task.user_id, task.user_group):
-        _require_allowed(at, task, task.user_id)
+        four_eyes.of(at.run.context, task).check_user(task.user_id, form_options.invalid_option)
     user_tasks.change_reminders(at, task, is_reassigned=is_reassigned)
     escalations.plan(at, task)
     if user_tasks.escalate(at, task) or is_reassigned:
         user_tasks.notify(at, task)
-
-
-def _require_allowed(at: At, task: UserTaskRun, user_id: str | None) -> None:
-    """The run would wait for a person who cannot answer. The message has no name, because that may be masked."""
-    if user_id and four_eyes.refusal(at.run.context, task, [user_id]):
-        name = task.user_task_def_id.name
-        raise form_options.invalid_option(f"exclude or distinct keeps the user of the form {name} from answering it")
 
 
 def _evaluated(at: At) -> list[str | None]:
@@ -123,5 +117,5 @@ def _stop(at: At) -> bool:
 
 
 USER_TASK_NODE: Final = register(
-    NodeType("user_task", arrive=_arrive, proceed=_proceed, output=_results, can_halt=_stop)
+    NodeType(Kind.USER_TASK, arrive=_arrive, proceed=_proceed, output=_results, can_halt=_stop)
 )

@@ -7,7 +7,7 @@ from google.protobuf.message import Message
 from konik.statemachine.commands import switch_plans
 from konik.statemachine.entry import ClientId, Result
 from konik.statemachine.partitions import surveys
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routes, routing
 from konik.testing.engine import Refused
@@ -54,6 +54,6 @@ def _store_plans(cluster: Partitioned, survey: Any) -> None:
 
 
 def _send(partition: Cluster, method: str, request: Message, client_id: ClientId | None) -> Result:
-    if METHODS[method].kind is Kind.QUERY:
+    if METHODS[method].kind is MethodKind.QUERY:
         return partition.machine.query(method, *CALLER, request.SerializeToString())
     return partition.answer(method, request, client_id)

@@ -14,7 +14,7 @@ from konik.cluster.replica.frontend import Call
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.queries.merging.merges import MERGES
 from konik.statemachine.queries.shared import pagination
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routes
 from konik.statemachine.topology.routing import Routing
@@ -67,7 +67,7 @@ async def silence():
 
 
 def test_exactly_the_queries_that_are_routed_to_all_partitions_have_a_merge():
-    queries = (method for method in METHODS.values() if method.kind is Kind.QUERY)
+    queries = (method for method in METHODS.values() if method.kind is MethodKind.QUERY)
     routed = {each.name for each in queries if routes.route(each.name, "t", "p", None, each.request()) == routes.ALL}
     assert routed == set(MERGES)
 

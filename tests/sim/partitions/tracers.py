@@ -19,7 +19,7 @@ from konik.api.pb.ids_pb2 import ExternalEventDefId, ExternalEventId, WfRunId
 from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import outbox
-from konik.statemachine.registry import METHODS, Kind, Method
+from konik.statemachine.registry import METHODS, Method, MethodKind
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFERRED, EXTERNAL_EVENTS, external_event_key
 from konik.statemachine.storage.transaction import View
@@ -91,7 +91,7 @@ def in_transit(state: View) -> list[str]:
     return [ExternalEvent.FromString(message.request).id.guid for message in waiting if message.kind == _KIND]
 
 
-_METHOD: Final = {SEND: Method(SEND, Kind.INTERNAL, ExternalEvent, None, lambda tracer: tracer, _send)}
+_METHOD: Final = {SEND: Method(SEND, MethodKind.INTERNAL, ExternalEvent, None, lambda tracer: tracer, _send)}
 RELEASE: Final = THIS._replace(methods=ChainMap(_METHOD, METHODS))
 
 

@@ -8,7 +8,7 @@ from google.protobuf.message import Message
 
 import konik.statemachine.machine  # noqa: F401  registers the methods
 from konik.statemachine.context import Context, Plans
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Rejection
 from konik.testing.engine import MemoryView
 
@@ -66,7 +66,7 @@ class Commands:
         return refused.value
 
 
-_BY_REQUEST = {method.request: method.run for method in METHODS.values() if method.kind is Kind.COMMAND}
+_BY_REQUEST = {method.request: method.run for method in METHODS.values() if method.kind is MethodKind.COMMAND}
 
 
 @pytest.fixture(scope="session")

@@ -4,7 +4,7 @@ import pytest
 
 import konik.statemachine.machine  # noqa: F401  registers the methods
 from konik.api.pb.security_pb2 import ACLAction, ACLResource
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 
 READERS = {
     "ACL_USER_TASK": "GetUserTaskDef GetLatestUserTaskDef SearchUserTaskDef GetUserTaskRun ListUserTaskRuns "
@@ -62,7 +62,9 @@ PAIRS = {
 } | {"Whoami": None, "GetCaller": None, "ListSchemas": None, "GetServerVersion": None, "GetMachineVersion": None}
 
 
-@pytest.mark.parametrize("name", sorted(name for name, method in METHODS.items() if method.kind is not Kind.INTERNAL))
+@pytest.mark.parametrize(
+    "name", sorted(name for name, method in METHODS.items() if method.kind is not MethodKind.INTERNAL)
+)
 def test_each_method_needs_the_permission_that_it_is_known_for(name: str) -> None:
     needed = METHODS[name].permission
     shown = None if needed is None else (ACLResource.Name(needed[0]), ACLAction.Name(needed[1]))
@@ -70,4 +72,4 @@ def test_each_method_needs_the_permission_that_it_is_known_for(name: str) -> Non
 
 
 def test_only_methods_of_nodes_themselves_are_internal() -> None:
-    assert all(name.startswith("konik.") == (method.kind is Kind.INTERNAL) for name, method in METHODS.items())
+    assert all(name.startswith("konik.") == (method.kind is MethodKind.INTERNAL) for name, method in METHODS.items())

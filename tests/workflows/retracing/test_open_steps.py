@@ -10,6 +10,8 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import AssignUserTaskRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs.steps.fields import FIELDS
+from konik.api.programs.steps.kinds import Kind
 from konik.sdk import Limit, ask, interrupt, parallel, sleep, task, timeout, workflow
 from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import requests
@@ -435,14 +437,16 @@ def test_the_report_says_how_a_group_differs():
 
 
 def test_an_option_that_no_rule_knows_keeps_the_run_where_it_is(monkeypatch):
-    monkeypatch.setattr(open_steps, "RECONCILED", open_steps.RECONCILED - {"queue"})
+    rows = [row._replace(is_reconciled=row.path != "queue") for row in FIELDS[Kind.TASK]]
+    monkeypatch.setitem(FIELDS, Kind.TASK, rows)
     report = Unserved(charging(1)).move(charging(1, queue="other"))
     assert report.moved == 0 and "with another `queue`" in findings(report)[0]
 
 
 def test_the_reconciled_fields_exist():
-    messages = [Node.DESCRIPTOR, *(each.message_type for each in Node.DESCRIPTOR.oneofs_by_name["node"].fields)]
-    assert open_steps.RECONCILED <= {name for each in messages for name in each.fields_by_name}
+    cases = Node.DESCRIPTOR.oneofs_by_name["node"].fields
+    names = {(case.name, name) for case in cases for name in case.message_type.fields_by_name}
+    assert {(kind, row.path.partition(".")[0]) for kind, rows in FIELDS.items() for row in rows} == names
 
 
 def test_a_step_starts_from_its_whole_request_as_it_does_from_the_plan(monkeypatch):

@@ -9,7 +9,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb import forms_pb2, limits_pb2, overview_pb2, runs_pb2, schedule_control_pb2, service_pb2
 from konik.api.pb.ids_pb2 import CheckpointId, InactiveThreadRunId, WfRunId
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.values.walk import walk
 from konik.testing.engine import Engine
@@ -29,7 +29,7 @@ def answers(engine: Engine, run: WfRunId) -> Iterator[tuple[str, Message | str]]
     """Yields the name and the answer, or the refusal, of each query that can be built from the earlier answers."""
     types, asked = _answer_types(), set()
     seen = defaultdict(dict, {"WfRunId": {run.SerializeToString(): run}})
-    queries = [each for each in METHODS.values() if each.kind is Kind.QUERY and each.name in types]
+    queries = [each for each in METHODS.values() if each.kind is MethodKind.QUERY and each.name in types]
     size = -1
     while size != (size := len(asked)):
         for method in queries:

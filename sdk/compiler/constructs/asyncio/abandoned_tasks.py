@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from itertools import pairwise, takewhile
 
 from konik.api.programs import tree, walker
+from konik.api.programs.steps.traits import traits_of
 from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.constructs.asyncio.awaitables import TaskSite
@@ -28,7 +29,6 @@ _ABANDONED = (
     "this task was still running when its function, timeout or round of the loop ended, and the workflow cannot "
     f"continue without it. {_ADVICE}"
 )
-_PASSIVE = ("wait_for_condition", "start_multiple_threads", "exit")
 
 Path = tuple[Statement, ...]
 """A statement, after the statements and groups around it."""
@@ -101,7 +101,7 @@ def _can_raise(statement: Statement, scope: TaskScope) -> bool:
     if not isinstance(statement, ir.Step):
         return False
     is_await = any(statement is each.step for site in scope.sites for each in site.waits)
-    return is_await or statement.node.WhichOneof("node") not in _PASSIVE
+    return is_await or not traits_of(statement.node).awaits_own_run
 
 
 def paths_in(block: Block, to: Translator, outer: Path = ()) -> Iterator[Path]:

@@ -10,6 +10,8 @@ from typing import Any, Final, TypeGuard, TypeVar, get_args
 from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, UserTaskNode
 from konik.api.programs import tree
+from konik.api.programs.steps.fields import FIELDS
+from konik.api.programs.steps.kinds import Kind
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, bind_for_step, for_step
 from konik.sdk.compiler.constructs.steps import shown_values, tasks, waits
@@ -25,10 +27,6 @@ from konik.sdk.values.records import is_record
 
 T = TypeVar("T")
 
-_OPTIONS: Final = dict(
-    title="title", shown="show", initial="initial", excluded="exclude", distinct="distinct", escalations="escalate"
-)
-"""By their fields in the node."""
 
 _COLLECTIONS: Final = (list, tuple, set, frozenset, dict)
 
@@ -86,9 +84,12 @@ def answer(node: ast.Call, to: Translator) -> Operand:
 
 def needs(task: UserTaskNode) -> dict[str, int]:
     """Returns the node's part of `Compiled.needs`. An older cluster would drop these options, and with them a rule."""
-    used = [_OPTIONS[field.name] for field, _ in task.ListFields() if field.name in _OPTIONS]
-    used += ["notify" for each in task.actions if each.is_notification]
-    return {f"ask({name}=…)": FORM_OPTIONS for name in used}
+    options = {field.path: field for field in FIELDS[Kind.USER_TASK] if field.keyword}
+    used = (options[field.name] for field, _ in task.ListFields() if field.name in options)
+    needed = {f"ask({option.keyword}=…)": option.since for option in used}
+    if any(action.is_notification for action in task.actions):
+        needed["ask(notify=…)"] = FORM_OPTIONS
+    return needed
 
 
 def _string(step: ir.Step, field: VariableAssignment, given: Operand, name: str, node: ast.AST, to: Translator) -> None:

@@ -4,6 +4,7 @@ from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import FailureDef
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.runs import delays, variable_waiters
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, NodeType, register
@@ -12,8 +13,8 @@ from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition, evaluate
 
-register(NodeType("entrypoint", proceed=lambda at: not delays.holds(at.run)))
-register(NodeType("nop"))
+register(NodeType(Kind.ENTRYPOINT, proceed=lambda at: not delays.holds(at.run)))
+register(NodeType(Kind.NOP))
 
 
 # EXIT does not wait for a child that is HALTED for one of these reasons, because it will not resume by itself.
@@ -61,7 +62,7 @@ def _return(at: At) -> None:
         raise NodeFailure("VAR_ERROR", f"the return value could not be evaluated: {error}") from error
 
 
-register(NodeType("exit", proceed=_may_exit))
+register(NodeType(Kind.EXIT, proceed=_may_exit))
 
 
 # WAIT_FOR_CONDITION: waits until a condition holds.
@@ -78,4 +79,4 @@ def _condition_holds(at: At) -> bool:
     return False
 
 
-register(NodeType("wait_for_condition", proceed=_condition_holds))
+register(NodeType(Kind.WAIT_FOR_CONDITION, proceed=_condition_holds))

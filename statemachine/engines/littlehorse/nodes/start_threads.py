@@ -4,6 +4,7 @@ from collections.abc import Mapping
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.engines.littlehorse import threads
 from konik.statemachine.limits.names import INPUT
 from konik.statemachine.runs import variables
@@ -54,5 +55,5 @@ def _numbers(at: At) -> VariableValue:
     return json_text.to_value(list(at.node_run.start_multiple_threads.child_thread_ids))
 
 
-register(NodeType("start_thread", arrive=_start_one, output=_number))
-register(NodeType("start_multiple_threads", arrive=_start_one_for_each, output=_numbers))
+register(NodeType(Kind.START_THREAD, arrive=_start_one, output=_number))
+register(NodeType(Kind.START_MULTIPLE_THREADS, arrive=_start_one_for_each, output=_numbers))

@@ -11,6 +11,7 @@ from konik.api.pb.enums_pb2 import (
 )
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.tasks import creation
@@ -73,4 +74,4 @@ def _can_halt(at: At) -> bool:
     return _task_run(at).status not in OPEN
 
 
-register(NodeType("task", arrive=_arrive, proceed=_proceed, output=_output, can_halt=_can_halt, always_waits=True))
+register(NodeType(Kind.TASK, arrive=_arrive, proceed=_proceed, output=_output, can_halt=_can_halt, always_waits=True))

@@ -6,6 +6,7 @@ from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION, INT
 from konik.api.pb.node_run_pb2 import WaitForThreadsRun
 from konik.api.pb.wf_run_pb2 import FAILURE_HANDLER, HaltedByParentNodeHaltReason, ThreadHaltReason, ThreadRun
 from konik.api.pb.wf_spec_pb2 import WAIT_FOR_ALL, WAIT_FOR_ANY, WAIT_FOR_FIRST, WaitForThreadsStrategy
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.engines.littlehorse import halts, threads
 from konik.statemachine.engines.littlehorse.failure_handlers import handler_for
 from konik.statemachine.runs import variables
@@ -186,4 +187,4 @@ def _ended(at: At) -> None:
     at.run.save_node_run(at.node_run)
 
 
-register(NodeType("wait_for_threads", arrive=_arrive, proceed=_proceed, ended=_ended))
+register(NodeType(Kind.WAIT_FOR_THREADS, arrive=_arrive, proceed=_proceed, ended=_ended))

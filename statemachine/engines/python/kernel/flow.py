@@ -12,6 +12,7 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import Failure, LogLine, NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import FailureEdge
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.runs.failures import NodeFailed
@@ -39,7 +40,7 @@ def advance(
     Returns the node at which they have stopped, its failure if it has failed, and the first node that has logged.
     """
     logger = None
-    while node.kind == "nop" and (may_run is None or may_run(node.name)):
+    while node.kind == Kind.NOP and (may_run is None or may_run(node.name)):
         try:
             following = nodes[programs.run(node, keeps_compensations)]
         except NodeFailed as error:
@@ -52,7 +53,7 @@ def advance(
 
 def after_skip(nodes: Mapping[str, NodePlan], step: NodePlan) -> NodePlan:
     """Returns the step whose edge the thread takes. A child workflow that did not start is not waited for."""
-    return nodes[step.edges[0].sink] if step.kind == "run_child_wf" and not step.node.run_child_wf.detached else step
+    return nodes[step.edges[0].sink] if step.kind == Kind.RUN_CHILD_WF and not step.node.run_child_wf.detached else step
 
 
 def matching(edges: Iterable[FailureEdge], failure: Failure) -> list[FailureEdge]:
@@ -70,7 +71,7 @@ def edges_for_late_undo(plan: Plan, node: NodePlan) -> list[FailureEdge]:
 
     The program that raises after the last compensation has no edges of its own.
     """
-    is_last = node.kind == "nop" and not node.node.failure_edges
+    is_last = node.kind == Kind.NOP and not node.node.failure_edges
     return plan.programs.clauses[plan.entrypoint.name].unwinding if is_last and plan.entrypoint.interrupts else []
 
 
@@ -103,7 +104,7 @@ def clause_for(clauses: Clauses, step: NodePlan, failure: Failure, *, is_cleanup
     the next step, or at the end of the `try` body if that comes first. A `try` inside clean-up does not get it.
     Neither does one that `undo` follows before the next step, because the clause would skip that registration.
     """
-    undos = [] if step.kind == "user_task" else list(filter(clauses.registers_undo, clauses.following(step.name)))
+    undos = [] if step.kind == Kind.USER_TASK else list(filter(clauses.registers_undo, clauses.following(step.name)))
     of_batch = 1 if gives_way(step) else 0  # Its innermost clause is not the user's.
     for edge in matching(clauses.around(step.name)[of_batch:], failure):
         if not is_cleanup or edge.sink_node_name in clauses.outside_cleanup:

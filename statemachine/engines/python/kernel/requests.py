@@ -10,6 +10,8 @@ whatever its retries, limits or queue would have been.
 from copy import deepcopy
 from dataclasses import replace
 from hashlib import blake2b
+from itertools import chain, groupby
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
@@ -17,8 +19,10 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs.steps import fields
+from konik.api.programs.steps.fields import ANNOTATION, ARGUMENT, FLOW, SHAPE, TIME
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.engines.python.kernel.flow import Interpreter
-from konik.statemachine.plan.annotations import ANNOTATIONS
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs.failures import NodeFailed, of_arguments
 from konik.statemachine.storage.encoding import milliseconds
@@ -27,8 +31,16 @@ from konik.statemachine.values.walk import walk
 
 Alarm: Final = TraceCursor.Alarm
 
-_PLACE_IN_CODE: Final = ("outgoing_edges", "failure_edges", *ANNOTATIONS)
+_PLACE_IN_CODE: Final = [field.path for field in fields.COMMON if field.role in (FLOW, ANNOTATION)]
 _EVALUATED_LATER: Final = ("shielded_if", "wait_for_condition.", "user_task.actions", "exit.")
+_CONVERTED: Final = (
+    "timeout deadline actions escalations raw_seconds timestamp iso_date detached passed defaulted group.branches "
+    "group.count group.limit group.first group.counts group.is_task_group"
+)
+"""The times and shapes that `of` adds to a request, each in its own way."""
+assert _CONVERTED.split() == [
+    field.path for field in chain(fields.COMMON, *fields.FIELDS.values()) if field.role in (TIME, SHAPE)
+], "a field with the role TIME or SHAPE needs code in `_add_work`"
 
 
 class Request(NamedTuple):
@@ -102,48 +114,31 @@ def _add_limit(
 
 def given(step: NodePlan) -> list[VariableAssignment]:
     """Returns the expressions of the first `Request.arguments`."""
-    node = step.node
-    match step.kind:
-        case "task":
-            return _call(node.task)
-        case "external_event":
-            return [node.external_event.correlation_key]
-        case "acquire":
-            return [each.key for each in node.acquire.permits]
-        case "throw_event":
-            return [node.throw_event.content]
-        case "send_event":
-            return [node.send_event.correlation_key, node.send_event.wf_run_id, node.send_event.content]
-        case "user_task":
-            form = node.user_task
-            options = [form.title, form.shown, form.initial, form.excluded, form.distinct]
-            # Without any option, the list must be that of version 5, which stores digests of it.
-            has_options = any(each.WhichOneof("source") for each in options)
-            return [form.user_id, form.user_group, form.notes, *(options if has_options else ())]
-        case "exit":
-            return [node.exit.return_content, *(each for _, each in sorted(node.exit.restart.inputs.items()))]
-        case "run_child_wf":
-            child = node.run_child_wf
-            return [*(each for _, each in sorted(child.inputs.items())), child.wf_spec_var, child.child_id]
-    return []
+    by_version = groupby(fields.with_role(step.kind, ARGUMENT), attrgetter("since"))
+    groups = [[each for field in rows for each in fields.values(step.node, field)] for _, rows in by_version]
+    # Stored digests cover this list, so a later version's arguments appear only if the step uses one of them.
+    while len(groups) > 1 and not any(each.WhichOneof("source") for each in groups[-1]):
+        groups.pop()
+    callee = [step.node.task.dynamic_task] if step.node.task.HasField("dynamic_task") else []
+    return [*callee, *chain.from_iterable(groups)]
 
 
 def _add_work(request: Request, plan: NodePlan, programs: Interpreter, ms: int) -> None:
     node, arguments = plan.node, request.arguments
     arguments += [value(each, programs) for each in given(plan)]
     match plan.kind:
-        case "run_child_wf":
+        case Kind.RUN_CHILD_WF:
             child = node.run_child_wf
             arguments.append(ChildStart(sorted(child.inputs), {*child.passed}, {*child.defaulted}, child.detached))
-        case "start_multiple_threads":
+        case Kind.START_MULTIPLE_THREADS:
             group = node.start_multiple_threads.group
             counts = [value(each, programs).int for each in group.counts]
             count = sum(counts) if counts else len(group.branches) or value(group.count, programs).int
             shape = group.first, group.is_task_group, counts
             arguments += [count, shape, min(value(group.limit, programs).int or count, count)]
-        case "sleep":
+        case Kind.SLEEP:
             _add_sleep(request, node, programs, ms)
-        case "user_task":
+        case Kind.USER_TASK:
             _add_form(request, node, programs, ms)
 
 

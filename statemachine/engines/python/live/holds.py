@@ -3,6 +3,7 @@
 Every arrival still wakes a held thread. The thread only records when its step was over, and passes an abort on.
 """
 
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.history import node_runs
@@ -24,10 +25,10 @@ def on_held(at: At) -> None:
 
 def pass_abort_on(at: At) -> None:
     """Aborts the branches or the child workflow of a step that handlers hold. A handler does not hold a child."""
-    if at.plan.kind == "nop":  # The thread stands at a program that has failed.
+    if at.plan.kind == Kind.NOP:  # The thread stands at a program that has failed.
         return
     step, node_run = STEPS[at.plan.kind], at.node_run
-    if not step.has_children or not abort.is_pending(at.thread) or (pending := abort.due_at(at)) is None:
+    if not at.plan.traits.has_children or not abort.is_pending(at.thread) or (pending := abort.due_at(at)) is None:
         return
     if version.ABORTED_HANDLERS.is_active(at.run.context.txn) and not node_run.failures and not _has_outcome(at):
         if not node_run.HasField("cancellation"):
@@ -42,8 +43,8 @@ def may_move(at: At) -> bool:
     An abort goes before all turns, because the threads that it stops must not take an event first. A condition that a
     handler has made true goes before its own timeout, which is later than the handler's turn.
     """
-    is_urgent = abort.due_at(at) is not None or (at.plan.kind == "wait_for_condition" and _beats_timeout(at))
-    is_racing = at.plan.kind == "external_event" or races.takes_turn(at) or races.overdue_limit_ms(at)
+    is_urgent = abort.due_at(at) is not None or (at.plan.kind == Kind.WAIT_FOR_CONDITION and _beats_timeout(at))
+    is_racing = at.plan.kind == Kind.EXTERNAL_EVENT or races.takes_turn(at) or races.overdue_limit_ms(at)
     if not is_urgent and is_racing and races.is_undecided(at):
         turns.record(at, at.node_run.turn)
         offers.hold(at.run, at.node_run)
@@ -62,15 +63,15 @@ def _beats_timeout(at: At) -> bool:
 def _turn_if_over(at: At) -> bytes:
     """Returns no bytes while the step is waiting. A timer's turn is its due time, even if the thread is woken later."""
     node_run = at.node_run
-    if node_run.failures or at.plan.kind == "entrypoint":
+    if node_run.failures or at.plan.kind == Kind.ENTRYPOINT:
         return b""
     step, is_cancelled = STEPS[at.plan.kind], node_run.HasField("cancellation")
-    if at.plan.kind == "external_event":
+    if at.plan.kind == Kind.EXTERNAL_EVENT:
         if (found := waits.next_event(at)) is not None:
             return found.arrival
         if not is_cancelled:
             return b""
-    elif not _has_outcome(at) and not (is_cancelled and (step.has_children or step.cancel(at))):
+    elif not _has_outcome(at) and not (is_cancelled and (at.plan.traits.has_children or step.cancel(at))):
         return b""
     times = [at.run.now_ms]
     if node_run.HasField("sleep"):
@@ -96,7 +97,7 @@ def precedes_turns(at: At) -> bool:
     The thread goes first when the handler ends. Waking it earlier would put it at the end of the line, or pass the
     abort on before that.
     """
-    if version.ORDERED_TURNS.is_in(at.run.wf_run.machine_version) or at.node_run.turn or at.plan.kind == "nop":
+    if version.ORDERED_TURNS.is_in(at.run.wf_run.machine_version) or at.node_run.turn or at.plan.kind == Kind.NOP:
         return False
     is_held = wakeups.contains(at.run, wakeups.INTERRUPTED, at.thread.number)
     return is_held and (abort.is_pending(at.thread) or bool(_turn_if_over(at)))

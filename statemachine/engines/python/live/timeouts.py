@@ -5,6 +5,7 @@ from operator import attrgetter
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import Failure
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.control import abort, deadline
@@ -43,7 +44,7 @@ def start(at: At) -> None:
 
 def _needs_no_timer(at: At) -> bool:
     """An overdue race must first start its branches. An overdue wait for an event needs the timer, to hear its key."""
-    return races.overdue_limit_ms(at) is not None and at.plan.kind != "external_event"
+    return races.overdue_limit_ms(at) is not None and at.plan.kind != Kind.EXTERNAL_EVENT
 
 
 def on_waiting(at: At) -> None:
@@ -80,11 +81,10 @@ def cancel(at: At, failure: Failure) -> None:
         return
     at.node_run.cancellation.CopyFrom(failure)
     at.run.save_node_run(at.node_run)
-    step = STEPS[at.plan.kind]
-    if step.has_children:
+    if at.plan.traits.has_children:
         deadline.watch(at.run)  # They may survive this cancellation, and the node has no further timer.
     else:
-        step.cancel(at)
+        STEPS[at.plan.kind].cancel(at)
     wakeups.wake(at.run, at.thread.number)
 
 
@@ -113,7 +113,7 @@ def _expire(at: At) -> None:
 def _timeout(at: At) -> Failure:
     """A key keeps no record of an expired event, so only the times tell whether the run can have missed one."""
     context, failure = at.run.context, failures.not_in_time(at.plan.node)
-    if at.plan.kind == "external_event" and version.EXPLAINED_EXPIRY.is_active(context.txn):
+    if at.plan.kind == Kind.EXTERNAL_EVENT and version.EXPLAINED_EXPIRY.is_active(context.txn):
         config = external_events.config_of(context, at.plan.node.external_event.external_event_def_id.name)
         if 0 < config.ttl_seconds <= at.node_run.arrival_time.seconds - at.run.wf_run.start_time.seconds:
             failure.message = failure.text = f"{failure.text}, or expired before the run reached this wait"

@@ -7,6 +7,7 @@ from typing import Final
 from konik.api.pb.node_run_pb2 import Continuation, Failure, Switch
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import timeouts
@@ -42,11 +43,11 @@ def leave(at: At, output: VariableValue | None) -> None:
             fail(at, failure)
             return
         clause = _clause_for_pending(at)
-    if at.plan.kind == "wait_for_child_wf":
+    if at.plan.kind == Kind.WAIT_FOR_CHILD_WF:
         batches.on_child_result(at)
-    waited_ms = _time_before_switch(at) if at.plan.kind == "entrypoint" else 0
+    waited_ms = _time_before_switch(at) if at.plan.kind == Kind.ENTRYPOINT else 0
     continue_at(at.run, at.thread, at.plan.edges[0].sink, output, None, clause, waited_ms)
-    if at.plan.kind == "external_event":
+    if at.plan.kind == Kind.EXTERNAL_EVENT:
         batches.on_left(at)
 
 
@@ -99,7 +100,7 @@ def is_between_steps(at: At) -> bool:
     They would see half of the code's writes. After many such stops in a row, the code is taken for an endless loop.
     """
     run, thread, node_run = at.run, at.thread, at.node_run
-    if at.plan.kind != "nop" or not node_run.failures or node_run.turn or run.wf_run.HasField("rewind"):
+    if at.plan.kind != Kind.NOP or not node_run.failures or node_run.turn or run.wf_run.HasField("rewind"):
         return False
     if not version.WHOLE_COMPUTATIONS.is_active(run.context.txn) or failure_holds.is_held(at):
         return False
@@ -197,7 +198,11 @@ def continue_at(
                 target = migration_plans.target_of(run, thread, node, programs.logs.append, programs.has_record_keys)
             if failure is None and target is None and node.name not in heads:
                 programs.refill()
-                if node.kind == "task" and run.start_task is not None and run.start_task(run, thread, node, programs):
+                if (
+                    node.kind == Kind.TASK
+                    and run.start_task is not None
+                    and run.start_task(run, thread, node, programs)
+                ):
                     return True
                 arrive(run, thread, node, waited_ms=waited_ms)
                 return False
@@ -249,7 +254,7 @@ def _session(
     heads: frozenset[str],
 ) -> tuple[NodePlan, Failure | None]:
     """Runs consecutive programs. Returns the node at which they stop, and its failure if it is one that has failed."""
-    if (node := plan.nodes[name]).kind != "nop":
+    if (node := plan.nodes[name]).kind != Kind.NOP:
         return node, None
     guards = None if clause is None else partial(run.plan.programs.clauses[thread.thread_spec_name].guards, clause)
     if heads:  # There are none while a failure is pending, so there is no clause either.
@@ -346,6 +351,6 @@ def admit(at: At) -> None:
         if at.plan.has_time_limit:
             timeouts.start(at)
     except NodeFailed as error:
-        if at.plan.kind != "wait_for_child_wf" and not at.node_run.start_multiple_threads.HasField("group"):
+        if at.plan.kind != Kind.WAIT_FOR_CHILD_WF and not at.node_run.start_multiple_threads.HasField("group"):
             raise
         at.node_run.cancellation.CopyFrom(error.failure)

@@ -4,7 +4,6 @@ from collections.abc import Iterator
 
 from konik.api.programs import tree
 from konik.api.programs.walker import contains, names_in
-from konik.statemachine.moves.analysis.rounds import steps
 from konik.statemachine.moves.analysis.rounds.carry import Remark
 from konik.statemachine.moves.analysis.rounds.code import plain_name
 from konik.statemachine.moves.analysis.rounds.graph import Point, with_branches
@@ -18,7 +17,7 @@ def unconsumed(old: Loop, name: str, new: Loop) -> Iterator[Remark]:
     if not any(_collects(old, each, name) for each in with_branches(changers)):
         return
     before, after = (
-        {label(x.node.node) for x in steps_in([*each.future, *each.version.handlers]) if x.node.kind in steps.EFFECTS}
+        {label(x.node.node) for x in steps_in([*each.future, *each.version.handlers]) if x.node.traits.has_effect}
         for each in (old, new)
     )
     for step in _consumers(old, name):
@@ -47,7 +46,7 @@ def _consumers(loop: Loop, name: str) -> Iterator[Point]:
         version.budget.spend(point.size)
         if not any(x in derived or filled & version.objects.of(x, point) for x in names_in(point.code)):
             derived -= {each for each in point.certain if not plain_name(each)}  # Temporaries are used again.
-        elif point.kind == "step" and point.node.kind in steps.EFFECTS:
+        elif point.kind == "step" and point.node.traits.has_effect:
             yield point
         else:
             derived.update(point.writes, *(each.reads - version.names for each in point.branches))

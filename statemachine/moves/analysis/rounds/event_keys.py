@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from konik.api.programs import tree
+from konik.api.programs.steps.kinds import Kind
 from konik.api.programs.walker import names_in
 from konik.statemachine.moves.analysis.rounds.carry import Remark
 from konik.statemachine.moves.analysis.rounds.code import plain_name, rewritten, shape
@@ -31,7 +32,7 @@ def _keys(first: FirstValues, kept: Mapping[str, str]) -> dict[str, dict[str, st
     keys = {
         each: expressions_in(each.node.node.external_event.correlation_key)
         for each in with_branches(loop.future)
-        if each.kind == "step" and each.node.kind == "external_event"
+        if each.kind == "step" and each.node.kind == Kind.EXTERNAL_EVENT
     }
     loop.version.budget.spend(len(points) // 2 + 30 * len(keys))
     needed, used = set[str](), list[Point]()

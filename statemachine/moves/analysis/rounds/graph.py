@@ -15,6 +15,7 @@ from google.protobuf.message import Message
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.programs import tree
 from konik.api.programs.serialization import parse_argument, parse_block, stored
+from konik.api.programs.steps.kinds import Kind
 from konik.api.programs.walker import Code, contains, names_in
 from konik.statemachine.moves.analysis.rounds.budget import TooComplex, VisitBudget
 from konik.statemachine.moves.analysis.rounds.code import Accesses, plain_name
@@ -115,7 +116,7 @@ class Graph:
 
     def _add_node(self, entry: Point) -> None:
         node = entry.node
-        if node.kind in ("nop", "entrypoint"):
+        if not node.traits.is_step:
             self._budget.spend(len(node.program) // 4)
             tails = self._add_block(parse_block(node.program), entry)
         else:
@@ -135,7 +136,9 @@ class Graph:
             # The compiler reads the temporary with a branch's result only if that branch has finished.
             step.certain |= {each for each in writes if not plain_name(each)}
             if group.branches and not (group.first or group.counts):
-                step.certain |= writes.intersection(*(branch.bound[x] for x in branch.points if x.node.kind == "exit"))
+                step.certain |= writes.intersection(
+                    *(branch.bound[x] for x in branch.points if x.node.kind == Kind.EXIT)
+                )
         step.writes.add(OUTCOME)
         step.certain.add(OUTCOME)
         return step

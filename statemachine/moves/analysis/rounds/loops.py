@@ -7,6 +7,7 @@ from functools import cached_property, lru_cache
 from typing import NamedTuple
 
 from konik.api.programs import tree
+from konik.api.programs.steps.kinds import Kind
 from konik.api.programs.walker import names_in
 from konik.statemachine.moves.analysis.rounds.budget import TooComplex, VisitBudget
 from konik.statemachine.moves.analysis.rounds.code import digest, plain_name, shape
@@ -25,7 +26,7 @@ def steps_in(points: Iterable[Point]) -> list[Point]:
     steps = {
         each.node.name: each
         for each in with_branches(points)
-        if each.kind == "step" and not (each.branches or each.node.kind == "exit" or each.node.node.compensates)
+        if each.kind == "step" and not (each.branches or each.node.kind == Kind.EXIT or each.node.node.compensates)
     }
     return sorted(steps.values(), key=source_order)
 

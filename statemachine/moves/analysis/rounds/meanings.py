@@ -4,6 +4,7 @@ from collections.abc import Iterator, Set
 from typing import Any, Final
 
 from konik.api.programs import tree
+from konik.api.programs.steps.kinds import Kind
 from konik.api.programs.walker import Code, names_in
 from konik.statemachine.moves.analysis.rounds import counterparts, kept_values
 from konik.statemachine.moves.analysis.rounds.carry import Remark
@@ -85,7 +86,7 @@ def _schedules(first: FirstValues) -> list[tuple[Point, list[str], set[str]]]:
     loop, version, found = first.loop, first.loop.version, []
     outermost = (*loop.enclosing, loop)[0]
     points = list(with_branches(outermost.body))
-    for step in (each for each in outermost.steps if each.node.kind == "sleep"):
+    for step in (each for each in outermost.steps if each.node.kind == Kind.SLEEP):
         version.budget.spend(len(points) // 4)
         needed, code = set(names_in(step.code)), [step]
         for point in reversed(points[: points.index(step)]):

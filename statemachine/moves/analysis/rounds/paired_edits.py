@@ -231,4 +231,4 @@ def callee_of(point: Point) -> str:
             "%undo-" in stack
         ):
             return f"the `undo` with {key}"
-    return label(point.node.node).name if point.kind == "step" and point.node.kind in ("task", "run_child_wf") else ""
+    return label(point.node.node).name if point.kind == "step" and point.node.traits.has_callee else ""

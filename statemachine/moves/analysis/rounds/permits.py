@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from konik.api.pb.wf_spec_pb2 import AcquireNode
+from konik.api.programs.steps.kinds import Kind
 from konik.api.programs.walker import names_in
 from konik.statemachine.moves.analysis.rounds.carry import Remark
 from konik.statemachine.moves.analysis.rounds.code import shape
@@ -41,7 +42,7 @@ def obstacles(old: Loop, new: Loop) -> Iterator[Remark]:
 def consents(old: Loop, new: Loop) -> Iterator[Remark]:
     """What a run has read without a lock may be stale when it gets that lock."""
     before = described(old, _around(old))
-    earlier = [each.node.node for each in new.approach if each.kind == "step" and each.node.kind != "acquire"]
+    earlier = [each.node.node for each in new.approach if each.kind == "step" and each.node.kind != Kind.ACQUIRE]
     for block in _around(new):
         for permit in described(new, [block]) if any(block in each.blocks for each in earlier) else ():
             if permit not in before:

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from operator import ne
 
+from konik.api.programs.steps.traits import TRAITS
 from konik.statemachine.moves.analysis.rounds import compensations, steps
 from konik.statemachine.moves.analysis.rounds.carry import Remark
 from konik.statemachine.moves.analysis.rounds.first_values import CodeSlice
@@ -60,7 +61,7 @@ def _counts(loop: Loop) -> list[Counter[str]]:
     found = [Counter[str]() for _ in range(3)]
     for key, zones in steps.zones(loop).items():
         for counts, points in zip(found, zones, strict=True):
-            counts.update(key.name for _ in points if key.kind in steps.EFFECTS)
+            counts.update(key.name for _ in points if TRAITS[key.kind].has_effect)
     found[-1] += compensations.undos_in(loop.version, (each for each in loop.future if each not in loop.past))
     return found
 

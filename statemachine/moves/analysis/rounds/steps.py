@@ -6,6 +6,8 @@ from itertools import combinations, product
 from typing import Final, NamedTuple, TypeAlias
 
 from konik.api.programs import tree
+from konik.api.programs.steps.kinds import Kind
+from konik.api.programs.steps.traits import TRAITS
 from konik.api.programs.walker import Code, walk
 from konik.statemachine.moves.analysis.rounds import permits
 from konik.statemachine.moves.analysis.rounds.carry import Remark
@@ -19,8 +21,6 @@ from konik.statemachine.plan.labels import Label, label
 
 _UpdateTest: TypeAlias = Callable[[Point, list[Point]], bool]
 
-_PURE_WAITS: Final = ("sleep", "external_event", "wait_for_condition")
-EFFECTS: Final = ("task", "user_task", "throw_event", "send_event", "run_child_wf")
 _ZONES: Final = ("before the loop", "in the loop", "after the loop")
 
 
@@ -75,7 +75,7 @@ def crossings(
         own = before.step.code and _arguments(before.step)
         for after in [each for each, its in zip(news, arguments, strict=True) if its == own] or news:
             # `periods.py` follows a step into or out of a child, so that needs no guess.
-            if (before.step.node.kind == "run_child_wf") == (after.step.node.kind == "run_child_wf"):
+            if (before.step.node.kind == Kind.RUN_CHILD_WF) == (after.step.node.kind == Kind.RUN_CHILD_WF):
                 yield from crossing(before, after)
 
 
@@ -111,12 +111,12 @@ def _calls(loop: Loop | _Run, children: Mapping[str, Plan], depth: int = 0) -> t
             calls += ((step, each) for each in its_calls)
             if its_waits and not start.detached:
                 waits[step] = its_waits
-        elif step.node.kind in EFFECTS:
+        elif step.node.traits.has_effect:
             calls.append((step, _Call(step, label(step.node.node).name, version.shape(step), Counter(), Counter())))
-        if step.node.kind in (*_PURE_WAITS, "user_task"):
+        if step.node.traits.passes_time:
             waits[step] = counted(step)
     if not (waits or children):  # The time may pass in a child whose code is not known here.
-        waits = {each: counted(each) for each in loop.steps if each.node.kind == "wait_for_child_wf"}
+        waits = {each: counted(each) for each in loop.steps if each.node.kind == Kind.WAIT_FOR_CHILD_WF}
     owners = {each: point for point in loop.body for each in with_branches([point])}
     branches = {each: branch for x in loop.body for branch in x.branches for each in with_branches(branch.points)}
     connected = {
@@ -209,7 +209,7 @@ def abandoned_events(old: Loop, new: Loop) -> Iterator[Remark]:
     known = {label(each.node.node) for each in steps_in(new.version.points)}
     for step in old.body:
         waits = steps_in([step])
-        if waits and all(x.node.kind == "external_event" and label(x.node.node) not in known for x in waits):
+        if waits and all(x.node.kind == Kind.EXTERNAL_EVENT and label(x.node.node) not in known for x in waits):
             text = f"the new code does not wait for {label(waits[0].node.node).name}"
             yield Remark(f"{text}, but a run at that wait switches only after it. Keep sending the event", step.place)
 
@@ -225,7 +225,7 @@ def moves(old: Loop, new: Loop) -> Iterator[Remark]:
         before = olds[key if key in olds else next(filter(None, renamed), key)]
         growth = [len(b) - len(a) for a, b in zip(before, after, strict=True)]
         found = []
-        for first, second in combinations(range(len(_ZONES)), 2) if key.kind in EFFECTS else ():
+        for first, second in combinations(range(len(_ZONES)), 2) if TRAITS[key.kind].has_effect else ():
             # One zone has lost such a step and another has gained one, so it has moved between them.
             if growth[first] * growth[second] < 0:
                 source, target = (first, second) if growth[first] < 0 else (second, first)
@@ -234,7 +234,7 @@ def moves(old: Loop, new: Loop) -> Iterator[Remark]:
                     f"{key.name} was {_ZONES[source]} and is now {_ZONES[target]}, so a run that switches may {effect}"
                 )
                 found.append(Remark(text, after[target][-1].place, f"{kind}:{key.name}"))
-        if not found and growth[0] > 0 and key.kind not in ("acquire", "wait_for_child_wf"):
+        if not found and growth[0] > 0 and not TRAITS[key.kind].is_auxiliary:
             text = f"{key.name} is new before the loop, so a run that switches does not take that step"
             found.append(Remark(text, after[0][-1].place))
         yield from found
@@ -261,7 +261,7 @@ def first_waits(old: Loop, new: Loop) -> dict[str, str]:
     labels = [{label(each.node.node) for each in steps_in([step])} for step in (before, after)]
     # A branch with a second step may be past its wait.
     is_idle = all(steps_in(each.points) == [_first_step(old, each.points[0])] for each in before.branches)
-    has_only_waits = all(each.kind in _PURE_WAITS for each in labels[0] | labels[1])
+    has_only_waits = all(TRAITS[each.kind].is_pure_wait for each in labels[0] | labels[1])
     are_races = all(not x.branches or x.node.node.start_multiple_threads.group.first for x in (before, after))
     # A run can give up its first step only if that has had no effect, and the new code waits for the same thing.
     is_replaceable = is_idle and has_only_waits and are_races and labels[0] & labels[1]

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from konik.api.pb.node_run_pb2 import FailureHold
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.wf_run_pb2 import CHILD
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow, task_groups
 from konik.statemachine.engines.python.live.control import failure_holds
@@ -30,7 +31,7 @@ class _Nested(NamedTuple):
 
 def compare(wait: PastStep, own: Tracer, new: Tracer) -> Iterator[Finding]:
     """Both tracers have just followed the record. A failed run has waited for its fix, so no past hold counts."""
-    if wait.plan.kind != "wait_for_child_wf" or wait.is_abandoned:
+    if wait.plan.kind != Kind.WAIT_FOR_CHILD_WF or wait.is_abandoned:
         return
     run, thread, cursor = wait.run, wait.thread, new.cursors[wait.thread.number]
     if cursor.HasField("cut") or (cursor.state, cursor.position) != (AT_STEP, wait.position):
@@ -107,7 +108,7 @@ def _started_version(wait: PastStep) -> Plan:
 
 def _may_lead_to_holds(plan: Plan) -> bool:
     kinds = (node.kind for thread in plan.threads.values() for node in thread.nodes.values())
-    return plan.semantics is PYTHON and (plan.hold_ms > 0 or "wait_for_child_wf" in kinds)
+    return plan.semantics is PYTHON and (plan.hold_ms > 0 or Kind.WAIT_FOR_CHILD_WF in kinds)
 
 
 def _steps(run: Run) -> Iterator[PastStep]:

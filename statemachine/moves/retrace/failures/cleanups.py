@@ -6,10 +6,10 @@ Those steps are abandoned. Their effects stay, and they run again when the code 
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.retracing_pb2 import TraceCursor
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
-from konik.statemachine.engines.python.live.steps import STEPS
-from konik.statemachine.moves.retrace.steps import alignment, losses
+from konik.statemachine.moves.retrace.steps import losses
 from konik.statemachine.moves.retrace.tracing import findings, history, outcomes
 from konik.statemachine.moves.retrace.tracing.history import PastStep
 from konik.statemachine.moves.retrace.tracing.tracer import AT_STEP, BEFORE_STEP, Tracer, Turn
@@ -21,7 +21,7 @@ from konik.statemachine.runs.wf_runs import Run
 def _tail(last: PastStep) -> list[PastStep]:
     """Returns the clean-up records that end a thread of a failed run. The record before them comes first."""
     run, thread, found = last.run, last.thread, [last]
-    if run.wf_run.status != ERROR or last.plan.kind != "nop" or not history.is_present(run, thread):
+    if run.wf_run.status != ERROR or last.plan.kind != Kind.NOP or not history.is_present(run, thread):
         return []
     while _is_cleanup(found[0]) and len(found) <= limits.STEPS_SKIPPED_MAX:
         if run.find_node_run(thread.number, found[0].position - 1) is None:
@@ -33,8 +33,8 @@ def _tail(last: PastStep) -> list[PastStep]:
 
 def _is_cleanup(record: PastStep) -> bool:
     node = record.plan.node
-    return record.plan.kind == "nop" or (
-        node.shielded and not node.compensates and record.plan.kind != "start_multiple_threads"
+    return record.plan.kind == Kind.NOP or (
+        node.shielded and not node.compensates and record.plan.kind != Kind.START_MULTIPLE_THREADS
     )
 
 
@@ -44,7 +44,7 @@ def failed_step(last: PastStep) -> PastStep | None:
     # A `finally` block marks the failure as handled, and then ends the thread with that same failure.
     if step.failure is None or not step.failure.was_properly_handled or step.failure.classes != thread.failure.classes:
         return None
-    if step.plan.kind in ("nop", "exit") or STEPS[step.plan.kind].has_children or step.plan.node.compensates:
+    if step.plan.traits.ends_thread or step.plan.traits.has_children or step.plan.node.compensates:
         return None
     # A handler's failure or an operator's abort is not the step's own error, so a retry would not cure it.
     if thread.HasField("failed_handler") or thread.aborted != thread.aborted_by_parent:
@@ -81,7 +81,7 @@ def repeat(step: PastStep, new: Tracer, turn: Turn) -> None:
         if cursor.state != AT_STEP or new.catches(cursor, outcomes.failure(step, new.plan)):
             return
         cursor.state, cursor.cut.position, cursor.cut.repeats = BEFORE_STEP, step.position, True
-    elif step.plan.kind not in alignment.WAITS and outcomes.has_started(step):
+    elif not step.plan.traits.is_wait and outcomes.has_started(step):
         if any(each == label(step.plan.node) for each, _ in new.plan.programs.statements_of_steps):
             turn.findings[-1] = findings.again(step.plan)  # The step was matched as one that is over.
     cursor.cut.through = step.thread.current_node_position
@@ -106,8 +106,8 @@ def mark(last: PastStep, cut: TraceCursor.Cut) -> None:
 def since(record: PastStep, position: int) -> list[Finding]:
     """Returns a finding for each step of clean-up from a position on, or none if anything else has happened since."""
     tail = _tail(history.last_record(record.run, record.thread))[1:]
-    steps = [each for each in tail if tail[0].position <= position <= each.position and each.plan.kind != "nop"]
-    lost = (it for each in steps if each.plan.kind in ("external_event", "user_task") for it in losses.of(each))
+    steps = [each for each in tail if tail[0].position <= position <= each.position and each.plan.kind != Kind.NOP]
+    lost = (it for each in steps if each.plan.traits.takes_message for it in losses.of(each))
     taken = [
         Finding(
             kind=Verdict.DIFFERS,

@@ -8,6 +8,7 @@ from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.node_run_pb2 import Failure, FailureHold, Repair
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests, task_groups
 from konik.statemachine.engines.python.live.control import failure_holds
@@ -39,7 +40,7 @@ def compare(record: PastStep, own: Tracer, new: Tracer, *, has_crashed: bool) ->
         yield from _compare_clauses(record, own, new)
     elif _has_lost_clause(record, own, new):
         yield would_be_held(record)
-    elif has_crashed and new.plan.hold_ms and record.plan.kind != "nop":
+    elif has_crashed and new.plan.hold_ms and record.plan.kind != Kind.NOP:
         # The error of a branch's code has led to this clean-up, and no record says which clause it needs.
         if has_further_clause(record.run.parent(record.thread), own, new):
             yield would_be_held(record)

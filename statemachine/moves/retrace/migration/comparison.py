@@ -7,11 +7,12 @@ from konik.api.pb.enums_pb2 import COMPLETED, ERROR
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import KeptRepair, TraceCursor
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import failure_holds
 from konik.statemachine.moves.retrace.failures import child_holds, cleanups, held_failures, late_code
 from konik.statemachine.moves.retrace.migration import failed_compensations
-from konik.statemachine.moves.retrace.steps import alignment, arguments, matching, open_steps, reordering
+from konik.statemachine.moves.retrace.steps import arguments, matching, open_steps, reordering
 from konik.statemachine.moves.retrace.tracing import findings, history, outcomes, passes, readers
 from konik.statemachine.moves.retrace.tracing.history import PastStep, Untraceable
 from konik.statemachine.moves.retrace.tracing.passes import Pass
@@ -56,7 +57,7 @@ class VersionComparison(Pass):
         may_cut = thread.number not in self.progress.still_failing
         # A cut marks the end of the history as abandoned, so that the new code can run in place of the failed code.
         begins_cut = (
-            may_cut and not new.HasField("cut") and record.plan.kind == "nop" and _ends_in_error_of_code(record)
+            may_cut and not new.HasField("cut") and record.plan.kind == Kind.NOP and _ends_in_error_of_code(record)
         )
         if begins_cut and not self._catches_handler_failure(record):
             new.cut.position, new.cut.through = record.position, thread.current_node_position
@@ -132,7 +133,7 @@ class VersionComparison(Pass):
         if before.request is not None and after.request is not None:
             if after.findings and findings.arguments(self.new.node(new)) in after.findings:
                 reordering.note(self.progress, self.own, self.new, record.thread, before.request, after.request)
-            if record.plan.kind == "user_task":
+            if record.plan.kind == Kind.USER_TASK:
                 arguments.equate_reminders(self.own, self.new, record.thread.number)
             self._compare_shields(record, self.own.node(own), self.new.node(new))
             for finding in failed_compensations.compare(record, self.own, self.new, self.progress):
@@ -188,7 +189,7 @@ class VersionComparison(Pass):
         for number in sorted(numbers):
             self.run.context.fuel += limits.FUEL_PER_PROGRAM
             cursors = self._standing(number)
-            if cursors is None or (node := self.new.node(cursors[1])).kind != "wait_for_condition":
+            if cursors is None or (node := self.new.node(cursors[1])).kind != Kind.WAIT_FOR_CONDITION:
                 continue
             self.own.host.ms = self.new.host.ms = ms
             held = self.own.holds(number, self.own.node(cursors[0]).node.wait_for_condition.condition)
@@ -246,10 +247,10 @@ def _has_held_nothing(own: Tracer, handler: ThreadRun) -> bool:
 def _keeps_its_turn(step: PastStep) -> bool:
     """While the step is held, a condition can become false again, and another thread can take its event or permit."""
     run, has_turns = step.run, version.ORDERED_TURNS.is_in(step.run.wf_run.machine_version)
-    if step.plan.kind in ("wait_for_condition", "acquire") or not has_turns:
+    if step.plan.traits.can_lapse or not has_turns:
         return False
     others = (it for each in run.plan.threads.values() if each is not run.plan.entrypoint for it in each.nodes.values())
-    return step.plan.kind != "external_event" or all(label(each.node) != label(step.plan.node) for each in others)
+    return step.plan.kind != Kind.EXTERNAL_EVENT or all(label(each.node) != label(step.plan.node) for each in others)
 
 
 def _has_waited_beyond(step: PastStep, ms: int) -> bool:
@@ -278,7 +279,7 @@ def is_waiting(last: PastStep) -> bool:
     node_run = last.node_run
     # A step with a `turn` has finished its work, and only waits for earlier threads to move first.
     is_over = node_run.status in TERMINAL or node_run.HasField("cancellation") or node_run.turn
-    return (last.plan.kind in alignment.WAITS and not is_over) or open_steps.is_unfinished_call(last)
+    return (last.plan.traits.is_wait and not is_over) or open_steps.is_unfinished_call(last)
 
 
 def _can_give_up(record: PastStep) -> bool:
@@ -286,7 +287,7 @@ def _can_give_up(record: PastStep) -> bool:
         return False
     if record.failure is None:
         return is_waiting(record)
-    has_children = record.plan.kind in ("start_multiple_threads", "wait_for_child_wf") and outcomes.has_started(record)
+    has_children = record.plan.traits.has_children and outcomes.has_started(record)
     return not has_children and record.pending is None and awaits_repair(record)
 
 
@@ -294,6 +295,8 @@ def _ends_in_error_of_code(record: PastStep) -> bool:
     """Returns whether no step follows this NodeRun of code, and the thread's error can be repaired."""
     run, thread = record.run, record.thread
     positions = range(record.position + 1, thread.current_node_position + 1)
-    if len(positions) > _NOTES_MAX or any(history.record(run, thread, each).plan.kind != "nop" for each in positions):
+    if len(positions) > _NOTES_MAX or any(
+        history.record(run, thread, each).plan.kind != Kind.NOP for each in positions
+    ):
         return False
     return awaits_repair(history.last_record(run, thread))

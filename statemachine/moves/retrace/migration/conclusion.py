@@ -6,6 +6,7 @@ from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import flow, requests
 from konik.statemachine.engines.python.live.control import failure_holds
@@ -98,7 +99,7 @@ def _check_place(compared: VersionComparison, last: PastStep) -> None:
         # A cut abandons the step, which is safe only if it has failed or has no result yet that would be lost.
         if not comparison.awaits_repair(last) and not (comparison.is_waiting(last) and not adoption.is_answered(last)):
             raise Untraceable("it has just finished a step that the new code does not have; try again")
-    elif last.plan.kind == "nop":
+    elif last.plan.kind == Kind.NOP:
         if last.thread.status in TERMINAL and cursor.state != FAILED:
             raise Untraceable("it has failed where the new code would not have")
         if last.thread.status not in TERMINAL and not _fails_alike(compared, last):
@@ -110,7 +111,7 @@ def _check_place(compared: VersionComparison, last: PastStep) -> None:
 def _fails_alike(compared: VersionComparison, last: PastStep) -> bool:
     """Returns whether a program of the new code raises the failure at which a live thread stands."""
     cursor, recorded = compared.new.cursors[last.thread.number], last.node_run.failures
-    if cursor.state != FAILED or compared.new.node(cursor).kind != "nop" or len(recorded) != 1:
+    if cursor.state != FAILED or compared.new.node(cursor).kind != Kind.NOP or len(recorded) != 1:
         return False
     return _is_same_failure(cursor.failure, recorded[0])
 
@@ -136,7 +137,7 @@ def _continue(compared: VersionComparison, last: PastStep) -> bool:
     """
     run, new = compared.run, compared.new
     cursor = new.cursors[last.thread.number]
-    if last.plan.kind == "nop" or cursor.cut.position > last.position:
+    if last.plan.kind == Kind.NOP or cursor.cut.position > last.position:
         first = history.record(run, last.thread, min(cursor.cut.position, last.position))
         first.ms = run.now_ms
         new.run_again(first, cursor)
@@ -171,7 +172,7 @@ def _check_revival(compared: VersionComparison, lasts: list[PastStep]) -> None:
     for last in reversed(lasts):
         thread = last.thread
         # The ancestors of a continuing thread wait for it again. Children are visited first, so `waiting` is complete.
-        if cursors[thread.number].HasField("cut") or (thread.number in waiting and last.plan.kind != "nop"):
+        if cursors[thread.number].HasField("cut") or (thread.number in waiting and last.plan.kind != Kind.NOP):
             waiting.add(thread.parent_thread_id)
             _require_time_left(last, cursors[thread.number])
         elif thread.status in HAS_FAILED and not thread.rescuable and not _is_inside_caught(compared, thread):
@@ -254,8 +255,8 @@ def _owes_cleanup(compared: VersionComparison, last: PastStep) -> bool:
 def _would_end_at_step(compared: VersionComparison, last: PastStep) -> bool:
     """Returns whether the thread has ended in code, and the new code at the failed step, where a rescue can retry."""
     own, new = (each.node(each.cursors[last.thread.number]).kind for each in compared.tracers)
-    is_in_code = last.thread.status in HAS_FAILED and last.plan.kind == own == "nop"
-    return is_in_code and new != "nop" and version.WHOLE_REQUESTS.is_active(compared.run.context.txn)
+    is_in_code = last.thread.status in HAS_FAILED and last.plan.kind == own == Kind.NOP
+    return is_in_code and new != Kind.NOP and version.WHOLE_REQUESTS.is_active(compared.run.context.txn)
 
 
 def _check_stopped_handlers(compared: VersionComparison, main: PastStep) -> None:

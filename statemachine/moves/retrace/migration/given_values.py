@@ -9,6 +9,7 @@ from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.sessions import inputs, masks
 from konik.statemachine.engines.python.live.steps import child_wf, task
@@ -113,10 +114,9 @@ def _of_values_in_flight(run: Run, plan: Plan) -> Iterator[Finding]:
             awaited.add(position)
     ahead = reachability.reachable(own, starts)
     run.context.fuel += limits.FUEL_PER_PROGRAM * len(ahead)
-    awaited.update((spec, name) for spec, name in ahead if own.threads[spec].nodes[name].kind == "external_event")
-    for name in sorted(
-        misreadings.of_types(own, misreadings.output_types(own, awaited), plan, ["task", "external_event"])
-    ):
+    awaited.update((spec, name) for spec, name in ahead if own.threads[spec].nodes[name].kind == Kind.EXTERNAL_EVENT)
+    types = misreadings.output_types(own, awaited)
+    for name in sorted(misreadings.of_types(own, types, plan, lambda step: step.traits.has_output_in_flight)):
         yield _finding(name, f"it would misread `{name}` in a queued event or a result that the old code has written")
 
 

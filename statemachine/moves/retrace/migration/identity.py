@@ -15,6 +15,7 @@ from konik.api.pb.ids_pb2 import ExternalEventId
 from konik.api.pb.retracing_pb2 import KeptRepair, Seeds
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import INTERRUPT
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.live.sessions import masks, recording, seeds
 from konik.statemachine.moves.analysis import misreadings
@@ -47,7 +48,7 @@ class IdentityComparison(VersionComparison):
             self._compare_outcome(history.record(self.run, thread, 0))
         super().on_record(record)
         self._compare_outcome(record)
-        is_repeated = record.plan.kind == "nop" and self.new.cursors[thread.number].HasField("cut")
+        is_repeated = record.plan.kind == Kind.NOP and self.new.cursors[thread.number].HasField("cut")
         for tracer in self.tracers:
             for number, place in () if is_repeated else tracer.session.drawn:
                 draws = tracer.trace.draws[place]
@@ -74,7 +75,7 @@ class IdentityComparison(VersionComparison):
         types = self._output_types(cursors[0].thread_spec, cursors[0].node)
         if step.node_run.status == COMPLETED:
             self._compare_value(step.version, types, lambda: outcomes.output(step))
-        elif step.failure is not None and step.plan.kind in ("task", "wait_for_child_wf"):
+        elif step.failure is not None and step.plan.traits.has_result:
             for finding in given_values.of_error(self.run, self.new.plan, step.failure.classes):
                 self.add(finding)
         elif step.is_last and (unread := outcomes.unread_output(step)) is not None:

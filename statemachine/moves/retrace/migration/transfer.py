@@ -6,6 +6,7 @@ from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import holds
@@ -113,7 +114,7 @@ def _must_not_wake(last: PastStep, cursor: TraceCursor) -> bool:
 def _has_put_off_condition(last: PastStep) -> bool:
     """If a handler has woken a condition under version 2, it watches nothing, and is tested when that handler ends."""
     run, number = last.run, last.thread.number
-    if last.plan.kind != "wait_for_condition" or version.ORDERED_TURNS.is_in(run.wf_run.machine_version):
+    if last.plan.kind != Kind.WAIT_FOR_CONDITION or version.ORDERED_TURNS.is_in(run.wf_run.machine_version):
         return False
     if last.node_run.turn or not wakeups.contains(run, wakeups.INTERRUPTED, number):
         return False

@@ -7,15 +7,13 @@ version has and the other lacks, so each difference needs a consent.
 from enum import Enum, auto
 from typing import Final
 
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.moves.retrace.tracing import history, outcomes
 from konik.statemachine.moves.retrace.tracing.history import PastStep
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.wf_runs import TERMINAL
-
-WAITS: Final = frozenset(("external_event", "sleep", "user_task", "wait_for_condition", "acquire"))
-_CALLS: Final = frozenset(("task", "throw_event", "send_event"))
 
 _LOOK_AHEAD: Final = 8
 
@@ -63,17 +61,17 @@ def is_rewritten(plan: Plan, asked: NodePlan, taken: PastStep) -> bool:
 
 
 def _can_skip(node: NodePlan, *, is_new: bool) -> bool:
-    is_spawn = node.kind == "run_child_wf" and node.node.run_child_wf.detached
+    is_spawn = node.kind == Kind.RUN_CHILD_WF and node.node.run_child_wf.detached
     # A wait that both versions have decides when the run continues, so only a newly added one can be skipped.
-    return not node.node.compensates and (node.kind in _CALLS or is_spawn or (is_new and node.kind in WAITS))
+    return not node.node.compensates and (node.traits.is_call or is_spawn or (is_new and node.traits.is_wait))
 
 
 def _can_drop(step: PastStep, *, is_gone: bool) -> bool:
     if outcomes.is_cancellation(step.failure) or step.plan.node.compensates:
         return False
-    if step.plan.kind in WAITS:
+    if step.plan.traits.is_wait:
         return is_gone
-    return step.plan.kind in _CALLS and step.node_run.status in TERMINAL
+    return step.plan.traits.is_call and step.node_run.status in TERMINAL
 
 
 def _follows(asked: NodePlan, taken: PastStep) -> bool:
@@ -83,6 +81,6 @@ def _follows(asked: NodePlan, taken: PastStep) -> bool:
         later = history.record(taken.run, taken.thread, position)
         if label(later.plan.node) == label(asked.node):
             return True
-        if later.plan.kind not in _CALLS and not later.is_a_note:
+        if not later.plan.traits.is_call and not later.is_a_note:
             break
     return False

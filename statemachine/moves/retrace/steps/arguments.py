@@ -7,6 +7,7 @@ from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs.argument_digests import argument_digest
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.moves.retrace.tracing.tracer import Tracer
@@ -21,7 +22,7 @@ def are_same(tracer: Tracer, step: NodePlan, new: Sequence[object], old: Sequenc
     new, old = list(map(_compared, new)), list(map(_compared, old))
     if new == old or not version.WHOLE_REQUESTS.is_active(tracer.run.context.txn):
         return new == old
-    if step.kind == "start_multiple_threads":
+    if step.kind == Kind.START_MULTIPLE_THREADS:
         return new[:2] == old[:2]  # The limit is an option: no result can depend on the order of the branches.
     given = requests.given(step)
     match old, new:

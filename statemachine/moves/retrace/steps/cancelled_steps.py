@@ -6,6 +6,7 @@ A call stays the same call, and the time limit of a block is computed from the s
 from collections.abc import Iterator
 
 from konik.api.pb.repairs_pb2 import Finding
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.engines.python.live.control import handler_failures
 from konik.statemachine.moves.retrace.tracing import findings, outcomes
 from konik.statemachine.moves.retrace.tracing.history import PastStep
@@ -20,7 +21,7 @@ def compare(last: PastStep, new: Tracer) -> Iterator[Finding]:
     if cursor.state != AT_STEP or not is_cancelled or last.node_run.keeps_result or not outcomes.has_started(last):
         return
     step = new.node(cursor)
-    if step.kind == "user_task":
+    if step.kind == Kind.USER_TASK:
         yield findings.again(step)
-    elif step.kind == "wait_for_child_wf" or any(each.kind != each.DEADLINE for each in cursor.alarms):
+    elif step.kind == Kind.WAIT_FOR_CHILD_WF or any(each.kind != each.DEADLINE for each in cursor.alarms):
         yield findings.timed_again(step)

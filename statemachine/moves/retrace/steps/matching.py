@@ -6,6 +6,7 @@ from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Request
@@ -32,11 +33,11 @@ def follow(tracer: Tracer, record: PastStep, reference: Request | None = None, *
         return turn
     cursor.ClearField("request")
     tracer.run_to_step(record, cursor, turn)
-    if record.is_abandoned or record.plan.kind in ("nop", "entrypoint"):
+    if record.is_abandoned or not record.plan.traits.is_step:
         return turn
     for _ in range(limits.STEPS_SKIPPED_MAX):
         if _match(tracer, record, cursor, reference, turn, may_cut=may_cut):
-            if record.plan.kind == "wait_for_child_wf" and tracer.reacts_to_rescued_child(record):
+            if record.plan.kind == Kind.WAIT_FOR_CHILD_WF and tracer.reacts_to_rescued_child(record):
                 turn.findings.append(findings.rescued(tracer.node(cursor)))
             return turn
     raise findings.other_way(tracer.node(cursor), record)
@@ -52,7 +53,7 @@ def _match(
         cursor.cut.position = cursor.cut.through = record.position
         return True
     if cursor.state == FAILED:
-        if record.plan.kind == "exit" and record.thread.number == 0 and reference is not None:
+        if record.plan.kind == Kind.EXIT and record.thread.number == 0 and reference is not None:
             raise Untraceable("it has reached its end")
         raise findings.would_fail(cursor.failure)
     request = _request(tracer, record, node)
@@ -69,7 +70,7 @@ def _match(
         elif may_cut and (
             difference in (Difference.ARGUMENTS, Difference.EXTRA)
             or record.failure is not None
-            or (is_gone and record.plan.kind == "task")
+            or (is_gone and record.plan.kind == Kind.TASK)
         ):
             if outcomes.has_started(record):
                 turn.findings.append(_given_up(tracer, record, node))
@@ -117,7 +118,7 @@ def _can_replace(record: PastStep, node: NodePlan, request: Request, reference: 
     old, new = label(record.plan.node), label(node.node)
     if reference is None or request.failure is not None or (old.kind, old.compensates) != (new.kind, new.compensates):
         return False
-    if node.kind == "user_task" and (old != new or request.arguments[2:] != reference.arguments[2:]):
+    if node.kind == Kind.USER_TASK and (old != new or request.arguments[2:] != reference.arguments[2:]):
         return False  # An answer must reach only the form that the person has seen.
     return open_steps.is_open(record) and open_steps.is_unseen(record)
 
@@ -140,9 +141,9 @@ def _request(tracer: Tracer, record: PastStep, node: NodePlan) -> Request:
         except NodeFailed as error:
             return Request(list(error.failure.classes[:1]), [], error.failure)
     request = requests.of(node, programs, record.ms, is_refused=_was_refused(record))
-    if node.kind == "exit" and record.thread.number == 0 and request.failure is None:
+    if node.kind == Kind.EXIT and record.thread.number == 0 and request.failure is None:
         request.arguments.clear()  # The result is computed again if the run continues.
-    if node.kind == "exit" and record.thread.aborted:
+    if node.kind == Kind.EXIT and record.thread.aborted:
         stacks = tracer.plan.programs.clauses[tracer.cursors[record.thread.number].thread_spec].unwinding
         request.arguments.append(any(tracer.session.is_true(each.only_if, record.thread.number) for each in stacks))
     return request
@@ -152,7 +153,7 @@ def _is_same(tracer: Tracer, record: PastStep, node: NodePlan, request: Request,
     # The same version reaches the same graph node, so its arguments need no comparison.
     if record.node_run.wf_spec_id == tracer.plan.spec.id:
         return node.name == record.plan.name and (request.failure is None) == (_arguments_worked(record))
-    if _was_refused(record) and "exit" not in (node.kind, record.plan.kind):
+    if _was_refused(record) and Kind.EXIT not in (node.kind, record.plan.kind):
         return node.node.shielded == record.plan.node.shielded
     if label(node.node) != label(record.plan.node):
         return False
@@ -177,7 +178,7 @@ def _was_refused(record: PastStep) -> bool:
 def _stands_at_error_of_handler(record: PastStep, failure: Failure) -> bool:
     """That handler is still present, so it is not listed as pending, and its error looks like one of the arguments."""
     run, thread = record.run, record.thread
-    if not record.is_last or record.plan.kind == "exit" or failure.failure_name != "VAR_ERROR":
+    if not record.is_last or record.plan.kind == Kind.EXIT or failure.failure_name != "VAR_ERROR":
         return False
     if not thread.HasField("failed_handler") or not version.RETRACED_FAILURES.is_active(run.context.txn):
         return False
@@ -192,7 +193,7 @@ def _arguments_worked(record: PastStep) -> bool:
         return True
     # An EXIT waits for concurrent handlers, so it can raise a failure that was not pending when it began.
     run, thread = record.run, record.thread
-    if record.plan.kind != "exit" or not version.RETRACED_FAILURES.is_active(run.context.txn):
+    if record.plan.kind != Kind.EXIT or not version.RETRACED_FAILURES.is_active(run.context.txn):
         return False
     return thread.HasField("failed_handler") and history.is_failure_of(run.thread(thread.failed_handler), failure)
 
@@ -201,10 +202,12 @@ def _may_differ(record: PastStep, difference: Difference, request: Request, refe
     """A consent cannot give a group other branches, or a cancelled branch compensations that it has not run."""
     if difference is not Difference.ARGUMENTS or reference is None:
         return True
-    if record.plan.kind == "start_multiple_threads":
+    if record.plan.kind == Kind.START_MULTIPLE_THREADS:
         return request.arguments[:2] == reference.arguments[:2]
     # For an aborted thread, `_request` appends whether it still owes compensations as the last argument.
-    return record.plan.kind != "exit" or not record.thread.aborted or request.arguments[-1] == reference.arguments[-1]
+    return (
+        record.plan.kind != Kind.EXIT or not record.thread.aborted or request.arguments[-1] == reference.arguments[-1]
+    )
 
 
 def _refuse_output(skipped: NodePlan) -> VariableValue:

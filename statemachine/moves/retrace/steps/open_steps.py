@@ -15,6 +15,8 @@ from typing import Final
 from konik.api.pb.enums_pb2 import RUNNING, TASK_PENDING, TASK_SCHEDULED
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.programs.steps import fields
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.definitions import child_key
 from konik.statemachine.engines.python.kernel import requests
@@ -22,11 +24,9 @@ from konik.statemachine.engines.python.live.control import locks
 from konik.statemachine.engines.python.live.steps import STEPS, task, waits
 from konik.statemachine.moves import adoption
 from konik.statemachine.moves.analysis import reachability
-from konik.statemachine.moves.retrace.steps import alignment
 from konik.statemachine.moves.retrace.tracing import findings, history, outcomes
 from konik.statemachine.moves.retrace.tracing.history import PastStep, Untraceable
 from konik.statemachine.moves.retrace.tracing.tracer import AT_STEP, BEFORE_STEP, Tracer
-from konik.statemachine.plan import task_options
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.failures import NodeFailed
@@ -39,25 +39,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import EXTERNAL_EVENTS, LIMIT_DEFS, limit_def_key
 
-_COMPARED: Final = (
-    "task_def_id variables external_event_def_id correlation_key wf_run_id content event_def_id notes inputs child_id "
-    "deadline timeout raw_seconds timestamp actions blocks title shown initial excluded distinct escalations"
-)
-"""As arguments, as times, or by `_require_blocks`."""
-_READ_AGAIN: Final = (
-    "shielded shielded_if gives_way drops_earlier condition return_content restart on_cancellation_exception_name "
-    "child_wf_run_id child_wf_run_source_node"
-)
-"""The step takes them from its run's current version whenever it needs them."""
-_CHANGED: Final = (
-    "task_def_revision user_task_def_version mask_correlation_key hidden user_id user_group thread_spec_name group"
-)
-"""`StepType.change` applies these and the options, but the report does not list them."""
-OPTIONS: Final = (*task_options.CONVERTED, *task_options.POLICY)
-RECONCILED: Final = frozenset((*OPTIONS, *f"{_COMPARED} {_READ_AGAIN} {_CHANGED}".split()))
-"""The fields of a request that a move handles. If any other differs, the run stays."""
-
-_EFFECTS: Final = ("task", "send_event", "throw_event", "user_task")
+OPTIONS: Final = frozenset(field.path for field in fields.with_role(Kind.TASK, fields.OPTION))
 
 
 def is_open(record: PastStep) -> bool:
@@ -69,18 +51,18 @@ def is_open(record: PastStep) -> bool:
 
 def is_unseen(record: PastStep) -> bool:
     """Returns whether the arguments of an open step have had no effect. For a form, that means its assignee."""
-    if record.plan.kind == "task":
+    if record.plan.kind == Kind.TASK:
         return changes.is_unseen(task.task_of(record))
-    if record.plan.kind == "external_event":
+    if record.plan.kind == Kind.EXTERNAL_EVENT:
         return waits.is_unanswered(record)
     is_over = record.node_run.status in TERMINAL or record.node_run.HasField("cancellation")
     # An answered form can still be open in a paused run, and its answer must not be lost.
-    return record.plan.kind in ("acquire", "user_task") and not is_over and not adoption.is_answered(record)
+    return record.plan.traits.is_correctable and not is_over and not adoption.is_answered(record)
 
 
 def is_unfinished_call(record: PastStep) -> bool:
     """Returns whether it is a call that a move can give up. A compensation is always made exactly once."""
-    if record.plan.kind != "task" or record.plan.node.compensates or not is_open(record):
+    if record.plan.kind != Kind.TASK or record.plan.node.compensates or not is_open(record):
         return False
     return task.task_of(record).task_run.status in OPEN and not record.node_run.HasField("cancellation")
 
@@ -88,10 +70,15 @@ def is_unfinished_call(record: PastStep) -> bool:
 def is_repeated(record: PastStep, plan: Plan) -> bool:
     """Returns whether giving up the step could make the new code repeat its effect."""
     # A call that no worker has got has had no effect that could be repeated.
-    if record.plan.kind not in _EFFECTS or not is_open(record) or (record.plan.kind == "task" and is_unseen(record)):
+    if not _has_own_effect(record.plan) or not is_open(record) or (record.plan.kind == Kind.TASK and is_unseen(record)):
         return False
     own = label(record.plan.node)
     return any(each == own for each, _ in plan.programs.statements_of_steps)
+
+
+def _has_own_effect(step: NodePlan) -> bool:
+    """The effects of a child workflow are those of its steps."""
+    return step.traits.has_effect and step.kind != Kind.RUN_CHILD_WF
 
 
 def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Finding]) -> Iterator[Finding]:
@@ -104,16 +91,16 @@ def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Findin
     except NodeFailed as error:
         raise findings.would_fail(error.failure) from None
     changed = requests.changes(old, request)
-    if unknown := [each for each in changed if each not in RECONCILED]:
+    if unknown := [each for each in changed if not fields.is_reconciled(step.kind, each)]:
         raise Untraceable(f"it has {findings.done(step)} with another `{unknown[0]}`; try again after that step", place)
-    _require_blocks(old, request, earlier if step.kind in alignment.WAITS else (), place)
+    _require_blocks(old, request, earlier if step.traits.is_wait else (), place)
     _require_kept_locks(record, old, request, place)
     _require_grantable(record, old, request, place)
     if cursor.replaces:
         yield findings.replaced(record.plan, step)
-    elif not set(changed).isdisjoint(OPTIONS):
+    elif not OPTIONS.isdisjoint(changed):
         yield findings.change(f"the open step {name} gets other options{_effect_of_options(record)}", place)
-    if step.kind == "task":
+    if step.kind == Kind.TASK:
         _drop_kept_arguments(record, request)
     if STEPS[step.kind].change is not None:
         cursor.request.CopyFrom(request)
@@ -123,7 +110,7 @@ def compare(record: PastStep, own: Tracer, new: Tracer, earlier: Sequence[Findin
 
 
 def _effect_of_options(record: PastStep) -> str:
-    if record.plan.kind != "task" or is_unseen(record):
+    if record.plan.kind != Kind.TASK or is_unseen(record):
         return ""
     is_retrying = task.task_of(record).task_run.status in (TASK_PENDING, TASK_SCHEDULED)
     return " for its pending retry, which is still made" if is_retrying else " from its next attempt"
@@ -205,7 +192,7 @@ def missed_events(new: Tracer, lasts: Sequence[PastStep]) -> Iterator[Finding]:
     """Finds the waits whose new key has had an event since their start, which another thread has received."""
     waits_by_event = defaultdict[str, list[PastStep]](list)
     for last in lasts:
-        if (cursor := new.cursors[last.thread.number]).replaces and last.plan.kind == "external_event":
+        if (cursor := new.cursors[last.thread.number]).replaces and last.plan.kind == Kind.EXTERNAL_EVENT:
             waits_by_event[cursor.request.external_event.external_event_def_id.name].append(last)
     for event, replaced in waits_by_event.items():
         receipts = _receipts(new.run, event)
@@ -250,7 +237,7 @@ def moved_calls(own: Tracer, new: Tracer, earlier: Sequence[Finding]) -> Iterato
 
 def _calls_of_children(tracer: Tracer) -> Counter[tuple[str, str]]:
     """Counts the steps with an effect, by the child's name and their own."""
-    starts = {label(each.node).name: each for each in _nodes(tracer.plan) if each.kind == "run_child_wf"}
+    starts = {label(each.node).name: each for each in _nodes(tracer.plan) if each.kind == Kind.RUN_CHILD_WF}
     return Counter((name, label(each.node).name) for name in starts for each in _effects(tracer.run, starts[name]))
 
 
@@ -262,7 +249,7 @@ def _effects(run: Run, step: NodePlan) -> Iterator[NodePlan]:
     """Yields the step if it has an effect, or such steps of the child that it starts and of its descendants."""
     pending, seen = [step], set[bytes]()
     while pending:
-        if (found := pending.pop()).kind in _EFFECTS:
+        if _has_own_effect(found := pending.pop()):
             yield found
         elif name := found.node.run_child_wf.wf_spec_name:
             key = child_key(run.context, found.node.run_child_wf, name)

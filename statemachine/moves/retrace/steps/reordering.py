@@ -18,6 +18,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.api.programs import tree
 from konik.api.programs.serialization import parse_argument
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Request
@@ -61,7 +62,7 @@ def note(
     is_displaced = bool(items and items - _items(new, thread, changed)) or _has_moved(own, new, thread.number)
     if is_displaced or not is_full:
         following = [code_of(nodes[edge.sink].node) for edge in step.edges]
-        is_read = step.kind == "run_child_wf" or any(new.plan.programs.search.find(following, tree.StepOutput))
+        is_read = step.kind == Kind.RUN_CHILD_WF or any(new.plan.programs.search.find(following, tree.StepOutput))
         progress.mismatches.add(name=name, made=before, asked=after, is_read=is_read, is_displaced=is_displaced)
 
 
@@ -178,7 +179,7 @@ def compare(progress: RetracingProgress, own: Tracer, new: Tracer) -> Iterator[F
     if version.FIXED_ARGUMENTS.is_active(new.run.context.txn):
         unchecked = [each for each in unchecked if each.name in progress.possible_repeats]
     for step in unchecked:
-        has_effect = step.kind != "external_event"
+        has_effect = step.kind != Kind.EXTERNAL_EVENT
         if has_effect and findings.arguments(step).consent in consents and label(step.node) not in reported:
             reported.add(label(step.node))
             yield findings.may_repeat(step)
@@ -199,7 +200,7 @@ def _future(present: Tracer) -> tuple[dict[bytes, NodePlan], list[NodePlan]]:
         with suppress(Untraceable):
             # The future is computed only up to a fixed number of steps and amount of fuel. The rest counts as unknown.
             while left and cursor.state != FAILED and tracer.session.meter.used < limits.FUEL_PER_RETRACED_STEP_MAX:
-                if (step := tracer.node(cursor)).kind == "nop" or not step.edges:
+                if (step := tracer.node(cursor)).kind == Kind.NOP or not step.edges:
                     break
                 group = run.node_run(run.thread(number)).start_multiple_threads.group
                 if cursor.state == BEFORE_STEP or group.started < group.count:

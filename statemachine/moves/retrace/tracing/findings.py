@@ -4,6 +4,7 @@ from typing import Final
 
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.repairs_pb2 import Finding, Verdict
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.moves.retrace.tracing.history import PastStep, Untraceable
 from konik.statemachine.plan.compiled import NodePlan
@@ -12,24 +13,10 @@ from konik.statemachine.plan.labels import label
 UNCHECKED: Final = "unchecked"
 """The consent to a handover of values without retracing."""
 
-_DONE: Final = {
-    "task": "called {}",
-    "external_event": "waited for {}",
-    "user_task": "asked for {}",
-    "throw_event": "published {}",
-    "send_event": "sent {}",
-    "run_child_wf": "started {}",
-    "wait_for_child_wf": "waited for a child workflow",
-    "sleep": "slept",
-    "acquire": "waited for the limit {}",
-    "wait_for_condition": "waited for a condition",
-    "start_multiple_threads": "started branches",
-    "exit": "returned",
-}
 
 _BUT: Final = {
-    "start_multiple_threads": "and the new code has more or fewer of them",
-    "exit": "in a cancelled branch to which the new code gives other compensations",
+    Kind.START_MULTIPLE_THREADS: "and the new code has more or fewer of them",
+    Kind.EXIT: "in a cancelled branch to which the new code gives other compensations",
 }
 
 _TASK_SCOPE: Final = "-asyncio-tasks-START_MULTIPLE_THREADS"
@@ -42,7 +29,7 @@ _ENTERED_TASK_SCOPE: Final = (
 
 def done(node: NodePlan) -> str:
     """Returns, for example, "called charge"."""
-    return _DONE.get(node.kind, "failed").format(label(node.node).name)
+    return node.traits.past.format(label(node.node).name)
 
 
 def place_of(node: NodePlan) -> str:
@@ -62,7 +49,7 @@ def extra(node: NodePlan) -> Finding:
 
 
 def arguments(node: NodePlan) -> Finding:
-    other = {"exit": "another reply", "external_event": "another key"}.get(node.kind, "other arguments")
+    other = {Kind.EXIT: "another reply", Kind.EXTERNAL_EVENT: "another key"}.get(node.kind, "other arguments")
     return _difference("arguments", node, f"it has {done(node)} with {other}")
 
 
@@ -86,7 +73,7 @@ def unstarted(node: NodePlan) -> Finding:
 
 def replaced(old: NodePlan, new: NodePlan) -> Finding:
     before, after = label(old.node).name, label(new.node).name
-    other = {"task": "other arguments", "user_task": "another assignee, unless a person has chosen one"}
+    other = {Kind.TASK: "other arguments", Kind.USER_TASK: "another assignee, unless a person has chosen one"}
     text = f"gets {other.get(new.kind, 'another key')}" if before == after else f"is replaced by {after}"
     return change(f"the open step {before} {text}", place_of(new))
 
@@ -148,7 +135,7 @@ def other_way(asked: NodePlan, taken: PastStep, failure: Failure | None = None) 
 
 def _done_exactly(node: NodePlan) -> str:
     name = label(node.node).name
-    if node.kind == "start_multiple_threads":
+    if node.kind == Kind.START_MULTIPLE_THREADS:
         return f"started the branches of `{name}`"
     return f"compensated with {name}" if node.node.compensates else done(node)
 

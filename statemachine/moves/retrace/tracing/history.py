@@ -71,7 +71,7 @@ class PastStep(At):
     def is_a_note(self) -> bool:
         """Whether it only holds log lines or marks a repair, so that no code stops at it."""
         is_stop = self.node_run.failures or self.is_abandoned or self.node_run.continuation.awaits_permits
-        return self.plan.kind in ("nop", "entrypoint") and not is_stop
+        return not self.plan.traits.is_step and not is_stop
 
     @property
     def version(self) -> Plan:
@@ -238,7 +238,7 @@ class Walk:
         sequence, abandoned = found.node_run.sequence, found.node_run.abandoned
         if 0 < abandoned.sequence <= self._as_of:
             found.is_abandoned = True
-            if found.plan.kind in ("nop", "entrypoint") or abandoned.follows_failed_code:
+            if not found.plan.traits.is_step or abandoned.follows_failed_code:
                 sequence, found.ms = abandoned.sequence, milliseconds(abandoned.time)
         elif found.node_run.status == HALTED and not abandoned.sequence:
             found.is_abandoned = True  # A migration plan has given up this wait.
@@ -271,7 +271,7 @@ class Walk:
                 self._track_handler_failures(found, place.standing)
             place.standing = _ABANDONED if found.is_abandoned else found.position
         self._schedule(thread)
-        if found.plan.kind in ("exit", "nop") and thread in self._over[thread.parent_thread_id][-1:]:
+        if found.plan.traits.ends_thread and thread in self._over[thread.parent_thread_id][-1:]:
             self._finished = thread
         self._progress.steps += 1
         return found

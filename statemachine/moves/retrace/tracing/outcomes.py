@@ -8,18 +8,18 @@ from konik.api.pb.internal_pb2 import KeptValue
 from konik.api.pb.node_run_pb2 import Failure, Repair
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.live.sessions import recording
-from konik.statemachine.engines.python.live.steps import STEPS, answers, child_wf, task
+from konik.statemachine.engines.python.live.steps import STEPS, child_wf, task
 from konik.statemachine.moves import adoption
 from konik.statemachine.moves.retrace.tracing import history
 from konik.statemachine.moves.retrace.tracing.history import Incomplete, PastStep, Untraceable
 from konik.statemachine.moves.switch import origins as switch_origins
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.storage.cells import name_key
-from konik.statemachine.runs import failures, user_tasks
+from konik.statemachine.runs import failures
 from konik.statemachine.runs.events import external_events
-from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, child_result_part, first_input_part, variable_part
@@ -116,25 +116,12 @@ def first_version(run: Run) -> Plan:
 
 def output(step: PastStep) -> VariableValue:
     """Returns the output of a step that has succeeded."""
-    found: VariableValue | None = None
-    match step.plan.kind:
-        case "task":
-            found = task.task_of(step).attempt.output
-        case "external_event":
-            if (found := EXTERNAL_EVENT_NODE.output(step)) is None:
-                raise Incomplete(_EXPIRED)
-        case "entrypoint" if step.thread.HasField("interrupt_trigger_id"):
-            if (found := STEPS["entrypoint"].output(step)) is None:
-                raise Incomplete(_EXPIRED)
-        case "user_task":
-            step.work = user_tasks.require(step.run.context, step.node_run.user_task.user_task_run_id)
-            found = answers.answer(step)
-        case "start_multiple_threads" if (group := step.node_run.start_multiple_threads.group).deciding_thread:
-            found = VariableValue(int=step.run.thread(group.deciding_thread).group_index)
-        case "run_child_wf":
-            found = STEPS["run_child_wf"].output(step)
-        case "wait_for_child_wf":
-            found = _child_result(step)
+    if (kind := step.plan.kind) == Kind.WAIT_FOR_CHILD_WF:
+        return _child_result(step) or VariableValue()
+    found = STEPS[kind].stored_output(step) if kind in STEPS else None
+    is_handler_start = kind == Kind.ENTRYPOINT and step.thread.HasField("interrupt_trigger_id")
+    if found is None and (kind == Kind.EXTERNAL_EVENT or is_handler_start):
+        raise Incomplete(_EXPIRED)
     return found or VariableValue()
 
 
@@ -142,10 +129,10 @@ def unread_output(step: PastStep) -> VariableValue | None:
     """Returns what has reached an open step while its thread was paused."""
     if step.node_run.status in TERMINAL or not has_started(step):
         return None
-    if step.plan.kind == "external_event":
+    if step.plan.kind == Kind.EXTERNAL_EVENT:
         found = external_events.next_for(step.run, step.node_run)
         return None if found is None else found.load(step.run).content
-    has_succeeded = step.plan.kind == "task" and task.task_of(step).task_run.status == TASK_SUCCESS
+    has_succeeded = step.plan.kind == Kind.TASK and task.task_of(step).task_run.status == TASK_SUCCESS
     return output(step) if has_succeeded or adoption.is_answered(step) else None
 
 
@@ -156,7 +143,7 @@ def is_masked(step: PastStep) -> bool:
     if step.node_run.task.HasField("task_run_id"):
         task_run = task.task_of(step).task_run
         return task_run.masked or any(each.masked_value for each in task_run.attempts)
-    return step.plan.kind == "wait_for_child_wf" and (_kept_result(step) or KeptValue()).masked
+    return step.plan.kind == Kind.WAIT_FOR_CHILD_WF and (_kept_result(step) or KeptValue()).masked
 
 
 def _kept_result(step: PastStep) -> KeptValue | None:
@@ -200,19 +187,19 @@ def has_started(step: PastStep) -> bool:
     """Returns whether the step has had any effect. A cancellation or its own arguments can keep it from starting."""
     if not step.node_run.failures:
         return True
-    if step.plan.kind in ("exit", "nop"):
+    if step.plan.traits.ends_thread:
         return False
     work = getattr(step.node_run, step.plan.kind)
     match step.plan.kind:
-        case "start_multiple_threads":
+        case Kind.START_MULTIPLE_THREADS:
             return bool(work.HasField("group"))
-        case "run_child_wf":
+        case Kind.RUN_CHILD_WF:
             return bool(work.HasField("child_wf_run_id"))
-        case "external_event":
+        case Kind.EXTERNAL_EVENT:
             return bool(work.HasField("correlation_key")) or not step.plan.node.external_event.HasField(
                 "correlation_key"
             )
-        case "wait_for_condition":
+        case Kind.WAIT_FOR_CONDITION:
             return True
     return bool(work.ByteSize())
 
@@ -261,6 +248,6 @@ def _assigned(run: Run, plan: Plan) -> Set[str]:
     if not run.wf_run.old_wf_spec_versions and version.VALUE_IDENTITY.is_active(run.context.txn):
         last = history.last_record(run, run.threads[0])
         is_standing = last.node_run.status not in TERMINAL or last.thread.rescuable
-        if is_standing and last.plan.kind not in ("entrypoint", "nop", "exit"):
+        if is_standing and last.plan.traits.does_work:
             return plan.programs.conditions.assigned_before(last.plan.name)
     return plan.programs.conditions.assigned

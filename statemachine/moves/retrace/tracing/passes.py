@@ -125,6 +125,6 @@ def _stands_right(own: Tracer, thread: ThreadRun) -> bool:
         return False
     if last.node_run.HasField("continuation"):
         return cursor.state != AT_STEP and cursor.node == last.node_run.continuation.node_name
-    if last.plan.kind in ("nop", "entrypoint") and last.failure is not None:
+    if not last.plan.traits.is_step and last.failure is not None:
         return cursor.state == FAILED or (cursor.state == BEFORE_STEP and thread.status not in TERMINAL)
     return (cursor.state, cursor.position, cursor.node) == (AT_STEP, last.position, last.plan.name)

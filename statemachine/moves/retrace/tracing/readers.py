@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 from konik.api.pb.repairs_pb2 import Finding, Verdict
 from konik.api.pb.retracing_pb2 import TraceCursor
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.sessions import recording
-from konik.statemachine.engines.python.live.steps import STEPS
 from konik.statemachine.moves.analysis import pairing
 from konik.statemachine.moves.retrace.tracing.history import PastStep, Untraceable
 from konik.statemachine.moves.retrace.tracing.tracer import Tracer
@@ -25,21 +25,21 @@ def overwritten(name: str, text: str) -> Finding:
 def needed(plan: Plan, thread_spec: str, node: str, *, starts: bool) -> set[str]:
     """Returns the names whose values the code may read from a step on. One that `starts` computes its arguments."""
     flow, kind = plan.programs.dataflow_of(thread_spec), plan.threads[thread_spec].nodes[node].kind
-    if flow is None or kind == "nop":
+    if flow is None or kind == Kind.NOP:
         return set(plan.entrypoint.variables)
     # A condition is evaluated again while it waits, so it always reads the current values.
-    return {*flow.live_during(node), *(flow.sources(node) if starts or kind == "wait_for_condition" else ())}
+    return {*flow.live_during(node), *(flow.sources(node) if starts or kind == Kind.WAIT_FOR_CONDITION else ())}
 
 
 def passed_on(last: PastStep, names: list[str]) -> set[str]:
     """Returns the variables with whose earlier values a helper function, a group or a child workflow is working."""
-    if (flow := last.run.plan.programs.dataflow_of(last.thread.thread_spec_name)) is None or last.plan.kind == "nop":
+    if (flow := last.run.plan.programs.dataflow_of(last.thread.thread_spec_name)) is None or last.plan.kind == Kind.NOP:
         return set()
     of_helpers = list(filter(local_name, flow.live(last.plan.name)))
     found = {name for name in names if flow.copies(last.plan.name, name, of_helpers)}
-    for node in last.run.thread_plan(last.thread).nodes.values() if STEPS[last.plan.kind].has_children else ():
+    for node in last.run.thread_plan(last.thread).nodes.values() if last.plan.traits.has_children else ():
         # A child workflow gets its arguments from the step that starts it, which precedes the wait.
-        if node is last.plan or (node.kind == "run_child_wf" and node.edges[0].sink == last.plan.name):
+        if node is last.plan or (node.kind == Kind.RUN_CHILD_WF and node.edges[0].sink == last.plan.name):
             found |= flow.sources(node.name).intersection(names)
     return found
 

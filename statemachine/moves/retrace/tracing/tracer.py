@@ -12,6 +12,7 @@ from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import KeptRepair, Trace, TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow, requests, task_groups
 from konik.statemachine.engines.python.kernel.requests import Request
@@ -176,7 +177,7 @@ class Tracer:
         clause = self._leave(record, cursor, turn or Turn()) if cursor.state == AT_STEP else None
         # A thread that ended at this record has followed its failure edges, so the trace must not stop at the error.
         is_final = record.is_last and record.thread.status in TERMINAL and not record.node_run.HasField("hold")
-        stops = record.plan.kind == "nop" and not is_final and not record.is_abandoned
+        stops = record.plan.kind == Kind.NOP and not is_final and not record.is_abandoned
         if not (stops and is_ahead):
             self.advance(record.thread, cursor, stops_at_crash=stops, clause=clause)
         if stops:
@@ -230,7 +231,7 @@ class Tracer:
         self._delay_ms = record.ms - milliseconds(record.node_run.arrival_time)
         self.session.count_again()
         may_run_again = (
-            self.is_faithful and not repaired_at and (record.plan.kind == "nop" or record.plan.node.shielded)
+            self.is_faithful and not repaired_at and (record.plan.kind == Kind.NOP or record.plan.node.shielded)
         )
         if not (assignments or may_run_again):
             return
@@ -258,7 +259,7 @@ class Tracer:
         """A cancellation or the failure of a handler can take the place of an error that the code was holding."""
         if cursor.state == FAILED and cursor.position and self.run.node_run(thread, cursor.position).HasField("hold"):
             held, cursor.position = history.record(self.run, thread, cursor.position), 0
-            if held.plan.kind == "nop" and len(held.node_run.failures) > 1:
+            if held.plan.kind == Kind.NOP and len(held.node_run.failures) > 1:
                 self._fail(cursor, self._failure_of(held, cursor, raiser))
 
     def _leave(self, record: PastStep, cursor: TraceCursor, turn: Turn) -> tuple[str, int] | None:
@@ -268,7 +269,7 @@ class Tracer:
             self._count_batch(step, cursor)
         node = flow.failed_step(self.plan, cursor.thread_spec, node, step.node_run)
         cursor.node = node.name
-        self.host.has_result, self.host.step = node.kind in ("task", "wait_for_child_wf"), step.node_run
+        self.host.has_result, self.host.step = node.traits.has_result, step.node_run
         cursor.state = BEFORE_STEP
         clause = None
         if record.pending is not None and (step.failure is None or flow.gives_way(node)):
@@ -431,7 +432,7 @@ class Tracer:
                 programs = self._catch(thread, cursor, sink, cursor.failure)
             elif clause is not None and not clauses.guards(clause[0], cursor.node):
                 programs, clause = self._catch(thread, cursor, clause[0], self.trace.failures[clause[1]]), None
-            if (node := nodes[cursor.node]).kind != "nop":
+            if (node := nodes[cursor.node]).kind != Kind.NOP:
                 return
             admits, ms = partial(may_run, meter.used), self.host.ms
             if self._delay_ms and self._starts_deadline(node):  # A repair gives the run no further time.

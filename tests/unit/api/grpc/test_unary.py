@@ -18,13 +18,13 @@ from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.cluster.callers.proposer import QUEUE_FULL
 from konik.statemachine.entry import ClientId, ok, refused
-from konik.statemachine.registry import Kind
+from konik.statemachine.registry import MethodKind
 from konik.statemachine.rejection import Code, Rejection
 from tests.unit.api.conftest import PATHS, routed
 
 pytestmark = pytest.mark.asyncio
 
-UNARY = sorted((rpc.name, rpc.kind, rpc.request) for rpc in RPCS.values() if rpc.kind is not Kind.STREAM)
+UNARY = sorted((rpc.name, rpc.kind, rpc.request) for rpc in RPCS.values() if rpc.kind is not MethodKind.STREAM)
 DENIED = refused(Code.PERMISSION_DENIED, "Tenant not allowed")
 MALFORMED = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"
 
@@ -37,7 +37,7 @@ async def test_a_method_goes_to_the_node_as_what_it_is_registered_for(serving, c
         assert body == b"answer", name
         assert trailers["konik-time"] == "1234", name
         [(called, call, _, _)] = serving.calls
-        assert called == ("command" if kind is Kind.COMMAND else "query"), name
+        assert called == ("command" if kind is MethodKind.COMMAND else "query"), name
         assert (call.method, call.tenant, call.principal, call.client_id, call.stale) == (
             name,
             "default",

@@ -8,7 +8,7 @@ from konik.cluster.consensus.network import Peer
 from konik.cluster.maintenance.disk_alarms import ADDS_DATA, ALARM_SECONDS, DiskAlarms
 from konik.cluster.peers import frames
 from konik.statemachine import machine
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 
 
@@ -53,7 +53,7 @@ def test_who_must_be_full(full, down, said):
 def test_deletions_and_acknowledgements_are_accepted():
     world = World()
     world.fill("abc")
-    assert machine and all(METHODS[name].kind is Kind.COMMAND for name in ADDS_DATA)
+    assert machine and all(METHODS[name].kind is MethodKind.COMMAND for name in ADDS_DATA)
     refused = {name for name in METHODS if world.alarms.refusal(name)}
     assert refused == ADDS_DATA and not any(name.startswith("Delete") for name in refused)
     assert refused.isdisjoint({"CreateBulkJob", "TerminateWfRun", "PauseSchedule", "ReportTask", "AcknowledgeChanges"})

@@ -32,7 +32,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.security.subject import name_of
 from konik.statemachine.storage import tables
 
@@ -275,7 +275,8 @@ def state(view: Any) -> Any:
 
 
 @pytest.mark.parametrize(
-    "method", sorted(name for name, method in METHODS.items() if method.kind is not Kind.INTERNAL and method.permission)
+    "method",
+    sorted(name for name, method in METHODS.items() if method.kind is not MethodKind.INTERNAL and method.permission),
 )
 def test_each_call_is_about_the_definition_that_users_know(state: Any, method: str) -> None:
     assert method in NAMES, "say above what its calls are about, and in its registration where that stands"

@@ -7,14 +7,14 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.entry import ClientId
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import routes, routing, slots
 from konik.statemachine.topology.routes import Reach, Route
 from konik.testing.engine import Engine
 
-RPCS = {name: method for name, method in METHODS.items() if method.kind is not Kind.INTERNAL}
+RPCS = {name: method for name, method in METHODS.items() if method.kind is not MethodKind.INTERNAL}
 TABLE = routing.Routing(routing.even([["a"]] * 3))
 CALLER = "default", "anonymous"
 
@@ -63,7 +63,7 @@ def test_a_request_that_names_a_run_goes_to_the_slot_of_that_run():
 
 def test_no_command_goes_to_several_partitions():
     for name, method in RPCS.items():
-        if method.kind is Kind.COMMAND:
+        if method.kind is MethodKind.COMMAND:
             assert routes.route(name, *CALLER, ClientId("c", 1), method.request()).reach not in (Reach.ANY, Reach.ALL)
 
 
@@ -75,7 +75,7 @@ def test_a_partition_refuses_every_call_for_a_slot_of_another():
         if route is None or route.reach is not Reach.SLOT:
             continue
         for number, engine in enumerate(engines):
-            if method.kind is Kind.COMMAND:
+            if method.kind is MethodKind.COMMAND:
                 result = engine.answer(name, request)
             elif name == "ReadStream":  # A gateway serves it, and asks the partition for the run.
                 result = engine.machine.query("GetWfRun", *CALLER, request.wf_run_id.SerializeToString())

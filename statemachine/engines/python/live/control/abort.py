@@ -4,11 +4,10 @@ Aborts that arrive before the thread has raised the first one count as one. A la
 can catch an abort, or lose it to an exception in its clean-up.
 """
 
-from typing import Final
-
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import interrupts, pause
 from konik.statemachine.engines.python.live.scheduling import threads, wakeups
@@ -18,8 +17,6 @@ from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.values.expressions.evaluate import evaluate
-
-_KEPT_BY_REWIND: Final = frozenset(("task", "acquire", "send_event", "throw_event"))
 
 
 def abort_run(run: Run, reason: str, *, by_parent: bool = False) -> None:
@@ -103,7 +100,7 @@ def abort_thread(run: Run, thread: ThreadRun, reason: str, *, by_parent: bool) -
     threads.save(run, thread)
     if version.REPEATED_ABORTS.is_active(run.context.txn):
         abort_children_again(at := node_type.current_node(run, thread))
-        if run.wf_run.threads_held and at.plan.kind == "start_multiple_threads" and is_cleanup(at):
+        if run.wf_run.threads_held and at.plan.kind == Kind.START_MULTIPLE_THREADS and is_cleanup(at):
             wakeups.wake_all(run, holds.THREADS)  # The abort does not reach the group, but ends its members' holds.
     pause.resume(run, thread)
 
@@ -133,13 +130,13 @@ def due_at(at: At) -> Failure | None:
     A wait inside a batch of events times out instead, and `batches.py` decides what becomes of the batch.
     """
     thread = at.thread
-    if not thread.HasField("pending_failure") or at.plan.kind == "entrypoint":
+    if not thread.HasField("pending_failure") or at.plan.kind == Kind.ENTRYPOINT:
         return None
     if is_cleanup(at) and not _is_abandoned_by_rewind(at):
         return None
     if at.plan.node.external_event.gives_way and not at.node_run.external_event.returned_batch:
         return failures.not_in_time(at.plan.node)
-    if at.plan.kind == "exit" and thread.aborted_by_parent and _is_abort(thread.pending_failure):
+    if at.plan.kind == Kind.EXIT and thread.aborted_by_parent and _is_abort(thread.pending_failure):
         return thread.pending_failure if at.plan.node.exit.HasField("restart") else None
     return thread.pending_failure
 
@@ -150,13 +147,14 @@ def _is_abandoned_by_rewind(at: At) -> bool:
     The block's tasks still run, because the code after them can register a compensation.
     """
     is_rewinding = failures.REWOUND in at.thread.pending_failure.classes
-    return is_rewinding and at.plan.kind not in _KEPT_BY_REWIND and version.DIRECT_REWINDS.is_active(at.run.context.txn)
+    still_runs = at.plan.traits.is_call or at.plan.traits.has_own_permits
+    return is_rewinding and not still_runs and version.DIRECT_REWINDS.is_active(at.run.context.txn)
 
 
 def is_cleanup(at: At) -> bool:
     """Returns whether the step is a compensation, in `finally`, or in an `except` clause that caught a cancellation."""
     node, programs = at.plan.node, at.run.plan.programs
-    if node.shielded or (at.plan.kind == "entrypoint" and is_compensating(at)):
+    if node.shielded or (at.plan.kind == Kind.ENTRYPOINT and is_compensating(at)):
         return True
     if node.HasField("shielded_if"):
         try:
@@ -172,7 +170,7 @@ def is_cleanup(at: At) -> bool:
 def is_compensating(at: At) -> bool:
     """Returns whether the step is a compensation, or the thread waits for the permits of one."""
     waiting = at.node_run.continuation
-    if at.plan.kind == "entrypoint" and waiting.awaits_permits and version.KEPT_LOCKS.is_active(at.run.context.txn):
+    if at.plan.kind == Kind.ENTRYPOINT and waiting.awaits_permits and version.KEPT_LOCKS.is_active(at.run.context.txn):
         return at.run.thread_plan(at.thread).nodes[waiting.node_name].node.compensates
     return at.plan.node.compensates
 
@@ -218,4 +216,4 @@ def may_reach_children_twice(at: At) -> bool:
     """Returns whether a turn could repeat the node's cancellation, because version 2 passes one on without a note."""
     if version.REPEATED_ABORTS.is_in(at.run.wf_run.machine_version) or at.node_run.children_aborted:
         return False
-    return at.plan.kind in ("start_multiple_threads", "wait_for_child_wf") and at.node_run.HasField("cancellation")
+    return at.plan.traits.has_children and at.node_run.HasField("cancellation")

@@ -17,6 +17,7 @@ from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import AcquireNode
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.control import abort, idleness, locks
@@ -37,9 +38,9 @@ def may_start(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
 
     Raises one of `failures.NODE_ERRORS` if the permits cannot be evaluated.
     """
-    if not run.may_have_blocks or step.kind in ("nop", "wait_for_child_wf"):
+    if not run.may_have_blocks or not step.traits.needs_blocks:
         return True
-    if step.kind == "exit":
+    if step.kind == Kind.EXIT:
         claims.release(run.context, run.id_of(thread))
         return True
     if _ancestors_hold(run, thread) and _hold_for(run, thread, step) and locks.may_resume(run, thread, step):
@@ -136,7 +137,7 @@ def may_block_handlers(run: Run) -> bool:
 
 def on_interrupted(at: At) -> None:
     """A pausing handler can need the lock of a compensation that a handler has registered, so it goes between two."""
-    run, is_between = at.run, at.plan.kind == "entrypoint" or at.node_run.turn
+    run, is_between = at.run, at.plan.kind == Kind.ENTRYPOINT or at.node_run.turn
     if is_between and run.plan.has_blocks and abort.is_compensating(at) and may_block_handlers(run):
         claims.release(run.context, run.id_of(at.thread))
 
@@ -177,11 +178,11 @@ def _on_moved(context: Context, id: NodeRunId) -> None:
         idleness.review(at)
     if at is None or at.node_run.status in TERMINAL or idleness.is_stopped(at):
         return
-    run, step, waits = at.run, at.plan, at.plan.kind in ("acquire", "entrypoint")
+    run, step, waits = at.run, at.plan, at.plan.traits.awaits_blocks
     if at.node_run.HasField("continuation"):
         step = run.thread_plan(at.thread).nodes[at.node_run.continuation.node_name]
     with suppress(*failures.NODE_ERRORS):  # The next step will fail.
-        if at.plan.kind == "acquire":
+        if at.plan.kind == Kind.ACQUIRE:
             hold(run, at.thread, (*step.node.blocks, step.node.acquire), may_ask=False)
         else:
             _hold_for(run, at.thread, step, may_ask=not waits)

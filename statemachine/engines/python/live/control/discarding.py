@@ -9,6 +9,7 @@ from typing import Final
 
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.live.control import abort, handler_failures
 from konik.statemachine.engines.python.live.history import node_runs
@@ -50,7 +51,9 @@ def check_exit(at: At) -> None:
 def is_committed(at: At) -> bool:
     """Returns whether the thread has passed `check_exit`. It must then end before anything can abort it."""
     return (
-        at.plan.kind == "exit" and not at.node_run.failures and version.DISCARDED_RESULTS.is_active(at.run.context.txn)
+        at.plan.kind == Kind.EXIT
+        and not at.node_run.failures
+        and version.DISCARDED_RESULTS.is_active(at.run.context.txn)
     )
 
 

@@ -18,6 +18,7 @@ from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import Failure, FailureHold
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import flow, task_groups
@@ -43,7 +44,7 @@ def is_held(at: At) -> bool:
 
 def is_of_code(at: At) -> bool:
     """Returns whether the thread's own code has raised the NodeRun's failure, in a program or in a step's arguments."""
-    is_raised_here = at.plan.kind == "nop" or at.node_run.failures[-1].failure_name == "VAR_ERROR"
+    is_raised_here = at.plan.kind == Kind.NOP or at.node_run.failures[-1].failure_name == "VAR_ERROR"
     return is_raised_here and source_of(at) is None
 
 
@@ -298,7 +299,7 @@ def _raises_deadline(at: At) -> bool:
     """A program has no deadline of its own, and raises only that of the run."""
     if at.node_run.HasField("deadline"):
         return milliseconds(at.node_run.deadline) <= at.run.now_ms
-    if at.plan.kind != "nop" or at.thread.number or not _is_overdue(at.run):
+    if at.plan.kind != Kind.NOP or at.thread.number or not _is_overdue(at.run):
         return False
     return flow.is_caught(at.run.plan, at.thread.thread_spec_name, at.plan.name, failures.deadline_reached())
 

@@ -4,8 +4,6 @@ They wait in the set `wakeups.UNRAISED`. Its first one is thread 0's pending fai
 set only when it is raised, so neither an abort nor a failure of thread 0 that is rescued later can displace it.
 """
 
-from typing import Final
-
 from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import version
@@ -15,9 +13,6 @@ from konik.statemachine.runs.node_type import WARNING, At
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-
-_KEEPING: Final = frozenset(("task", "user_task", "start_multiple_threads", "wait_for_child_wf"))
-"""The steps whose result can be read again."""
 
 
 def add(run: Run, handler: ThreadRun) -> None:
@@ -77,7 +72,7 @@ def may_keep_result(at: At) -> bool:
     compensation, or enter a `try` that reacts to the failure.
     """
     handler = first(at.run)
-    if handler is None or not handler.rescuable or handler.status != ERROR or at.plan.kind not in _KEEPING:
+    if handler is None or not handler.rescuable or handler.status != ERROR or not at.plan.traits.keeps_result:
         return False
     if at.plan.node.shielded or at.plan.node.HasField("shielded_if"):  # Another exception may be on its way.
         return False

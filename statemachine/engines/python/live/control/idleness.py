@@ -6,6 +6,7 @@ only for idle branches, or for an idle child workflow, or whose step is over whi
 """
 
 from konik.api.pb.wf_run_pb2 import CHILD
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import interrupts, locks
 from konik.statemachine.engines.python.live.scheduling import threads, wakeups
@@ -67,9 +68,9 @@ def is_stopped(at: At) -> bool:
 def awaits_held_handler(at: At) -> bool:
     """Returns whether the step is over, and a held handler pauses its thread. An open step still uses its permits."""
     run, node_run = at.run, at.node_run
-    has_children = at.plan.kind in ("start_multiple_threads", "wait_for_child_wf")
+    has_children = at.plan.traits.has_children
     # An ACQUIRE would ask again before the threads above it, and the children of a cancelled step still run.
-    if not node_run.turn or at.plan.kind == "acquire" or (has_children and node_run.HasField("cancellation")):
+    if not node_run.turn or at.plan.kind == Kind.ACQUIRE or (has_children and node_run.HasField("cancellation")):
         return False
     handlers = (current_node(run, run.thread(each)) for each in interrupts.holding(run))
     is_paused = wakeups.contains(run, wakeups.INTERRUPTED, at.thread.number)
@@ -96,7 +97,7 @@ def _next_steps(at: At) -> list[NodePlan]:
     names = [at.node_run.continuation.node_name or at.plan.name]
     seen = set(names)
     for node in map(nodes.__getitem__, names):  # The loop appends to the names.
-        if node.kind == "nop":
+        if node.kind == Kind.NOP:
             at.run.context.fuel += limits.FUEL_PER_PROGRAM
             sinks = {*(each.sink for each in node.edges), *(each.sink_node_name for each in node.node.failure_edges)}
             names += sorted(sinks - seen)

@@ -12,6 +12,7 @@ from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.permits_pb2 import Permit
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
+from konik.api.programs.steps.traits import traits_of
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import pause
 from konik.statemachine.engines.python.live.scheduling import threads
@@ -130,7 +131,7 @@ def has_relied_on(run: Run, thread: ThreadRun, name: str, position: int) -> bool
 
 
 def _has_outcome(run: Run, step: NodeRun) -> bool:
-    if step.WhichOneof("node_type") in ("entrypoint", "acquire", "run_child_wf"):
+    if not traits_of(step).has_outcome:
         return False
     if step.status == COMPLETED or any(each.was_properly_handled for each in step.failures):
         return True

@@ -3,6 +3,7 @@
 from konik.api.pb.enums_pb2 import COMPLETED, LHStatus
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live.scheduling import external_events
 from konik.statemachine.runs import failures
@@ -63,7 +64,7 @@ def _end(at: At, failure: Failure | None) -> None:
     at.run.save_node_run(at.node_run)
     if (due := due_ms(at.node_run)) is not None:
         timers.stop(at.run.context, max(due, 0), timer_owner(at))
-    if at.plan.kind == "external_event":
+    if at.plan.kind == Kind.EXTERNAL_EVENT:
         if at.plan.node.external_event.gives_way and at.node_run.status != COMPLETED:
             _end_batch(at, failure)
         external_events.stop_waiting(at)

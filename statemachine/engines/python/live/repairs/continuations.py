@@ -11,6 +11,7 @@ from functools import partial
 
 from konik.api.pb.node_run_pb2 import Continuation, LogLine, NodeRun, Repair
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live import transitions
 from konik.statemachine.engines.python.live.control import blocks
@@ -50,7 +51,7 @@ def repeat(at: At) -> None:
 
 def _arrive(run: Run, thread: ThreadRun, node: NodePlan, names: list[str], failed: NodeRun | None) -> None:
     """The arguments are computed again from the variables `names`, which have changed since."""
-    call = _call_of(run, failed) if failed is not None and node.kind == "task" else None
+    call = _call_of(run, failed) if failed is not None and node.kind == Kind.TASK else None
     changed = names or (recording.assigned_since(run, call.sequence) if call is not None and call is not failed else [])
     is_same_call: bool | None = False
     if not changed or not version.FAITHFUL_REPAIRS.is_active(run.context.txn):

@@ -13,6 +13,7 @@ from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.node_run_pb2 import FailureHold, Repair
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import transitions
@@ -42,7 +43,7 @@ def is_possible(at: At) -> bool:
 def _obstacle(at: At) -> str | None:
     failure, handler = at.node_run.failures[-1], handler_failures.origin_of(at)
     is_handler_rescued = handler is not None and version.HANDLER_FAILURES.is_active(at.run.context.txn)
-    is_code = at.plan.kind == "nop" or (at.plan.kind == "exit" and not is_handler_rescued)
+    is_code = at.plan.kind == Kind.NOP or (at.plan.kind == Kind.EXIT and not is_handler_rescued)
     if (is_code or failure.failure_name == "VAR_ERROR") and not _has_unread_output(at, is_code):
         return "the workflow's own code raised the failure, or has already handled or compensated it"
     if at.plan.node.compensates and version.COMPENSATION_INCIDENTS.is_active(at.run.context.txn):
@@ -92,7 +93,7 @@ def rescue(run: Run, number: int, *, skip: bool) -> None:
     if thread.wf_spec_id != run.wf_run.wf_spec_id:
         raise failed_precondition(f"thread {thread.number} cannot be rescued: its run has migrated since it failed")
     origin = _origin(node_type.current_node(run, thread))
-    if origin.plan.kind == "nop" and not (origin.thread.number or origin.thread.rescuable or origin.thread.aborted):
+    if origin.plan.kind == Kind.NOP and not (origin.thread.number or origin.thread.rescuable or origin.thread.aborted):
         origin.thread.rescuable = is_possible(origin)  # An earlier release has not looked for an unread output.
     _rescue_chain(origin, skip=skip)
     if not skip and (again := origin.run.node_run(origin.thread).failures):
@@ -121,9 +122,9 @@ def _obstacle_after_hold(at: At, *, skip: bool) -> str | None:
     is_from_handler = handler_failures.origin_of(at) is not None
     if skip and (is_from_handler or at.node_run.start_multiple_threads.HasField("group")):
         return "the failure began in another thread, so there is no step to skip"
-    if skip and at.plan.kind == "wait_for_child_wf":
+    if skip and at.plan.kind == Kind.WAIT_FOR_CHILD_WF:
         return None
-    if at.plan.kind == "nop" and not is_from_handler and unread_outputs.step_before(at) is None:
+    if at.plan.kind == Kind.NOP and not is_from_handler and unread_outputs.step_before(at) is None:
         return "the workflow's own code raised the failure, so there is no step to skip"
     return _obstacle(at)
 
@@ -291,7 +292,7 @@ def _revive(at: At, *, skip: bool) -> None:
         _reopen_thread(run, thread)
     else:
         wakeups.wake(run, thread.number)
-    if at.plan.kind == "nop" and version.UNREAD_OUTPUTS.is_active(run.context.txn):
+    if at.plan.kind == Kind.NOP and version.UNREAD_OUTPUTS.is_active(run.context.txn):
         pass  # The step or its event has been deleted since, so the thread fails again.
     elif skip:
         _skip(at)

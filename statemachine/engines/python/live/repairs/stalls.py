@@ -18,6 +18,7 @@ from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import Turn
 from konik.api.pb.limits_pb2 import LimitKey
 from konik.api.pb.permits_pb2 import Permit
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.control import failure_holds, interrupts, locks
@@ -39,8 +40,6 @@ _REVIEW: Final = messages.MessageKind("ReviewStalledWfRun", Turn, order=lambda t
 
 _CURSOR: Final = keys.PART_THREAD_SET + b"\x54"
 """The value is a key of `wakeups.LIVE`, without the set's prefix. Its thread may have finished."""
-
-_INNER_WAITS: Final = frozenset(("wait_for_condition", "start_multiple_threads", "exit"))
 
 
 def watch(run: Run) -> None:
@@ -74,12 +73,12 @@ def _has_hope_at_cursor(run: Run) -> bool:
         return False
     at = current_node(run, run.thread(keys.last_number(found[0])))
     # A step or a child workflow can wait for a permit that the run itself holds.
-    may_need_permit = run.plan.has_blocks and (at.plan.kind == "wait_for_child_wf" or _awaited(at))
+    may_need_permit = run.plan.has_blocks and (at.plan.kind == Kind.WAIT_FOR_CHILD_WF or _awaited(at))
     return not may_need_permit and _is_at_work(at)
 
 
 def _is_at_work(at: At) -> bool:
-    return _has_hope(at) or not (at.plan.kind in _INNER_WAITS or at.node_run.failures)
+    return _has_hope(at) or not (at.plan.traits.awaits_own_run or at.node_run.failures)
 
 
 def _has_hope(at: At) -> bool:
@@ -111,7 +110,7 @@ def _on_review(context: Context, review: Turn) -> None:
     if wakeups.first(run, wakeups.DEFERRED) is None:  # A thread in the backlog can look as if it waited.
         _move_cursor(run)
     waiting = _waiting(run) if _may_be_stuck(run) and not _has_hope_at_cursor(run) else []
-    conditions = [each for each in waiting if each.plan.kind == "wait_for_condition"]
+    conditions = [each for each in waiting if each.plan.kind == Kind.WAIT_FOR_CONDITION]
     taken = _taken_limits(waiting, _paused(run, waiting))
     if conditions and taken is not None and (reason := _reason(run, waiting, taken)):
         membership.on_stall(run, conditions[0].node_run, reason)
@@ -127,19 +126,19 @@ def _waiting(root: Run) -> list[At]:
         at = current_node(run, run.thread(number))
         if _has_hope(at) or len(pending) > limits.THREADS_REVIEWED_MAX:
             return []
-        if at.plan.kind == "exit" or at.node_run.failures:
+        if at.plan.kind == Kind.EXIT or at.node_run.failures:
             continue  # The body waits for its concurrent handlers.
         waiting.append(at)
-        if at.plan.kind == "start_multiple_threads":
+        if at.plan.kind == Kind.START_MULTIPLE_THREADS:
             members = run.prefix + threads.group_of(wakeups.LIVE, number, at.node_run.id.position)
             found = islice(run.context.txn.scan(members, keys.after(members)), limits.THREADS_REVIEWED_MAX)
             pending += [(run, keys.last_number(key)) for key, _ in found]
-        elif at.plan.kind == "wait_for_child_wf" and follows_permits:
+        elif at.plan.kind == Kind.WAIT_FOR_CHILD_WF and follows_permits:
             child = child_wf.child_of(at)
             if child is None or child.plan.semantics is not run.plan.semantics or not (below := _movable(child)):
                 return []
             pending += below
-        elif not (at.plan.kind == "wait_for_condition" and run is root) and not (follows_permits and _awaited(at)):
+        elif not (at.plan.kind == Kind.WAIT_FOR_CONDITION and run is root) and not (follows_permits and _awaited(at)):
             return []
     return waiting
 
@@ -153,10 +152,10 @@ def _movable(run: Run) -> list[tuple[Run, int]]:
 
 def _awaited(at: At) -> list[Permit]:
     """Returns the permits without which the step cannot end."""
-    if at.plan.kind == "task":
+    if at.plan.kind == Kind.TASK:
         call = task.task_of(at)
         return list(call.task_run.permits) if call.task_run.status == TASK_PENDING else blocks.awaited(call)
-    asked = locks.claimed(at.run, at.thread) if at.plan.kind in ("acquire", "entrypoint") else []
+    asked = locks.claimed(at.run, at.thread) if at.plan.traits.awaits_blocks else []
     return [each for each in asked if not each.is_granted]
 
 
@@ -192,8 +191,7 @@ def _taken_limits(waiting: list[At], paused: list[At]) -> set[str] | None:
 
 def _impassable(run: Run, waiting: list[At], taken: set[str]) -> set[Place]:
     """Returns the steps at which a further handler would be stuck too."""
-    kinds = "wait_for_condition", "wait_for_child_wf", "task"
-    stuck = (at for at in waiting if at.run is run and at.plan.kind in kinds)
+    stuck = (at for at in waiting if at.run is run and at.plan.traits.can_be_stuck)
     places = {(at.thread.thread_spec_name, at.plan.name) for at in stuck}
     for name, thread in run.plan.threads.items() if taken else ():
         places |= {(name, x.name) for x in thread.nodes.values() if limits_of(x.node) & taken and not x.has_time_limit}

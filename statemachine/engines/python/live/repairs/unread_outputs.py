@@ -11,13 +11,12 @@ from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import parse_block
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.live.scheduling import threads
 from konik.statemachine.engines.python.live.sessions import results
-from konik.statemachine.engines.python.live.steps import answers, task
-from konik.statemachine.runs import user_tasks
+from konik.statemachine.engines.python.live.steps import STEPS, task
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
 from konik.statemachine.storage.tables import NODE_RUNS, node_run_part
 
 _OF_DECODING: Final = frozenset({"TypeError", "ValueError"})
@@ -26,7 +25,7 @@ _OF_DECODING: Final = frozenset({"TypeError", "ValueError"})
 def step_before(at: At) -> At | None:
     """Returns the previous step, if the thread has failed because it could not read that step's output."""
     run, failed = at.run, at.node_run
-    if at.plan.kind != "nop" or len(failed.failures) != 1 or _OF_DECODING.isdisjoint(failed.failures[0].classes):
+    if at.plan.kind != Kind.NOP or len(failed.failures) != 1 or _OF_DECODING.isdisjoint(failed.failures[0].classes):
         return None
     if not version.UNREAD_OUTPUTS.is_active(run.context.txn):
         return None
@@ -38,21 +37,17 @@ def step_before(at: At) -> At | None:
         return None
     run.context.spend(len(at.plan.program))
     read = _first_read(parse_block(at.plan.program))
-    is_unread = read is not None and results.is_unreadable(run, read.described, output, step.plan.kind == "task")
+    is_unread = read is not None and results.is_unreadable(run, read.described, output, step.plan.kind == Kind.TASK)
     return step if is_unread else None
 
 
 def _output(step: At) -> VariableValue | None:
     """A child workflow would give the same result again, and a batch has events that the code has already read."""
-    match step.plan.kind:
-        case "task":
-            return task.task_of(step).attempt.output
-        case "external_event" if step.plan.name not in step.run.plan.batches[step.thread.thread_spec_name]:
-            return EXTERNAL_EVENT_NODE.output(step)
-        case "user_task":
-            step.work = user_tasks.require(step.run.context, step.node_run.user_task.user_task_run_id)
-            return answers.answer(step)
-    return None
+    is_batch = (
+        step.plan.kind == Kind.EXTERNAL_EVENT and step.plan.name in step.run.plan.batches[step.thread.thread_spec_name]
+    )
+    can_repeat = step.plan.kind == Kind.TASK or (step.plan.traits.takes_message and not is_batch)
+    return STEPS[step.plan.kind].stored_output(step) if can_repeat else None
 
 
 def _first_read(program: tree.Block) -> tree.StepOutput | None:
@@ -73,7 +68,7 @@ def blame_step(at: At) -> At:
     run.context.remove(NODE_RUNS, run.prefix + node_run_part(at.thread.number, at.node_run.id.position))
     at.thread.current_node_position -= 1
     threads.save(run, at.thread)
-    if step.plan.kind == "task":
+    if step.plan.kind == Kind.TASK:
         (call := task.task_of(step)).set_status(TASK_OUTPUT_SERDE_ERROR)
         call.save()
     return step

@@ -1,6 +1,7 @@
 """Finds the thread that an external event is for, without waking all threads that wait for such events."""
 
 from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.engines.python.live.scheduling import races, wakeups
 from konik.statemachine.runs.events import external_events
 from konik.statemachine.runs.node_type import At
@@ -22,7 +23,7 @@ def stop_waiting(at: At) -> None:
 
 def pass_on(at: At) -> None:
     """Wakes the next waiting thread for an event that this one may have been woken for, but does not claim now."""
-    if at.plan.kind == "external_event" and external_events.has_unaddressed(at.run, _name(at)):
+    if at.plan.kind == Kind.EXTERNAL_EVENT and external_events.has_unaddressed(at.run, _name(at)):
         _wake_next(at.run, _name(at))
 
 

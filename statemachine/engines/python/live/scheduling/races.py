@@ -16,6 +16,8 @@ from konik.api.pb.internal_pb2 import CorrelationWait
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.api.pb.wf_spec_pb2 import ThreadGroup
+from konik.api.programs.steps.kinds import Kind
+from konik.api.programs.steps.traits import TRAITS
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.scheduling import threads, turns, wakeups
@@ -25,10 +27,6 @@ from konik.statemachine.runs.node_type import At, at_node, current_node
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-
-_MAY_TAKE_EVENTS = frozenset(("external_event", "start_multiple_threads", "wait_for_child_wf"))
-_WAITS = frozenset(("sleep", "external_event", "user_task"))
-_INSTANT = frozenset(("entrypoint", "nop", "exit"))
 
 
 def has_rivals(at: At, arrival: bytes) -> bool:
@@ -44,7 +42,7 @@ def takes_turn(at: At) -> bool:
     """Returns whether the node is a sleep that was over when it began, and so must let earlier events go first."""
     if _is_overdue_sleep(at):
         return True
-    if at.plan.kind != "sleep" or milliseconds(at.node_run.sleep.maturation_time) > milliseconds(
+    if at.plan.kind != Kind.SLEEP or milliseconds(at.node_run.sleep.maturation_time) > milliseconds(
         at.node_run.arrival_time
     ):
         return False
@@ -79,7 +77,7 @@ def on_member_started(at: At, member: ThreadRun) -> None:
     if not at.plan.node.start_multiple_threads.group.first or _may_take_events(at.run, member.thread_spec_name):
         return
     is_backdated = milliseconds(at.node_run.arrival_time) == at.run.wf_run.switched_round_ms < at.run.now_ms
-    if is_backdated and "sleep" in at.run.thread_plan(member).kinds:
+    if is_backdated and Kind.SLEEP in at.run.thread_plan(member).kinds:
         return  # Its sleep may have ended before that event.
     siblings = at.node_run.start_multiple_threads.child_thread_ids
     if any(at.run.node_run(at.run.thread(each)).turn for each in siblings):
@@ -92,7 +90,7 @@ def would_start_late(run: Run, branches: list[str]) -> bool:
         return False
     queued = (each.handler_spec_name for each in run.wf_run.pending_interrupts)
     pausing = (run.plan.threads[each] for each in queued if each not in run.plan.concurrent_handlers)
-    has_steps = any(not _INSTANT.issuperset(each.kinds) for each in pausing)
+    has_steps = any(TRAITS[kind].does_work for handler in pausing for kind in handler.kinds)
     return has_steps and version.WHOLE_RACES.is_active(run.context.txn)
 
 
@@ -137,7 +135,7 @@ def is_undecided(at: At) -> bool:
         return True
     if not remote_waits.are_possible(at.run.context):
         return False
-    if (race := at.node_run if at.plan.kind == "start_multiple_threads" else _race_of(at)) is None:
+    if (race := at.node_run if at.plan.kind == Kind.START_MULTIPLE_THREADS else _race_of(at)) is None:
         return False
     settle(at)
     if not _was_there(at, at.node_run.turn) or wakeups.first(at.run, _of(wakeups.UNCONFIRMED, race)) is None:
@@ -197,11 +195,13 @@ def is_beaten(at: At) -> bool:
 
 
 def _ends_in_its_turn(run: Run, node_run: NodeRun) -> bool:
-    if not node_run.turn or node_run.HasField("cancellation") or run.node_plan(node_run).kind not in _WAITS:
+    if not node_run.turn or node_run.HasField("cancellation"):
+        return False
+    if not (traits := run.node_plan(node_run).traits).is_wait or traits.can_lapse:
         return False
     plan, thread = run.plan_of(node_run), node_run.thread_spec_name
     following = plan.programs.clauses[thread].following(node_run.node_name)
-    return all(plan.threads[thread].nodes[each].kind in ("nop", "exit") for each in following)
+    return all(plan.threads[thread].nodes[each].traits.ends_thread for each in following)
 
 
 def _was_there(at: At, arrival: bytes) -> bool:
@@ -237,13 +237,13 @@ def _group(run: Run, node_run: NodeRun) -> ThreadGroup:
 
 
 def _may_take_events(run: Run, thread_spec: str) -> bool:
-    return not _MAY_TAKE_EVENTS.isdisjoint(run.plan.threads[thread_spec].kinds)
+    return any(kind == Kind.EXTERNAL_EVENT or TRAITS[kind].has_children for kind in run.plan.threads[thread_spec].kinds)
 
 
 def _may_poll(run: Run, race: NodeRun) -> bool:
     """Returns whether a branch has a sleep that can be over at once."""
     nodes = (node for each in _group(run, race).branches for node in run.plan.threads[each].nodes.values())
-    has_any = any(each.kind == "sleep" and each.node.sleep.raw_seconds.literal_value.int <= 0 for each in nodes)
+    has_any = any(each.kind == Kind.SLEEP and each.node.sleep.raw_seconds.literal_value.int <= 0 for each in nodes)
     return has_any and version.POLLING_RACES.is_active(run.context.txn)
 
 

@@ -6,6 +6,7 @@ from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
+from konik.api.programs.steps.traits import traits_of
 from konik.statemachine.context import Reader
 from konik.statemachine.engines.python.live.sessions import seeds
 from konik.statemachine.runs import user_tasks
@@ -132,7 +133,7 @@ class RunHost(ReadOnlyHost):
 
     def is_result(self, thread: int) -> bool:
         step = self._run.find_node_run(thread, self._run.thread(thread).current_node_position)
-        return step is not None and (step.HasField("task") or step.HasField("wait_for_child_wf"))
+        return step is not None and traits_of(step).has_result
 
     def task_guid(self, thread: int) -> str:
         step = self._run.find_node_run(thread, self._run.thread(thread).current_node_position)

@@ -3,22 +3,23 @@
 from collections.abc import Mapping
 from typing import Final
 
+from konik.api.programs.steps.kinds import Kind
+from konik.api.programs.steps.traits import TRAITS
 from konik.statemachine.engines.python.live.steps import acquire, child_wf, group, send, simple, task, waits
 from konik.statemachine.engines.python.live.steps.step import StepType
 
-STEPS: Final[Mapping[str, StepType]] = {
-    "entrypoint": simple.ENTRYPOINT,
-    "exit": simple.EXIT,
-    "throw_event": simple.THROW_EVENT,
-    "send_event": send.SEND_EVENT,
-    "task": task.TASK,
-    "sleep": waits.SLEEP,
-    "external_event": waits.EXTERNAL_EVENT,
-    "user_task": waits.USER_TASK,
-    "wait_for_condition": waits.CONDITION,
-    "acquire": acquire.ACQUIRE,
-    "run_child_wf": child_wf.RUN,
-    "wait_for_child_wf": child_wf.WAIT,
-    "start_multiple_threads": group.GROUP,
+STEPS: Final[Mapping[Kind, StepType]] = {
+    Kind.ENTRYPOINT: simple.ENTRYPOINT,
+    Kind.EXIT: simple.EXIT,
+    Kind.THROW_EVENT: simple.THROW_EVENT,
+    Kind.SEND_EVENT: send.SEND_EVENT,
+    Kind.TASK: task.TASK,
+    Kind.ACQUIRE: acquire.ACQUIRE,
+    Kind.RUN_CHILD_WF: child_wf.RUN,
+    Kind.WAIT_FOR_CHILD_WF: child_wf.WAIT,
+    Kind.START_MULTIPLE_THREADS: group.GROUP,
+    **waits.STEPS,
 }
-"""By the name of the node's case in the contract."""
+assert all(kind in STEPS or TRAITS[kind].is_builder_only for kind in Kind if kind and kind != Kind.NOP), (
+    "each Kind needs a StepType"
+)

@@ -48,4 +48,4 @@ def _begin_block(at: At) -> None:
     claims.set_started(at.run.context, at.run.id_of(at.thread))
 
 
-ACQUIRE = StepType(_arrive, _is_granted, _begin_block, change=_change)
+ACQUIRE = StepType(_arrive, _is_granted, _begin_block, stored_output=lambda at: None, change=_change)

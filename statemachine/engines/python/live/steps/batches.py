@@ -10,6 +10,7 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.programs import tree
 from konik.api.programs.serialization import dump
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live.control import abort, handler_failures
@@ -157,7 +158,7 @@ def _stops(at: At, path: list[str], clause: str | None) -> tuple[list[str], list
     nodes, reached, stops = at.run.thread_plan(at.thread).nodes, path[-1:], list[str]()
     for name in reached:
         node = nodes[name]
-        if _is_inside(at, clause, name) and (node.kind == "nop" or node.node.shielded):
+        if _is_inside(at, clause, name) and (node.kind == Kind.NOP or node.node.shielded):
             reached += (edge.sink for edge in node.edges if edge.sink not in reached)
         else:
             stops.append(name)

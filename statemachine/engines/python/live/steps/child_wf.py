@@ -98,5 +98,5 @@ def _abort(at: At) -> bool:
     return child.wf_run.status in TERMINAL
 
 
-RUN = StepType(_start, output=_child_id)
-WAIT = StepType(_wait, _has_completed, _result, _abort, has_children=True)
+RUN = StepType(_start, output=_child_id, stored_output=_child_id)
+WAIT = StepType(_wait, _has_completed, _result, _abort, stored_output=lambda at: None)  # Retracing finds its own.

@@ -181,6 +181,11 @@ def _winner(at: At) -> VariableValue | None:
     return None if at.work is None else VariableValue(int=at.work.group_index)
 
 
+def _stored_winner(at: At) -> VariableValue | None:
+    number = at.node_run.start_multiple_threads.group.deciding_thread
+    return VariableValue(int=at.run.thread(number).group_index) if number else None
+
+
 def _cancel(at: At) -> bool:
     group = at.node_run.start_multiple_threads.group
     if abort.is_new_for_children(at) and group.stopping:
@@ -190,4 +195,4 @@ def _cancel(at: At) -> bool:
     return not _has_unfinished(at)
 
 
-GROUP = StepType(_arrive, _proceed, _winner, _cancel, has_children=True, change=_change)
+GROUP = StepType(_arrive, _proceed, _winner, _cancel, _stored_winner, _change)

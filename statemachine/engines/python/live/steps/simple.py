@@ -4,6 +4,7 @@ from contextlib import suppress
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import abort, blocks, discarding
 from konik.statemachine.engines.python.live.scheduling import size_limits
@@ -46,7 +47,7 @@ def has_unbound_temporaries(at: At) -> bool:
 
     That is safe if no code can follow: the EXIT of a branch has no result, and has failure edges only to compensate.
     """
-    if at.plan.kind != "exit" or at.thread.type != CHILD or at.plan.node.failure_edges:
+    if at.plan.kind != Kind.EXIT or at.thread.type != CHILD or at.plan.node.failure_edges:
         return False
     return version.EARLY_UNBINDING.is_active(at.run.context.txn)
 
@@ -110,6 +111,6 @@ def _throw(at: At) -> None:
     size_limits.on_event_published(at.run, event)
 
 
-ENTRYPOINT = StepType(proceed=_begin, output=_interrupt_content)
+ENTRYPOINT = StepType(proceed=_begin, output=_interrupt_content, stored_output=_interrupt_content)
 EXIT = StepType(_return, _may_end, change=_change_result)
 THROW_EVENT = StepType(arrive=_throw)

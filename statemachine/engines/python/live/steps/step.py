@@ -13,22 +13,29 @@ from konik.statemachine.values.expressions.evaluate import evaluate
 from konik.statemachine.values.value import is_null
 
 
+def _nothing(at: At) -> None:
+    return None
+
+
 @dataclass(frozen=True, slots=True)
 class StepType:
-    """One type of node. `arrive` and `proceed` raise one of `failures.NODE_ERRORS` to fail the node."""
+    """One kind of step. `arrive` and `proceed` raise one of `failures.NODE_ERRORS` to fail the node."""
 
-    arrive: Callable[[At], None] = lambda at: None
+    arrive: Callable[[At], None] = _nothing
     """Starts the work."""
     proceed: Callable[[At], bool] = lambda at: True
     """Returns whether the work has succeeded. Work that has stopped because of `cancel` returns False."""
-    output: Callable[[At], VariableValue | None] = lambda at: None
+    output: Callable[[At], VariableValue | None] = _nothing
     """Called directly after `proceed` has returned True."""
     cancel: Callable[[At], bool] = lambda at: True
     """Asks the work to stop, and returns whether it has. Called each time the thread is woken until it has."""
-    has_children: bool = False
-    """The work is other threads or a child workflow. Cancelling it runs their code, so that waits during a pause."""
+    stored_output: Callable[[At], VariableValue | None] = _nothing
+    """Reads the output of a past step again, and changes nothing."""
     change: Callable[[At, At], None] | None = None
     """Makes started work match another request. It gets the thread with the old node, and with the new one."""
+
+    def __post_init__(self) -> None:
+        assert (self.output is _nothing) == (self.stored_output is _nothing), "an output needs a `stored_output`"
 
 
 def value_of(at: At, assignment: VariableAssignment) -> VariableValue:

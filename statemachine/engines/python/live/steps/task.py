@@ -177,7 +177,7 @@ def _cancel(at: At) -> bool:
     return task.task_run.status not in OPEN
 
 
-TASK = StepType(_arrive, _proceed, _output, _cancel, change=_change)
+TASK = StepType(_arrive, _proceed, _output, _cancel, lambda at: task_of(at).attempt.output, _change)
 
 
 # Legacy: the behaviour and the data of earlier versions.

@@ -1,10 +1,13 @@
 """Steps that wait for time, an event, a person or a condition."""
 
+from typing import Final
+
 from konik.api.pb.enums_pb2 import HALTED, TASK_RUNNING
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.node_run_pb2 import LogLine
 from konik.api.pb.user_task_pb2 import CANCELLED, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, messages, version
 from konik.statemachine.engines.python.live.control import abort
 from konik.statemachine.engines.python.live.history import node_runs
@@ -49,10 +52,6 @@ def _is_exact(at: At) -> bool:
 def _is_overruled(at: At) -> bool:
     """A sleep or a condition has no result to lose, so a pending failure is raised here even if the wait is over."""
     return abort.due_at(at) is not None
-
-
-def _begin_sleep(at: At) -> None:
-    SLEEP_NODE.arrive(at)
 
 
 def _has_slept(at: At) -> bool:
@@ -190,6 +189,11 @@ def _take_answer(at: At) -> VariableValue:
     return answers.answer(at)
 
 
+def _stored_answer(at: At) -> VariableValue:
+    at.work = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
+    return answers.answer(at)
+
+
 def _cancel_form(at: At) -> bool:
     has_stopped = USER_TASK_NODE.can_halt(at)
     _drop_reminders(at, user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id))
@@ -226,7 +230,11 @@ def holds_or_watch(at: At, test: VariableAssignment) -> bool:
     return False
 
 
-SLEEP = StepType(_begin_sleep, _has_slept)
-EXTERNAL_EVENT = StepType(_expect_event, _claim_event, _event_content, _cancel_event, change=_change_event)
-USER_TASK = StepType(_open_form, _is_answered, _take_answer, _cancel_form, change=_change_form)
-CONDITION = StepType(proceed=_holds)
+STEPS: Final = {
+    Kind.SLEEP: StepType(SLEEP_NODE.arrive, _has_slept),
+    Kind.EXTERNAL_EVENT: StepType(
+        _expect_event, _claim_event, _event_content, _cancel_event, EXTERNAL_EVENT_NODE.output, _change_event
+    ),
+    Kind.USER_TASK: StepType(_open_form, _is_answered, _take_answer, _cancel_form, _stored_answer, _change_form),
+    Kind.WAIT_FOR_CONDITION: StepType(proceed=_holds),
+}

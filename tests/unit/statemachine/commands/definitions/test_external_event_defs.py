@@ -8,7 +8,7 @@ from google.protobuf import text_format
 from konik.api.pb.enums_pb2 import INT
 from konik.api.pb.event_requests_pb2 import DeleteExternalEventDefRequest, PutExternalEventDefRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, WRITE_METADATA
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.tables import EXTERNAL_EVENT_DEFS, external_event_def_key
 
@@ -25,7 +25,7 @@ def delete(name: str) -> DeleteExternalEventDefRequest:
 
 @pytest.mark.parametrize("method", ["PutExternalEventDef", "DeleteExternalEventDef"])
 def test_writing_external_event_defs_needs_the_permission_for_it(method: str) -> None:
-    assert METHODS[method].kind is Kind.COMMAND
+    assert METHODS[method].kind is MethodKind.COMMAND
     assert METHODS[method].permission == (ACL_EXTERNAL_EVENT, WRITE_METADATA)
 
 

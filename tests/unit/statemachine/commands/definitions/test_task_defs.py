@@ -10,7 +10,7 @@ from konik.api.pb.enums_pb2 import INT, JSON_OBJ, STR
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, PutTaskDefRequest
 from konik.api.pb.security_pb2 import ACL_TASK, WRITE_METADATA
 from konik.api.pb.task_requests_pb2 import TaskWorkerGroup
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.tables import TASK_DEFS, TASK_WORKER_GROUPS, task_def_key, task_worker_group_key
 
@@ -36,7 +36,7 @@ def delete(name: str) -> DeleteTaskDefRequest:
 
 @pytest.mark.parametrize("method", ["PutTaskDef", "DeleteTaskDef"])
 def test_writing_task_defs_needs_the_permission_for_it(method: str) -> None:
-    assert METHODS[method].kind is Kind.COMMAND
+    assert METHODS[method].kind is MethodKind.COMMAND
     assert METHODS[method].permission == (ACL_TASK, WRITE_METADATA)
 
 

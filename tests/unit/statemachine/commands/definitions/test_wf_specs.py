@@ -16,7 +16,7 @@ from konik.api.pb.metadata_requests_pb2 import (
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, WfSpec
 from konik.statemachine.definitions import latest_key
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_SPECS, wf_spec_key
@@ -69,7 +69,7 @@ def planned(commands: Any, spec: WfSpec) -> WfSpec:
 
 @pytest.mark.parametrize("method", ["PutWfSpec", "DeleteWfSpec"])
 def test_writing_wf_specs_needs_the_permission_for_it(method: str) -> None:
-    assert METHODS[method].kind is Kind.COMMAND
+    assert METHODS[method].kind is MethodKind.COMMAND
     assert METHODS[method].permission == (ACL_WORKFLOW, WRITE_METADATA)
 
 

@@ -7,7 +7,7 @@ from google.protobuf import text_format
 
 from konik.api.pb.event_requests_pb2 import DeleteWorkflowEventDefRequest, PutWorkflowEventDefRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW_EVENT, WRITE_METADATA
-from konik.statemachine.registry import METHODS, Kind
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.tables import WORKFLOW_EVENT_DEFS, workflow_event_def_key
 
@@ -26,7 +26,7 @@ def delete(name: str) -> DeleteWorkflowEventDefRequest:
 
 @pytest.mark.parametrize("method", ["PutWorkflowEventDef", "DeleteWorkflowEventDef"])
 def test_writing_workflow_event_defs_needs_the_permission_for_it(method: str) -> None:
-    assert METHODS[method].kind is Kind.COMMAND
+    assert METHODS[method].kind is MethodKind.COMMAND
     assert METHODS[method].permission == (ACL_WORKFLOW_EVENT, WRITE_METADATA)
 
 
