@@ -385,9 +385,9 @@ class Context(Reader):
         Neither sees the other's writes, so its home must be another one. It may only write, and send messages.
         """
         if self._other_homes is None:
-            held = self.txn.sibling()
-            made = Context(held, self.plans, self.tenant, "", self.now_ms, self.index, 0, self.release, self.budget)
-            self._other_homes = made, held
+            buffered = self.txn.sibling()
+            made = Context(buffered, self.plans, self.tenant, "", self.now_ms, self.index, 0, self.release, self.budget)
+            self._other_homes = made, buffered
         other = self._other_homes[0]
         other.counter, other.sent = self.counter, self.sent
         receive(other, request)
@@ -565,7 +565,7 @@ class Context(Reader):
         self.tenant, self.work, self._documents = tenant, 0, None
         self.step = self.failing_step = self._steps = 0
         self.sent, self.effects, self.counted, self.bytes_max = [], [], [], limits.OBJECT_BYTES_MAX
-        if len(self._slots) > limits.OBJECTS_HELD_MAX:
+        if len(self._slots) > limits.OBJECTS_CACHED_MAX:
             self._slots = {}
         return self
 

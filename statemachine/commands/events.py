@@ -97,7 +97,7 @@ def put_correlated_event(context: Context, request: PutCorrelatedEventRequest) -
         return visible(event)
     guids.retain(context, event.id, event.guid, digest)
     config = event_def.correlated_event_config
-    if (config.queue_limit or config.delete_after_first_correlation) and version.HELD_EVENTS.is_active(context.txn):
+    if (config.queue_limit or config.delete_after_first_correlation) and version.RESERVED_EVENTS.is_active(context.txn):
         event.arrival = context.next_arrival()
     if config.queue_limit:
         ahead = queues.append(context, event, config.queue_limit)
@@ -132,7 +132,7 @@ def delete_correlated_event(context: Context, request: DeleteCorrelatedEventRequ
 
 def _remembering_run(context: Context, id: ExternalEventId) -> Run | None:
     run = wf_runs.find(context, id.wf_run_id) if version.REMEMBERED_EVENTS.is_active(context.txn) else None
-    return run if run is not None and run.plan.semantics.holds_events else None
+    return run if run is not None and run.plan.semantics.reserves_events else None
 
 
 def _digest(context: Context, event_def: ExternalEventDef, guid: str, content: VariableValue) -> bytes:
@@ -181,8 +181,8 @@ def _on_event_expired(context: Context, subject: ExternalEventId, created_ms: in
     timer = Timer(event_retention=subject, subject_created_ms=created_ms)
     if wf_runs.is_suspended(context, subject.wf_run_id):
         timers.start(context, context.now_ms + limits.SUSPENDED_LOOK_MS, key, timer)
-    elif version.HELD_EVENTS.is_active(context.txn) and _is_held(wf_runs.find(context, subject.wf_run_id)):
-        timers.start(context, context.now_ms + limits.HELD_EVENT_LOOK_MS, key, timer)
+    elif version.RESERVED_EVENTS.is_active(context.txn) and _is_paused(wf_runs.find(context, subject.wf_run_id)):
+        timers.start(context, context.now_ms + limits.RESERVED_EVENT_LOOK_MS, key, timer)
     else:
         external_events.forget_unclaimed(context, event)
         if (run := _remembering_run(context, subject)) is not None:
@@ -198,9 +198,9 @@ def _forget(run: Run, event: ExternalEvent) -> None:
         memory.set_received(context, run.prefix, memory.received(context, run.prefix).replace(digest, b""))
 
 
-def _is_held(run: Run | None) -> bool:
+def _is_paused(run: Run | None) -> bool:
     """Whether a pause or a handler may be all that keeps the run from taking an event."""
-    return run is not None and run.plan.semantics.holds_events and bool(run.threads[0].halt_reasons)
+    return run is not None and run.plan.semantics.reserves_events and bool(run.threads[0].halt_reasons)
 
 
 @timers.on("correlated_event_expiry")

@@ -220,7 +220,7 @@ CHILD_THREADS_LISTED_MAX = 1_000
 THREAD_RUNS_CROWDED = 58
 """The number of active ThreadRuns from which completed ones are archived."""
 
-OBJECTS_HELD_MAX = 100
+OBJECTS_CACHED_MAX = 100
 """Loaded objects that one transaction passes to the next, to save parsing them again."""
 
 DEFINITIONS_KEPT_MAX = 1_000
@@ -371,8 +371,8 @@ THREADS_WITHOUT_CURSOR_MAX = 8
 THREADS_REVIEWED_MAX = 1_000
 """Threads that are read to find out whether a WfRun is stuck. A run in which more wait for conditions is not."""
 
-HELD_EVENT_LOOK_MS = 3_600_000
-"""The interval between checks of whether the WfRun of an expired event is still held."""
+RESERVED_EVENT_LOOK_MS = 3_600_000
+"""The interval between checks of whether the WfRun of an expired event is still paused."""
 
 INTERRUPT_HANDLERS_MAX = 64
 """Handlers that run at once in one WfRun. Further interrupts wait."""

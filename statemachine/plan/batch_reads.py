@@ -34,19 +34,19 @@ def reads(spec: WfSpec, start: Start, names: Names, *, until: str = "") -> set[B
     """Returns the reads of the values that the names have at `start`, if no step fails. A log line is no read."""
     found, pending, seen = set[BatchRead](), [(start.thread, start.node, names)], set[BatchRead]()
     while pending and len(seen) < _VISITS_MAX:
-        thread, at, held = pending.pop()
-        held = frozenset(name for name in held if BatchRead(thread, at, name) not in seen)
-        if not held or (thread, at) == (start.thread, until):
+        thread, at, carriers = pending.pop()
+        carriers = frozenset(name for name in carriers if BatchRead(thread, at, name) not in seen)
+        if not carriers or (thread, at) == (start.thread, until):
             continue
-        seen.update(BatchRead(thread, at, name) for name in held)
+        seen.update(BatchRead(thread, at, name) for name in carriers)
         node, scan = spec.thread_specs[thread].nodes[at], _Scan(start.is_finally)
-        scan.exits.append((0, scan.block(code_of(node), held)))
+        scan.exits.append((0, scan.block(code_of(node), carriers)))
         found.update(BatchRead(thread, at, name) for name in scan.read)
         for number, edge in enumerate(node.outgoing_edges):
             pending += ((thread, edge.sink_node_name, each) for taken, each in scan.exits if taken == number)
         for branch in branches_of(node):
             nodes = spec.thread_specs[branch].nodes
-            pending += ((branch, each, held) for each in sorted(nodes) if nodes[each].HasField("entrypoint"))
+            pending += ((branch, each, carriers) for each in sorted(nodes) if nodes[each].HasField("entrypoint"))
     return found
 
 
@@ -56,44 +56,44 @@ class _Scan:
     def __init__(self, is_finally: bool) -> None:
         self._is_finally, self.read, self.exits = is_finally, set[str](), list[tuple[int, Names]]()
 
-    def block(self, block: Sequence[tree.Node], held: Names) -> Names:
+    def block(self, block: Sequence[tree.Node], carriers: Names) -> Names:
         for statement in _without_logging(block):
             match statement:
                 case tree.Exit(edge):
-                    self.exits.append((edge, held))
+                    self.exits.append((edge, carriers))
                     return frozenset()
                 case tree.RaiseError():
-                    self._evaluate(statement, held)
+                    self._evaluate(statement, carriers)
                     return frozenset()
                 case _ if ends_finally(statement):
-                    held = frozenset() if self._is_finally else held
+                    carriers = frozenset() if self._is_finally else carriers
                 case tree.If(test, then, otherwise):
-                    self._evaluate(test, held)
-                    held = self.block(then, held) | self.block(otherwise, held)
+                    self._evaluate(test, carriers)
+                    carriers = self.block(then, carriers) | self.block(otherwise, carriers)
                 case tree.Advance(target, iterator, exhausted):
-                    self._evaluate(iterator, held)
-                    held = self.block(exhausted, held) | self._assign(target, held)
+                    self._evaluate(iterator, carriers)
+                    carriers = self.block(exhausted, carriers) | self._assign(target, carriers)
                 case tree.Assign(target, value):
-                    self._evaluate(value, held)
-                    held = self._assign(target, held)
+                    self._evaluate(value, carriers)
+                    carriers = self._assign(target, carriers)
                 case tree.Do(tree.MethodCall(tree.Var(name), "clear")):
-                    held -= {name}
+                    carriers -= {name}
                 case _:
-                    self._evaluate(statement, held)
-                    self.exits += ((each.edge, held) for each in find(statement, tree.Exit))
-        return held
+                    self._evaluate(statement, carriers)
+                    self.exits += ((each.edge, carriers) for each in find(statement, tree.Exit))
+        return carriers
 
-    def _evaluate(self, code: Code, held: Names) -> None:
+    def _evaluate(self, code: Code, carriers: Names) -> None:
         """The compiler reuses temporaries. A statement that assigns one does not read its earlier value."""
         targets = names_in([each.target for each in walk(code) if isinstance(each, tree.Assign | tree.Let | tree.For)])
         reused = (each for each in targets if each.startswith("%") and not local_name(each))
-        self.read |= held.intersection(names_in(code)).difference(reused)
+        self.read |= carriers.intersection(names_in(code)).difference(reused)
 
-    def _assign(self, target: tree.Assignable, held: Names) -> Names:
+    def _assign(self, target: tree.Assignable, carriers: Names) -> Names:
         if isinstance(target, tree.Var | tree.Unpack):
-            return held.difference(names_in(target))
-        self._evaluate(target, held)
-        return held
+            return carriers.difference(names_in(target))
+        self._evaluate(target, carriers)
+        return carriers
 
 
 def _without_logging(block: Sequence[tree.Node]) -> Iterator[tree.Node]:

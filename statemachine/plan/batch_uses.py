@@ -27,62 +27,66 @@ class BatchUses:
         """Yields the steps from `start` on that get the events in `names`. A failure ends with its `finally`."""
         pending, seen = [(thread, start, frozenset(names))], set[object]()
         while pending and len(seen) < _VISITS_MAX:
-            thread, name, held = visit = pending.pop()
-            if not held or visit in seen:
+            thread, name, carriers = visit = pending.pop()
+            if not carriers or visit in seen:
                 continue
             seen.add(visit)
             node = spec.thread_specs[thread].nodes[name]
             exits = list[tuple[int, Names]]()
             if node.nop.program:
-                held = self._after(parse_block(node.nop.program), held, exits, in_finally)
-            elif self._carries(arguments_of(node), held):
+                carriers = self._after(parse_block(node.nop.program), carriers, exits, in_finally)
+            elif self._carries(arguments_of(node), carriers):
                 yield node
-            exits.append((0, held))
+            exits.append((0, carriers))
             for number, edge in enumerate(node.outgoing_edges):
                 pending += ((thread, edge.sink_node_name, each) for taken, each in exits if taken == number)
             for branch in branches_of(node):
                 nodes = spec.thread_specs[branch].nodes
-                pending += ((branch, each, held) for each in sorted(nodes) if nodes[each].HasField("entrypoint"))
+                pending += ((branch, each, carriers) for each in sorted(nodes) if nodes[each].HasField("entrypoint"))
 
-    def _after(self, block: tree.Block, held: Names, exits: list[tuple[int, Names]], in_finally: bool) -> Names:
+    def _after(self, block: tree.Block, carriers: Names, exits: list[tuple[int, Names]], in_finally: bool) -> Names:
         """Returns the names that have the events after the statements. `exits` gets those at each exit."""
         for statement in block:
             match statement:
                 case tree.Exit(edge):
-                    exits.append((edge, held))
+                    exits.append((edge, carriers))
                     return frozenset()
                 case tree.RaiseError():
                     return frozenset()
                 case _ if in_finally and ends_finally(statement):
                     return frozenset()
                 case tree.If(_, then, otherwise):
-                    held = self._after(then, held, exits, in_finally) | self._after(otherwise, held, exits, in_finally)
+                    carriers = self._after(then, carriers, exits, in_finally) | self._after(
+                        otherwise, carriers, exits, in_finally
+                    )
                 case tree.Advance(target, iterator, exhausted):
-                    held = self._after(exhausted, held, exits, in_finally) | self._assigned(target, iterator, held)
+                    carriers = self._after(exhausted, carriers, exits, in_finally) | self._assigned(
+                        target, iterator, carriers
+                    )
                 case tree.For(target, items, body):
-                    held |= self._after(body, self._assigned(target, items, held), exits, in_finally)
+                    carriers |= self._after(body, self._assigned(target, items, carriers), exits, in_finally)
                 case tree.While(_, body) | tree.Try(body):
-                    held |= self._after(body, held, exits, in_finally)
+                    carriers |= self._after(body, carriers, exits, in_finally)
                 case tree.Assign(target, value):
-                    held = self._assigned(target, value, held)
+                    carriers = self._assigned(target, value, carriers)
                 case tree.Do(tree.MethodCall(tree.Var(name), "clear")):
-                    held -= {name}
+                    carriers -= {name}
                 case tree.Do(tree.MethodCall(receiver, _, arguments, keywords)):
-                    held |= self._assigned(receiver, [arguments, keywords], held)
-        return held
+                    carriers |= self._assigned(receiver, [arguments, keywords], carriers)
+        return carriers
 
-    def _assigned(self, target: Code, value: Code, held: Names) -> Names:
+    def _assigned(self, target: Code, value: Code, carriers: Names) -> Names:
         match target:
-            case _ if self._carries(value, held):
-                return held.union(self.search.names_in(target))
+            case _ if self._carries(value, carriers):
+                return carriers.union(self.search.names_in(target))
             case tree.Var(name):
-                return held - {name}
-        return held
+                return carriers - {name}
+        return carriers
 
-    def _carries(self, code: Code, held: Names) -> bool:
+    def _carries(self, code: Code, carriers: Names) -> bool:
         match code:
             case tree.Var(name):
-                return name in held
+                return name in carriers
             case (
                 tree.BuiltInCall("len" | "bool" | "any" | "all")
                 | tree.Compare()
@@ -93,5 +97,5 @@ class BatchUses:
             case tree.Item(_, int() | tree.SliceIndex(start=int()) | tree.SliceIndex(stop=int())):
                 return False
             case tree.Choose(_, then, otherwise):
-                return self._carries([then, otherwise], held)
-        return any(self._carries(each, held) for each in children(code))
+                return self._carries([then, otherwise], carriers)
+        return any(self._carries(each, carriers) for each in children(code))

@@ -94,7 +94,7 @@ class Semantics:
 
     has_separate_threads: bool
     """Every thread but the first is stored outside its WfRun, and moves only when it is woken itself."""
-    holds_events: bool
+    reserves_events: bool
     """A wait keeps a correlated event until its thread takes it or gives up, however long the run is paused."""
     owns_children: bool
     """A child workflow stays until its parent has read its outcome, and is deleted with the parent."""
@@ -120,7 +120,7 @@ class Semantics:
 
 LITTLEHORSE: Final = Semantics(
     has_separate_threads=False,
-    holds_events=False,
+    reserves_events=False,
     owns_children=False,
     keeps_null=False,
     shows_refused_starts=False,
@@ -134,7 +134,7 @@ LITTLEHORSE: Final = Semantics(
 )
 PYTHON: Final = Semantics(
     has_separate_threads=True,
-    holds_events=True,
+    reserves_events=True,
     owns_children=True,
     keeps_null=True,
     shows_refused_starts=True,
@@ -184,7 +184,7 @@ class Plan:
         self.concurrent_handlers = frozenset(
             each.handler_spec_name for each in self.entrypoint.spec.interrupt_defs if each.concurrent
         )
-        """The names of the handlers that do not hold the other threads."""
+        """The names of the handlers that do not pause the other threads."""
         self.has_retention = any(thread.retention_ms is not None for thread in self.threads.values())
         self.has_indexed_documents = any(thread.indexed_documents for thread in self.threads.values())
         self.retention = _retention(spec)

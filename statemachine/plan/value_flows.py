@@ -90,33 +90,33 @@ class ValueFlows:
 
     def _visit(self, at: tuple[str, str]) -> None:
         self._thread, self._node, self._place = at[0], (node := self._node_at(at)), ""
-        held, (kind, name, _) = dict(self._arriving[at]), label(node)
-        for source, _ in held.get(OUTCOME, ()):
+        contents, (kind, name, _) = dict(self._arriving[at]), label(node)
+        for source, _ in contents.get(OUTCOME, ()):
             if self.table and source.kind == "result" and (fields := self.table.outputs.get("/".join(at))):
                 self.fields[source] = fields
         if kind == Kind.NOP:
             if node.nop.masked:
                 self.masked_code[at] = node.nop.program
-            self._read(self._parsed(node.nop.program, parse_block), held)
+            self._read(self._parsed(node.nop.program, parse_block), contents)
         else:
-            self._read_arguments(at, kind, name, held)
-            held[OUTCOME] = frozenset([(Source("result", name, at), "")])
+            self._read_arguments(at, kind, name, contents)
+            contents[OUTCOME] = frozenset([(Source("result", name, at), "")])
         for branch in branches_of(node):
             for key, member in sorted(self._spec.thread_specs[branch].nodes.items()):
                 if member.HasField("entrypoint"):
                     self._merge(self._arriving[at], self._arriving[branch, key])
                 elif member.HasField("exit"):
-                    self._merge(self._arriving[branch, key] | {OUTCOME: _NOTHING}, held)
+                    self._merge(self._arriving[branch, key] | {OUTCOME: _NOTHING}, contents)
         for edge in node.failure_edges:
             error: _Parts = frozenset([(Source("error", name, at), "")])
-            self._merge(self._arriving[at] | held | {OUTCOME: error}, self._arriving[at[0], edge.sink_node_name])
-        self._read(tree.Exit(0), held)
+            self._merge(self._arriving[at] | contents | {OUTCOME: error}, self._arriving[at[0], edge.sink_node_name])
+        self._read(tree.Exit(0), contents)
 
-    def _read_arguments(self, at: tuple[str, str], kind: str, step: str, held: dict[str, _Parts]) -> None:
+    def _read_arguments(self, at: tuple[str, str], kind: str, step: str, contents: dict[str, _Parts]) -> None:
         is_result = self._thread == self._spec.entrypoint_thread_name and self._node.exit.HasField("return_content")
         for path, argument in walk(getattr(self._node, kind), ""):
             if isinstance(argument, VariableAssignment) and argument.program:
-                parts = self._read(code := self._parsed(argument.program, parse_argument), held)
+                parts = self._read(code := self._parsed(argument.program, parse_argument), contents)
                 for source, _ in parts:
                     self.steps[source].add(step)
                 # A result, a published event and a form are meant to be read, so they do not count as showing a secret.
@@ -131,61 +131,61 @@ class ValueFlows:
             self._programs[text] = parse(text)
         return self._programs[text]
 
-    def _read(self, code: Code, held: dict[str, _Parts]) -> _Parts:
-        """Returns what an expression is computed from, and applies the code's assignments to `held`."""
+    def _read(self, code: Code, contents: dict[str, _Parts]) -> _Parts:
+        """Returns what an expression is computed from, and applies the code's assignments to `contents`."""
         found = _NOTHING
         match code:
             case tree.Var(name) | tree.Local(name):
-                found = self._contents.get(name) or held.get(name, _NOTHING)
+                found = self._contents.get(name) or contents.get(name, _NOTHING)
             case tree.StepOutput() | tree.Caught():
-                found = held.get(OUTCOME, _NOTHING)
+                found = contents.get(OUTCOME, _NOTHING)
             case tree.Attribute(owner, name):
-                found = frozenset((source, name) for source, _ in self._read(owner, held))
+                found = frozenset((source, name) for source, _ in self._read(owner, contents))
             case tree.SetPlace(int(number)):
                 self._place = "".join(self._node.places[number : number + 1])
             case tree.Exit(number):
                 for edge in self._node.outgoing_edges[number : number + 1]:
-                    self._merge(held, self._arriving[self._thread, edge.sink_node_name])
-                held.clear()
+                    self._merge(contents, self._arriving[self._thread, edge.sink_node_name])
+                contents.clear()
             case tree.If(test, then, otherwise):
-                self._use(test, held)
-                self._read(then, other := dict(held))
-                self._read(otherwise, held)
-                self._merge(other, held)
+                self._use(test, contents)
+                self._read(then, other := dict(contents))
+                self._read(otherwise, contents)
+                self._merge(other, contents)
             case tree.Assign(target, value) | tree.Let(target, value):
-                self._assign(target, found := self._use(value, held), held)
-                _alias(target, value, held)
+                self._assign(target, found := self._use(value, contents), contents)
+                _alias(target, value, contents)
             case tree.For(target, value, body, otherwise):
-                self._read(tree.Assign(target, value), held)
-                self._read_optional([body, otherwise], held)
+                self._read(tree.Assign(target, value), contents)
+                self._read_optional([body, otherwise], contents)
             case tree.Advance(target, value, exhausted):
-                self._read(tree.Assign(target, value), held)
-                self._read_optional([exhausted], held)
+                self._read(tree.Assign(target, value), contents)
+                self._read_optional([exhausted], contents)
             case tree.While(test, body, otherwise):
-                self._read_optional([test, body, otherwise], held)
+                self._read_optional([test, body, otherwise], contents)
             case tree.Try(body, handlers, otherwise, final):
-                self._read_optional([body, handlers, otherwise, final], held)
+                self._read_optional([body, handlers, otherwise, final], contents)
             case tree.WriteLog(_, message):
-                self._reach(self._read(message, held), self._node.nop.masked)
+                self._reach(self._read(message, contents), self._node.nop.masked)
                 self._note("", code, self._node.nop.masked)
             case tree.Do(value):
-                self._use([value], held)
+                self._use([value], contents)
             case tree.RaiseError(error, cause):
-                self._use([error, *cause], held)
+                self._use([error, *cause], contents)
             case tree.MethodCall(owner, name, arguments, keywords) if name in _STORING_METHODS:
-                self._assign(owner, self._read([arguments, keywords], held), held, is_added=True)
-                found = self._read(owner, held)
+                self._assign(owner, self._read([arguments, keywords], contents), contents, is_added=True)
+                found = self._read(owner, contents)
             case _:
-                found = found.union(*(self._read(each, held) for each in children(code)))
+                found = found.union(*(self._read(each, contents) for each in children(code)))
                 found |= {(Source("draw", self._place), "")} if self._may_draw(code) else _NOTHING
         self._spend(1 + len(found))
         return found
 
-    def _read_optional(self, blocks: Iterable[Code], held: dict[str, _Parts]) -> None:
+    def _read_optional(self, blocks: Iterable[Code], contents: dict[str, _Parts]) -> None:
         """Reads code that may not run, or not to its end."""
         for block in blocks:
-            self._read(block, other := dict(held))
-            self._merge(other, held)
+            self._read(block, other := dict(contents))
+            self._merge(other, contents)
 
     def _parts_of(self, function: tree.FunctionDefinition) -> Iterable[Code]:
         return walker.walk(function)
@@ -206,9 +206,9 @@ class ValueFlows:
                 return any(id.endswith(f".{name}") for id in self._drawing)
         return False
 
-    def _use(self, code: Code, held: dict[str, _Parts]) -> _Parts:
+    def _use(self, code: Code, contents: dict[str, _Parts]) -> _Parts:
         """An unmasked program can quote a value in an error. A failure that it raises again keeps its own mask."""
-        parts = self._read(code, held)
+        parts = self._read(code, contents)
         if self._node.HasField("nop") and not self._node.nop.masked:
             self._reach(frozenset(each for each in parts if each[0].kind != "error"), is_masked=False)
             self._note("", code, is_masked=False)
@@ -218,7 +218,7 @@ class ValueFlows:
         if not is_masked:
             self.unmasked_code.add((reader, json.dumps(code, default=stored)))
 
-    def _assign(self, target: Code, parts: _Parts, held: dict[str, _Parts], is_added: bool = False) -> None:
+    def _assign(self, target: Code, parts: _Parts, contents: dict[str, _Parts], is_added: bool = False) -> None:
         match target:
             case tree.Var(name) if name in self._contents:
                 self._reach(parts, is_masked := self.is_masked[name])
@@ -227,27 +227,27 @@ class ValueFlows:
                 for source, _ in parts:
                     self.variables[source][name] = None
             case tree.Var(name) | tree.Local(name):
-                held[name] = parts | held.get(name, _NOTHING) if is_added else parts
+                contents[name] = parts | contents.get(name, _NOTHING) if is_added else parts
                 for source, _ in parts if local_name(name) else ():
                     if source.kind == "error" and not self.has_masked_arguments(source):
                         self.fields[source] = {"": False}
-                for owner, _ in sorted(held.get(f"&{name}", ())) if is_added else ():
-                    if not parts <= held.get(owner.name, _NOTHING):
-                        self._assign(tree.Var(owner.name), parts, held, is_added=True)
+                for owner, _ in sorted(contents.get(f"&{name}", ())) if is_added else ():
+                    if not parts <= contents.get(owner.name, _NOTHING):
+                        self._assign(tree.Var(owner.name), parts, contents, is_added=True)
             case tree.Unpack() | tree.StarTarget():
                 for each in children(target):
-                    self._assign(each, parts, held)
+                    self._assign(each, parts, contents)
             case tree.Item(whole, key) | tree.Attribute(whole, key) | tree.MethodCall(whole, key):
-                self._assign(whole, parts | self._read(key, held), held, is_added=True)
+                self._assign(whole, parts | self._read(key, contents), contents, is_added=True)
 
     def _reach(self, parts: _Parts, is_masked: bool) -> None:
         for source, field in parts:
             if field is not None:
                 (self.masked if is_masked else self.shown)[source].add(field)
 
-    def _merge(self, held: dict[str, _Parts], into: dict[str, _Parts]) -> None:
-        self._spend(len(held) // 10)
-        for name, parts in held.items():
+    def _merge(self, contents: dict[str, _Parts], into: dict[str, _Parts]) -> None:
+        self._spend(len(contents) // 10)
+        for name, parts in contents.items():
             # A block changes few of the temporaries, so most of them are there already.
             if (known := into.get(name)) is None or not (parts is known or parts <= known):
                 into[name] = parts if known is None else known | parts
@@ -263,12 +263,12 @@ def _size(*tables: dict[str, _Parts]) -> int:
     return sum(len(parts) for each in tables for parts in each.values())
 
 
-def _alias(target: Code, value: Code, held: dict[str, _Parts]) -> None:
+def _alias(target: Code, value: Code, contents: dict[str, _Parts]) -> None:
     """Notes under `&x` the name that holds the object of `x`, and so gets whatever is stored in that object."""
     match target, value:
         case _, tree.Item(whole) | tree.Attribute(whole) | tree.MethodCall(whole):
-            _alias(target, whole, held)
+            _alias(target, whole, contents)
         case tree.Var(name), tree.Var(owner):
-            held[f"&{name}"] = frozenset([(Source("name", owner), None)])
+            contents[f"&{name}"] = frozenset([(Source("name", owner), None)])
         case tree.Var(name), _:
-            held.pop(f"&{name}", None)
+            contents.pop(f"&{name}", None)

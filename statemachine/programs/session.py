@@ -203,13 +203,13 @@ class Session:
 
         def decode(frame: Frame) -> Value:
             runtime, definitions = frame.runtime, frame.runtime.definitions
-            declared, held = (
+            declared, bound = (
                 definitions.variables.get(name, definitions.any_type),
                 runtime.open_heap().read_name(thread, name),
             )
-            if held is UNBOUND:
+            if bound is UNBOUND:
                 return UNBOUND
-            value = runtime.host.variable(thread, name) if held is UNREAD else declared.encode(held, runtime)
+            value = runtime.host.variable(thread, name) if bound is UNREAD else declared.encode(bound, runtime)
             if value is None:
                 return UNBOUND
             return declared.decode_strictly(value, runtime) if is_strict else declared.decode(value, runtime)

@@ -32,10 +32,10 @@ _DEPTH_MAX: Final = 4
 class _DequeType(ArrayType):
     """An annotation says neither what a deque holds nor its `maxlen`, so the present value does."""
 
-    def __init__(self, runtime: Runtime, held: Deque) -> None:
-        item = _union(_members(runtime, held.all()[:_ITEMS_MAX], 0))
+    def __init__(self, runtime: Runtime, deque: Deque) -> None:
+        item = _union(_members(runtime, deque.all()[:_ITEMS_MAX], 0))
         super().__init__(runtime.definitions.any_type, List, runtime.definitions.codec.link(item))
-        self._maxlen = held.maxlen
+        self._maxlen = deque.maxlen
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         return deques.bounded(meter, super().read(document, meter, dialect, tolerance).all(), self._maxlen)
@@ -47,11 +47,11 @@ def type_of(runtime: Runtime, thread: int, name: str) -> WireType:
     if name in definitions.variables:
         return definitions.variables[name]
     if _has_gaps(described := _compiled(runtime, name)):
-        held = runtime.open_heap().read_name(thread, name)
-        if type(held) is Deque:
-            return _DequeType(runtime, held)
-        if held is not UNREAD and held is not UNBOUND and held is not None:
-            shown = _describe(runtime, held, 0)
+        deque = runtime.open_heap().read_name(thread, name)
+        if type(deque) is Deque:
+            return _DequeType(runtime, deque)
+        if deque is not UNREAD and deque is not UNBOUND and deque is not None:
+            shown = _describe(runtime, deque, 0)
             # The held value replaces the compiler's type only if that says nothing, or if the value's type is complete.
             described = shown if described == "any" or not _has_gaps(shown) else described
     try:

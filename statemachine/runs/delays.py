@@ -40,8 +40,8 @@ def requested_ms(context: Context, request: RunWfRequest) -> int:
     return request.delay_ms + (milliseconds(request.delay_from) if request.HasField("delay_from") else context.now_ms)
 
 
-def holds(run: Run) -> bool:
-    """Returns whether the run must not begin yet. Otherwise it begins now, so ask only if nothing else holds it."""
+def is_waiting(run: Run) -> bool:
+    """Returns whether the run must not begin yet. Otherwise it begins now, so ask only if nothing else delays it."""
     wf_run = run.wf_run
     if wf_run.is_delayed and milliseconds(wf_run.delayed_until) <= run.now_ms:
         wf_run.is_delayed = False
@@ -56,7 +56,7 @@ def _start_timer(context: Context, id: WfRunId, due_ms: int) -> None:
 
 @timers.on("wf_run_delay", wf_run_of=lambda id: id)
 def _on_due(context: Context, id: WfRunId, created_ms: int) -> None:
-    """The timer of a replaced run may wake its successor, which `holds` keeps waiting."""
+    """The timer of a replaced run may wake its successor, which `is_waiting` keeps waiting."""
     run = wf_runs.find(context, id)
     if run is None or not run.wf_run.is_delayed:
         return

@@ -82,10 +82,10 @@ class Engine(ABC):
         """Reverts `pause`. Descendants that were paused separately stay paused."""
 
     @abstractmethod
-    def holder_of_attempts(self, run: Run, thread: ThreadRun) -> ThreadRun | None:
+    def pausing_thread(self, run: Run, thread: ThreadRun) -> ThreadRun | None:
         """Returns the HALTED thread that keeps this one's tasks from starting attempts, or None.
 
-        The engine calls `tasks.pauses.release_held` when that thread resumes or is terminated.
+        The engine calls `tasks.pauses.release_parked` when that thread resumes or is terminated.
         """
 
     @abstractmethod

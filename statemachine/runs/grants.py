@@ -39,7 +39,7 @@ def _on_grant(context: Context, grant: PermitGrant) -> None:
         if isinstance(owner, TaskRunId):
             task = task_runs.find(context, owner)
             assert task is not None, "a claim without its TaskRun"
-            attempts.schedule_unless_held(task)
+            attempts.schedule_or_park(task)
             task.save()
         else:
             _on_granted_to_thread(run, owner, claim, permit)
@@ -59,7 +59,7 @@ def _on_reclaim(context: Context, grant: PermitGrant) -> None:
         queue.remove(task)
         task.release_permits()
         task.attempt.ClearField("schedule_time")
-        attempts.schedule_unless_held(task)
+        attempts.schedule_or_park(task)
         task.save()
 
 
@@ -68,7 +68,7 @@ def _on_granted_to_thread(run: Run, id: NodeRunId, claim: Claim, permit: Permit)
     context, thread = run.context, run.active_thread(id.thread_run_number)
     if thread is None or thread.status in TERMINAL:
         claims.release(context, id)
-    elif engine_of(run.plan).holder_of_attempts(run, thread) is not None:
+    elif engine_of(run.plan).pausing_thread(run, thread) is not None:
         claims.give_back(context, permit)
         claims.withdraw(context, claim)
     elif claims.require(context, id, claim.permits):

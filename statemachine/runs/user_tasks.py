@@ -237,7 +237,7 @@ def _start_task(at: At, task: UserTaskRun, call: TaskNode, *, is_notification: b
     trigger.user_task_event_number = len(task.events)
     _address(reminder, task)
     try:
-        creation.create(at.run, reminder, call, Scope(at.run, at.thread), may_be_held=True)
+        creation.create(at.run, reminder, call, Scope(at.run, at.thread), may_be_paused=True)
     except (NodeFailure, EvaluationError, Rejection):
         return
     executed = add_event(at.run.context, task).task_executed

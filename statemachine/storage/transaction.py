@@ -141,8 +141,8 @@ class Transaction:
 
     def _first(self, start: bytes, stop: bytes) -> tuple[bytes, bytes] | None:
         """`first` for a range with buffered writes: the lower of the first surviving key and the first new one."""
-        held = ((key, self._writes.get(key, value)) for key, value in self._view.scan(start, stop))
-        found = next((pair for pair in held if pair[1] is not None), (stop, None))
+        merged = ((key, self._writes.get(key, value)) for key, value in self._view.scan(start, stop))
+        found = next((pair for pair in merged if pair[1] is not None), (stop, None))
         own = self._sorted_writes()
         position = begin = bisect_left(own, start)
         while position < len(own) and own[position] < found[0]:

@@ -18,7 +18,7 @@ from konik.statemachine.entry import Delivery, Process
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.meta import signatures
 from konik.statemachine.runs.permits import claims
-from konik.statemachine.runs.tasks import attempts, holds, queue
+from konik.statemachine.runs.tasks import attempts, parking, queue
 from konik.statemachine.runs.tasks.revisions import Pair
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.tasks.task_sets import POSITION
@@ -91,7 +91,7 @@ class FirstAttempt(Struct, eq=False):
             call_lists.add_to_count(context, count, 1)
             call_lists.add_to_count(context, count, -1)
         task = Task(context, self.key, task_run)
-        if (self._may_be_paused() and holds.hold(task)) or (self.route.permits > 1 and not task.require_permits()):
+        if (self._may_be_paused() and parking.park(task)) or (self.route.permits > 1 and not task.require_permits()):
             return
         if context.take_back(self.key):
             self.attempt.awaits_permit = False

@@ -91,7 +91,7 @@ RESCUED_CALLS: Final = Change(3)
 """The rescue of a `@workflow` continues the failed TaskRun, which keeps its idempotency key and its checkpoints."""
 UNCOUNTED_ATTEMPTS: Final = Change(3)
 """An attempt that no worker started does not lengthen the backoff."""
-HELD_ATTEMPTS: Final = Change(3)
+PARKED_ATTEMPTS: Final = Change(3)
 """A paused `@workflow` starts no attempt, and its closed forms and any terminated run start no reminder."""
 RETRACEABLE_HISTORY: Final = Change(3)
 """A `@workflow` keeps its first inputs, its children's results, the order of its threads' turns, and its repairs."""
@@ -101,8 +101,8 @@ WORK_LIMITS: Final = Change(3)
 """The work of a transaction outside programs has a limit. An entry defers what follows much work, also within a run."""
 LANGUAGE_VERSIONS: Final = Change(3)
 """A module can state its language version. See `programs/language.py`."""
-HELD_EVENTS: Final = Change(3)
-"""A key keeps an event until a wait has taken it, also if the run is held, and a wait that is aborted takes none."""
+RESERVED_EVENTS: Final = Change(3)
+"""A key keeps an event until a wait has taken it, also if the run is paused, and a wait that is aborted takes none."""
 LATE_WAITERS: Final = Change(3)
 """A wait that begins between the batches of a broadcast does not get its event."""
 ORDERED_TURNS: Final = Change(3)

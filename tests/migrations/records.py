@@ -78,7 +78,7 @@ GRANTED = _listed({"they have decided its place in line": "Permit.cost Permit.pr
 COUNTED = _listed(
     {
         "their keys have ids or log indexes, and they point to compared records": "PART_UNCLAIMED_EVENT "
-        "PART_QUEUED_TASK PART_HELD_TASK PART_THREAD_SET PART_INCIDENT_CAUSE CORRELATION_WAITER EVENT_QUEUE PERMIT "
+        "PART_QUEUED_TASK PART_PARKED_TASK PART_THREAD_SET PART_INCIDENT_CAUSE CORRELATION_WAITER EVENT_QUEUE PERMIT "
         "LIMIT_BACKLOG PART_EXPIRED_EVENT",
         "its rows have positions, and point to compared forms": "PART_DISTINCT_ANSWER",
         "an incident is named after the line at which the run has failed": "INCIDENT PART_INCIDENT_MEMBERSHIP",

@@ -10,7 +10,7 @@ from konik.statemachine.indexing import call_lists
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs.queues import groups
-from konik.statemachine.runs.tasks import attempts, holds, queue, queue_pauses, task_runs
+from konik.statemachine.runs.tasks import attempts, parking, queue, queue_pauses, task_runs
 from konik.statemachine.storage.tables import QUEUE_PAUSES, TASK_DEFS, task_def_key
 from konik.statemachine.timing import batches
 from konik.statemachine.values.value import MASK
@@ -54,7 +54,7 @@ def store(context: Context, pauses: QueuePauses) -> None:
 
 @batches.on("ReviewPausedCalls", RemainingKeys)
 def _on_sweep(context: Context, left: RemainingKeys) -> None:
-    """Visits the calls that are held, and the queued ones that have permits."""
+    """Visits the calls that are parked, and the queued ones that have permits."""
     found = (
         entry
         for group in groups.find(context, begin=left.start)
@@ -73,8 +73,8 @@ def _on_review(context: Context, id: TaskRunId) -> None:
     if (task := task_runs.find(context, id)) is None:
         return
     state = call_lists.state_of(task.task_run)
-    if state == OpenCall.QUEUED and holds.hold_for_queue(task):
+    if state == OpenCall.QUEUED and parking.park_for_queue(task):
         queue.remove(task)
     elif state == OpenCall.PAUSED:
-        attempts.schedule_unless_held(task)
+        attempts.schedule_or_park(task)
         task.save()

@@ -51,7 +51,7 @@ def repeat_wait(context: Context, id: NodeRunId) -> None:
     elif remote_waits.is_open(context, node_run) and not _has_copy(context, node_run):
         context.send(correlation.WAIT, external_events.wait_request(node_run))
     plan = context.plan(wf_spec_key(context.tenant, node_run.wf_spec_id)) if id.thread_run_number else None
-    if plan is not None and plan.semantics.holds_events:
+    if plan is not None and plan.semantics.reserves_events:
         context.send(remote_waits.CONFIRM, external_events.wait_request(node_run))
 
 

@@ -48,7 +48,7 @@ class LittleHorseEngine(Engine):
     def resume(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
         halts.resume(run, thread)
 
-    def holder_of_attempts(self, run: Run, thread: ThreadRun) -> ThreadRun | None:
+    def pausing_thread(self, run: Run, thread: ThreadRun) -> ThreadRun | None:
         """As in LittleHorse, a thread is HALTING until its task has finished, retries included."""
         return None
 

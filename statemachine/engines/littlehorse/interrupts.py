@@ -37,7 +37,7 @@ def interrupt(run: Run, event: ExternalEvent) -> None:
 
 def launch_handlers(run: Run) -> bool:
     """Starts the interrupt handlers of the threads that have halted. Returns whether anything changed."""
-    if not run.wf_run.pending_interrupts or delays.holds(run):
+    if not run.wf_run.pending_interrupts or delays.is_waiting(run):
         return False
     ready = [it for it in run.wf_run.pending_interrupts if halts.is_ready_for_handler(run, it.interrupted_thread_id)]
     for pending in ready:

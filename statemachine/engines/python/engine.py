@@ -67,7 +67,7 @@ class PythonEngine(Engine):
     def resume(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
         pause.resume(run, thread, by_parent=by_parent)
 
-    def holder_of_attempts(self, run: Run, thread: ThreadRun) -> ThreadRun | None:
+    def pausing_thread(self, run: Run, thread: ThreadRun) -> ThreadRun | None:
         return pause.catch_up(run, thread)
 
     def abort(self, run: Run, reason: str, *, by_parent: bool = False) -> None:

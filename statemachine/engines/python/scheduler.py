@@ -17,7 +17,7 @@ from konik.api.pb.wf_spec_pb2 import FailureEdge
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import flow
-from konik.statemachine.engines.python.live import holds, states, timeouts, transitions
+from konik.statemachine.engines.python.live import paused_threads, states, timeouts, transitions
 from konik.statemachine.engines.python.live.control import (
     abort,
     blocks,
@@ -119,7 +119,7 @@ def _on_finished(turn: ThreadTurn) -> Next:
 def _on_paused(turn: ThreadTurn) -> Next:
     if turn.thread.number == 0:
         deadline.watch(turn.run)
-    holds.on_held(node_type.current_node(turn.run, turn.thread))
+    paused_threads.on_paused(node_type.current_node(turn.run, turn.thread))
     return []
 
 
@@ -129,14 +129,14 @@ def _on_delayed(turn: ThreadTurn) -> Next:
 
 def _on_computing(turn: ThreadTurn) -> Next:
     """Runs the code, and asks for another turn in which the handlers start."""
-    return [*_run_from(states.of_unheld(turn), turn), 0]
+    return [*_run_from(states.of_running(turn), turn), 0]
 
 
 def _on_interrupt_queued(turn: ThreadTurn) -> Next:
     if not (handlers := interrupts.start_handlers(turn.run)):
         return states.of_unpaused(turn)
     deadline.on_handler_start(turn.run)
-    if interrupts.hold_back(turn.run, turn.thread) and _waits_for_handlers(turn):
+    if interrupts.pause_for_handlers(turn.run, turn.thread) and _waits_for_handlers(turn):
         return handlers
     # A handler that starts after an abort runs until it waits. It is then aborted, like the earlier ones.
     return [*handlers, 0]
@@ -145,21 +145,21 @@ def _on_interrupt_queued(turn: ThreadTurn) -> Next:
 def _on_interrupted(turn: ThreadTurn) -> Next:
     if _waits_for_handlers(turn):
         return []
-    return _stop_handlers(turn.run, interrupts.holding(turn.run), "the run was aborted")
+    return _stop_handlers(turn.run, interrupts.pausing(turn.run), "the run was aborted")
 
 
 def _waits_for_handlers(turn: ThreadTurn) -> bool:
     """Records what has arrived for the thread. Returns False if it has an abort that the handlers must not delay."""
-    holds.on_held(at := node_type.current_node(turn.run, turn.thread))
-    holds.pass_abort_on(at)
+    paused_threads.on_paused(at := node_type.current_node(turn.run, turn.thread))
+    paused_threads.pass_abort_on(at)
     blocks.on_interrupted(at)
     if idleness.awaits_held_handler(at):
         idleness.review(at)
-    return not abort.is_held_up(at)
+    return not abort.is_delayed_by_handlers(at)
 
 
 def _on_in_line(turn: ThreadTurn) -> Next:
-    return states.of_movable(turn.at) if holds.may_move(turn.at) else []
+    return states.of_movable(turn.at) if paused_threads.may_move(turn.at) else []
 
 
 def _on_migrating(turn: ThreadTurn) -> Next:
@@ -224,7 +224,7 @@ def _defer_failure(at: At, edge: FailureEdge) -> Next:
     Until then it runs no code, so the thread ends at the failed step, where a rescue can repeat the call.
     """
     with suppress(*failures.NODE_ERRORS):  # A condition that cannot be evaluated must not hide the failure.
-        if not waits.holds_or_watch(at, at.run.thread_plan(at.thread).spec.awaited):
+        if not waits.is_true_or_watch(at, at.run.thread_plan(at.thread).spec.awaited):
             return []
     with evaluator(at.run, at.thread.number) as programs:
         is_dropped = programs.is_true(edge.only_if)

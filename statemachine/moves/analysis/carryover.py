@@ -177,11 +177,11 @@ class _Matcher:
     def _match_temporaries(self) -> dict[str, str]:
         wanted = _by_origins(self._live, self._after, self._resumes)
         offered = _by_origins(self._was_live, self._before, self._source)
-        held = _by_origins(sorted(self._before.temporaries), self._before, self._source)
+        stored = _by_origins(sorted(self._before.temporaries), self._before, self._source)
         matched: dict[str, str] = {}
         for (local, origins), names in wanted.items():
             # The new code may read a helper's variable that the old code no longer needed.
-            found = offered.get((local, origins)) or (held.get((local, origins), []) if local else [])
+            found = offered.get((local, origins)) or (stored.get((local, origins), []) if local else [])
             if len(found) == len(names):
                 matched.update(zip(names, found, strict=True))
             elif local and origins != _NO_VALUE:
@@ -204,10 +204,10 @@ class _Matcher:
         for name in sorted(declared.keys() & self._live):
             before, after = self._before.origins(self._source, name), self._after.origins(self._resumes, name)
             # An input stays in its Variable until it is read, and only inputs are read from there.
-            is_held = bool(before - _NO_VALUE) and (INPUT not in before or name in inputs)
+            has_value = bool(before - _NO_VALUE) and (INPUT not in before or name in inputs)
             takes_default = after == {INPUT} and not before and not declared[name].required
             # A variable may stay unset only if the new code allows for that, and no input would be lost.
-            if not is_held and not takes_default and (UNASSIGNED not in after or INPUT in before):
+            if not has_value and not takes_default and (UNASSIGNED not in after or INPUT in before):
                 missing.append(name)
         return missing
 

@@ -77,7 +77,7 @@ def hand_over(run: Run, plan: Plan, *, is_dry: bool) -> None:
 def _computed_options(at: At, plan: Plan, target: NodePlan) -> dict[str, str]:
     """Returns the old name of each temporary that the call's options read. Both versions must compute it alike."""
     old, new, kept = at.run.plan.programs, plan.programs, {}
-    held = {
+    stored = {
         _computation(old, at.plan, name): name
         for name in _read_by_options(old, at.plan)
         if name in old.dataflow.temporaries
@@ -89,7 +89,7 @@ def _computed_options(at: At, plan: Plan, target: NodePlan) -> dict[str, str]:
                 and name not in new.module.definitions.inputs
             ):
                 raise failed_precondition(f"it has no value for the new variable `{name}`")
-        elif (same := held.get(_computation(new, target, name))) is not None:
+        elif (same := stored.get(_computation(new, target, name))) is not None:
             kept[name] = same
         else:
             raise failed_precondition(
@@ -188,8 +188,8 @@ def _require_masks(at: At, plan: Plan, target: str, found: Carryover) -> None:
     """Temporaries and fields have no mask of their own, so this compares what the code does with their values."""
     old = at.run.plan
     for name in found.live:
-        held = old.programs.flows.sources(found.temporaries.get(name, name), (old.entrypoint.name, at.plan.name))
-        for before, after in product(held, plan.programs.flows.sources(name, (plan.entrypoint.name, target))):
+        stored = old.programs.flows.sources(found.temporaries.get(name, name), (old.entrypoint.name, at.plan.name))
+        for before, after in product(stored, plan.programs.flows.sources(name, (plan.entrypoint.name, target))):
             is_same = (before.kind, before.name) == (after.kind, after.name)
             if is_same and (reason := masks.disclosure(at.run, before, plan, after)):
                 raise failed_precondition(reason)

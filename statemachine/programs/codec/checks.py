@@ -164,7 +164,7 @@ class ValueCheck:
             self._refuse(path, self._expected(of))
         elif type(value) is Decimal and type(document) is float and document in self.rounded:
             self._refuse(path, "a decimal number in a string, because a JSON number would lose digits")
-        elif broken := next((each for each in constraints if not self._holds(each, value)), None):
+        elif broken := next((each for each in constraints if not self._satisfies(each, value)), None):
             self._refuse(path, _CONSTRAINTS[broken.relation].format(broken.bound))
         elif inside is None and type(value) is Record and type(bare(document)) is dict:
             # The codec has chosen a member of a union, or a subclass.
@@ -240,7 +240,7 @@ class ValueCheck:
                 self._refuse(inner, f"a key that is {self._expected(of.key)}")
             yield _Part(inner, of.item_type(key), item, INNER[dialect], note.part(key if fields else ITEM))
 
-    def _holds(self, constraint: Constraint, value: Value) -> bool:
+    def _satisfies(self, constraint: Constraint, value: Value) -> bool:
         """A constraint that does not apply to the value's class holds."""
         relation, of, document = constraint
         if relation in RELATIONS and type(value) is not Opaque:

@@ -82,9 +82,9 @@ class CheckedType(WireType):
                 measured = len(measured)
             if not _are_comparable(measured, bound):
                 raise unsupported(f"the constraint {relation} on a {type_name(value)}")
-            holds, words = RELATIONS[relation]
+            satisfies, words = RELATIONS[relation]
             # NaN meets no constraint, and ordering a Decimal NaN would raise.
-            if measured != measured or bound != bound or not holds(measured, _like(measured, bound)):
+            if measured != measured or bound != bound or not satisfies(measured, _like(measured, bound)):
                 raise invalid(f"Input should {words} {bound}")
         meter.leave(2)
 

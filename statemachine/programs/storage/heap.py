@@ -460,9 +460,9 @@ def _has_items(value: Record | List, items: list[Value]) -> bool:
     """Compares by identity, because 1, 1.0 and True are stored differently."""
     if isinstance(value, Record):
         return not value.unset and all(map(is_, value.fields.values(), items))
-    if isinstance(held := value.items, PagedList):
-        return (held.start, held.stop) == (0, len(items)) and all(map(is_, held.pages[0], items))
-    return len(held) == len(items) and all(map(is_, held, items))
+    if isinstance(current := value.items, PagedList):
+        return (current.start, current.stop) == (0, len(items)) and all(map(is_, current.pages[0], items))
+    return len(current) == len(items) and all(map(is_, current, items))
 
 
 def _parts(value: Value) -> list[Value]:
@@ -473,14 +473,14 @@ def _parts(value: Value) -> list[Value]:
     if kind in _PACKABLE:
         if (packed := value.packed) is not None and packed.content is None:
             return []
-        held = objects_in(value.content())
+        parts = objects_in(value.content())
     else:
-        held = []
+        parts = []
     if kind in _STATE:
-        held += _STATE[kind](value)
+        parts += _STATE[kind](value)
     if kind is Error:
-        held += [value.attributes, value.cause, value.content, value.failure, *value.arguments]
-    return held
+        parts += [value.attributes, value.cause, value.content, value.failure, *value.arguments]
+    return parts
 
 
 def is_inline(value: Value) -> bool:

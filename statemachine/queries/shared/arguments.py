@@ -126,7 +126,7 @@ def _filter(reader: Reader, plans: Sequence[Plan], match: InputMatch, has_index:
     declared = [each.entrypoint.types[name] for each in having]
     if any(each.masked for each in declared):
         raise invalid(f"{refusal}: {name} is masked, or has a masked field. Pass a plain id as a parameter of its own")
-    if wanted is None or not any(_can_hold(each, wanted, is_field=name != match.path) for each in declared):
+    if wanted is None or not any(_can_contain(each, wanted, is_field=name != match.path) for each in declared):
         raise invalid(
             f"{refusal} with this value: {name} is {types.text(declared[0])}. "
             "A filter compares one string, number or bool with a parameter or a field of that type"
@@ -143,7 +143,7 @@ def _filter(reader: Reader, plans: Sequence[Plan], match: InputMatch, has_index:
     return ArgumentFilter(match.path, wanted, groups)
 
 
-def _can_hold(declared: TypeDefinition, wanted: Scalar, *, is_field: bool) -> bool:
+def _can_contain(declared: TypeDefinition, wanted: Scalar, *, is_field: bool) -> bool:
     if is_field or declared.is_any:
         return types.primitive_of(declared) in (None, JSON_OBJ)
     form = _FORMS.get(types.primitive_of(declared))

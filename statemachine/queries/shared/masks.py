@@ -180,13 +180,13 @@ _SENSITIVE: Final = frozenset(each.DESCRIPTOR.full_name for each in (VariableVal
 @cache
 def _layout(kind: Any) -> tuple[Callable[[Any], None] | None, list[str], list[str], list[str]]:
     """Returns a message's own mask, and its single, repeated and map fields that can contain a run's data."""
-    fields = [each for each in kind.DESCRIPTOR.fields if each.message_type and _holds_values(each.message_type)]
+    fields = [each for each in kind.DESCRIPTOR.fields if each.message_type and _has_values(each.message_type)]
     maps = [each.name for each in fields if each.message_type.GetOptions().map_entry]
     lists = [each.name for each in fields if each.is_repeated and each.name not in maps]
     return _HIDE.get(kind), [each.name for each in fields if not each.is_repeated], lists, maps
 
 
 @cache
-def _holds_values(of: Descriptor) -> bool:
+def _has_values(of: Descriptor) -> bool:
     inside = closure([of], lambda message: [each.message_type for each in message.fields if each.message_type])
     return any(each.full_name in _SENSITIVE for each in inside)

@@ -2,7 +2,7 @@
 
 Such an event goes to all current waiters, and is deleted. But a wait may have ended while its withdrawal is still in
 another partition's outbox, or deferred in this one. The withdrawal may even have overtaken a deferred registration. The
-key therefore offers the event to its waiters, and keeps it until one has taken it, or all have declined or are held
+key therefore offers the event to its waiters, and keeps it until one has taken it, or all have declined or are paused
 (`loans.py`).
 
 Meanwhile the event is hidden in the key's `EventQueue`, just before the earliest one. A client may already have seen a
@@ -73,7 +73,7 @@ def offer_batch(context: Context, id: CorrelatedEventId, queue: EventQueue) -> N
 
 
 def count(queue: EventQueue, answer: EventOfferAnswer) -> None:
-    """The second answer of a held thread can overtake its first, so the result does not depend on the order."""
+    """The second answer of a paused thread can overtake its first, so the result does not depend on the order."""
     broadcast = queue.broadcast
     if broadcast.unanswered:  # A recovered key also gets the answers to a batch that it has lost.
         broadcast.unanswered -= not answer.was_held

@@ -195,7 +195,7 @@ def _on_undeliverable(context: Context, event: ExternalEvent, reason: str) -> No
 def _on_forwarded(context: Context, event: ExternalEvent) -> None:
     if (run := wf_runs.find(context, event.id.wf_run_id)) is not None:
         # A paused run may keep what arrived in time. Its NodeRun is no longer registered for another event.
-        external_events.store(context, event, expires=not run.plan.semantics.holds_events)
+        external_events.store(context, event, expires=not run.plan.semantics.reserves_events)
         dispatch.announce(context, event.id)
 
 
@@ -221,7 +221,7 @@ def _on_broadcast_failed(context: Context, offer: EventOffer, reason: str) -> No
 
 @broadcasts.OFFER.on_receipt(otherwise=_on_broadcast_failed)
 def _on_broadcast(context: Context, offer: EventOffer) -> None:
-    if not version.HELD_EVENTS.is_active(context.txn):
+    if not version.RESERVED_EVENTS.is_active(context.txn):
         _legacy_receive(context, offer)
         return
     offers.receive(context, offer)
@@ -242,7 +242,7 @@ def _legacy_receive(context: Context, offer: EventOffer) -> None:
     _catch_up(context, offer.event)
     run = _waiting_run(context, offer)
     offers.answer(context, offer, taken=run is not None)
-    if run is not None and run.plan.semantics.holds_events:
+    if run is not None and run.plan.semantics.reserves_events:
         external_events.store(context, offer.event, expires=False)
         engine_of(run.plan).deliver(run, offer.event)
         engine_of(run.plan).wake(run, offer.event.thread_run_number)

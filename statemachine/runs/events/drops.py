@@ -84,5 +84,5 @@ def explain(reader: Reader, events: Sequence[ExternalEvent]) -> None:
     reason = f"the run {'completed' if wf_run.status == COMPLETED else 'failed'} before it received the event"
     for event in unclaimed:
         # LittleHorse leaves an unclaimed event as it is, so its runs get a reason only for Konik's `outlives_run`.
-        if event.outlives_run or (plan is not None and plan.semantics.holds_events):
+        if event.outlives_run or (plan is not None and plan.semantics.reserves_events):
             event.dropped_reason = reason

@@ -1,7 +1,8 @@
 """Loans: events that have left their key's queue, although no wait has taken them yet.
 
-A held thread can keep an offer for months. The key then sets the event aside, so that it can serve other waits, and
-counts the threads that hold it. The loan ends when one takes the event. If all decline, the event returns to the queue.
+A paused thread can keep an offer for months. The key then sets the event aside, so that it can serve other waits, and
+counts the threads that have reserved it. The loan ends when one takes the event. If all decline, the event returns to
+the queue.
 A lent event does not expire.
 """
 

@@ -114,7 +114,7 @@ def admit(context: Context, answer: EventOfferAnswer) -> bool:
         if is_final(answer) and answer.taken != known.taken:
             _on_contradiction(context, known, answer)
         return False
-    elif known.held and not is_final(answer):  # It only repeats that the thread is held.
+    elif known.held and not is_final(answer):  # It only repeats that the thread is paused.
         return False
     else:
         answer.was_held = known.held
@@ -145,7 +145,7 @@ def _dispute(context: Context, answer: EventOfferAnswer) -> None:
 
 
 def claims_on(context: Context, event: CorrelatedEvent) -> list[EventOfferAnswer]:
-    """Returns the answers of the WfRuns that have taken or still hold an event which its key is not offering.
+    """Returns the answers of the WfRuns that have taken or reserved an event which its key is not offering.
 
     Reports a WfRun that has another event from the same step. The sender may have been lost together with the key.
     """

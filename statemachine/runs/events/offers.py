@@ -1,8 +1,8 @@
 """The WfRun's side of an event that a correlation key offers to one of its waits, from a queue or in a broadcast.
 
 The key keeps the event until the offer has its final answer, and each offer gets exactly one. A NodeRun that no longer
-waits declines at once (`accepts`). Otherwise it answers when it ends, if its engine holds events, and at once if not.
-A thread that cannot move says so in between (`hold`), so that the key can serve other waits.
+waits declines at once (`accepts`). Otherwise it answers when it ends, if its engine reserves events, or else at once.
+A thread that cannot move says so in between (`set_aside`), so that the key can serve other waits.
 """
 
 from typing import Final
@@ -22,7 +22,7 @@ ANSWER: Final = messages.MessageKind("AnswerEventOffer", EventOfferAnswer)
 
 
 def answer(context: Context, offer: EventOffer, *, taken: bool, sent_guid: str = "") -> None:
-    """Gives the final answer to an offer that no NodeRun holds."""
+    """Gives the final answer to an offer that no NodeRun has reserved."""
     guid = offer.broadcast_id or offer.event.id.guid
     final = EventOfferAnswer(id=offer.id, guid=guid, taken=taken, sent_guid=sent_guid)
     if deliveries.are_recorded(context):
@@ -49,14 +49,14 @@ def receive(context: Context, offer: EventOffer) -> None:
     if run is None or node_run is None or not accepts(run, node_run, offer):
         answer(context, offer, taken=False)
         return
-    waiting, holds = node_run.external_event, run.plan.semantics.holds_events
-    external_events.store(context, event, expires=bool(offer.broadcast_id) and not holds)
-    if holds and version.HELD_EVENTS.is_active(context.txn):
+    waiting, reserves = node_run.external_event, run.plan.semantics.reserves_events
+    external_events.store(context, event, expires=bool(offer.broadcast_id) and not reserves)
+    if reserves and version.RESERVED_EVENTS.is_active(context.txn):
         wf_runs.wake_thread(context, node_run.id)
     else:
         dispatch.announce(context, event.id)
     waiting.sent_guid = offer.sent_guid
-    if holds:
+    if reserves:
         waiting.offered_guid, waiting.offered_broadcast = event.id.guid, offer.broadcast_id
         waiting.offered_arrival = offer.arrival
     else:  # The thread could stay halted forever, which would block the key.
@@ -84,7 +84,7 @@ def accepts(run: wf_runs.Run, node_run: NodeRun, offer: EventOffer) -> bool:
     return not waiting.offered_guid
 
 
-def hold(run: wf_runs.Run, node_run: NodeRun) -> None:
+def set_aside(run: wf_runs.Run, node_run: NodeRun) -> None:
     """Tells the key that the final answer to the NodeRun's offer, if it has one, may take long."""
     waiting = node_run.external_event
     if waiting.offered_guid and not waiting.offer_is_held:
@@ -111,7 +111,7 @@ def answer_offer(context: Context, node_run: NodeRun) -> None:
             external_events.forget_unclaimed(context, copy)
     final = EventOfferAnswer(taken=taken, was_held=waiting.offer_is_held, sent_guid=waiting.sent_guid)
     _send(context, node_run, final, is_final=True)
-    if version.HELD_EVENTS.is_active(context.txn):  # A NodeRun that a migration has left must not answer again.
+    if version.RESERVED_EVENTS.is_active(context.txn):  # A NodeRun that a migration has left must not answer again.
         for field in ("offered_guid", "offered_broadcast", "offered_arrival", "offer_is_held"):
             waiting.ClearField(field)
 

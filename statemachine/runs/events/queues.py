@@ -13,10 +13,10 @@ searches find it, and the others are in QUEUED_EVENTS. A queue is in one of four
 * Offering: `offered_guid` names the copy that one NodeRun was sent. That NodeRun is no longer registered as a waiter,
   and nothing else is offered. The head does not expire, because the NodeRun may already have taken it. The answer
   either pops the head, or makes the queue idle so that the next waiter gets the same event. If the NodeRun's thread
-  is held and another wait of the same run needs the next event, the head becomes a loan (`loans.py`).
+  is paused and another wait of the same run needs the next event, the head becomes a loan (`loans.py`).
 * Broadcasting: the event `first - 1` has left the queue, and is offered to all waiters (`broadcasts.py`). Only a key
   without a declared queue does that. The queue may be empty meanwhile, or hold back one newer event. If every waiter
-  declines, the event becomes the head again, and if some are held, it becomes a loan.
+  declines, the event becomes the head again, and if some are paused, it becomes a loan.
 
 `advance` is the only way out of the idle state, and does nothing while an answer is due, so it is safe to call at any
 time. An answer names the offer that it is for. It is ignored if a client has deleted the event meanwhile. A loan that
@@ -70,7 +70,7 @@ def find(context: Context, id: CorrelatedEventId) -> EventQueue | None:
 
 
 def new(context: Context, length: int) -> EventQueue:
-    first = _FIRST_NUMBER if version.HELD_EVENTS.is_active(context.txn) else 0
+    first = _FIRST_NUMBER if version.RESERVED_EVENTS.is_active(context.txn) else 0
     return EventQueue(first=first, end=first + length)
 
 

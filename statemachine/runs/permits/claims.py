@@ -162,17 +162,19 @@ def withdraw(context: Context, claim: Claim) -> None:
 
 def revise(context: Context, owner: Owner, wanted: Sequence[Permit]) -> None:
     """Releases the permits from the first one whose terms change, so that `require` asks with the new ones."""
-    held = (find(context, owner) or Claim()).permits
-    kept = takewhile(lambda pair: _serves(*pair), zip(held, wanted, strict=False))
+    current = (find(context, owner) or Claim()).permits
+    kept = takewhile(lambda pair: _serves(*pair), zip(current, wanted, strict=False))
     require(context, owner, [permit for _, permit in kept], may_ask=False)
 
 
-def _serves(held: Permit, wanted: Permit) -> bool:
+def _serves(current: Permit, wanted: Permit) -> bool:
     """After a grant only the cost matters, and only until a rate has taken it."""
-    if held.is_granted:
-        return held.limit == wanted.limit and (held.cost == wanted.cost or held.has_started or not held.is_metered)
+    if current.is_granted:
+        return current.limit == wanted.limit and (
+            current.cost == wanted.cost or current.has_started or not current.is_metered
+        )
     terms = attrgetter("limit", "cost", "priority", "share", "weight", "masked")
-    return terms(held) == terms(wanted)
+    return terms(current) == terms(wanted)
 
 
 def release_at(context: Context, owner: Owner, indexes: Sequence[int]) -> None:

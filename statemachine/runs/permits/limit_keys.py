@@ -139,8 +139,8 @@ class Key:
             self._refund(permit.prepaid_by, permit.cost)
         is_busy = state.waiters or state.in_lanes
         # A repeated request gets its grant again, and takes no second slot.
-        if (held := txn.get(self._holder(permit.id))) is not None:
-            self._context.send(protocol.GRANT, PermitGrant(permit=Permit.FromString(held)))
+        if (granted := txn.get(self._holder(permit.id))) is not None:
+            self._context.send(protocol.GRANT, PermitGrant(permit=Permit.FromString(granted)))
         elif is_busy and (place := waiters.place_of(txn, self._rows, permit.id)) is not None:
             if permit.is_granted:
                 self._dequeue(place, is_granted=True)
@@ -171,11 +171,11 @@ class Key:
         # A closure is only ever extended, so a shorter one that arrives later cannot reopen the key.
         if update.closes_until_ms and update.closes_until_ms > max(self._now_ms, milliseconds(state.closed_until)):
             set_timestamp(state.closed_until, update.closes_until_ms)
-        if (held := txn.get(row)) is None:
+        if (granted := txn.get(row)) is None:
             if update.is_release and (place := waiters.place_of(txn, self._rows, update.id)) is not None:
                 self._dequeue(place, is_granted=False)
             return
-        permit = Permit.FromString(held)
+        permit = Permit.FromString(granted)
         if permit.is_metered and permit.has_started != update.has_started:
             permit.has_started, taken = update.has_started, permit.cost if update.has_started else -permit.cost
             state.reserved -= taken
@@ -244,11 +244,11 @@ class Key:
         """
         if self.state.reserved and not is_paused(self._settings):
             holders = waiters.listed(self._context.txn, self._rows + waiters.HOLDERS)
-            for held in islice(holders, limits.HOLDERS_SEARCHED_MAX):
+            for granted in islice(holders, limits.HOLDERS_SEARCHED_MAX):
                 # Only a call that still waits for a worker has reserved tokens that it could give back.
-                if held.HasField("task") and held.is_metered and held.cost and not held.has_started:
-                    if not held.block:  # A block starts as soon as its grant arrives.
-                        self._context.send(protocol.RECLAIM, PermitGrant(permit=held))
+                if granted.HasField("task") and granted.is_metered and granted.cost and not granted.has_started:
+                    if not granted.block:  # A block starts as soon as its grant arrives.
+                        self._context.send(protocol.RECLAIM, PermitGrant(permit=granted))
                     return
 
     def _is_too_costly(self, permit: Permit) -> bool:

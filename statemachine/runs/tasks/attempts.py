@@ -12,7 +12,7 @@ Only a failure or a timeout is retried, and only while the TaskRun has attempts 
 is an error that `non_retryable` or `retry_on` excludes. An attempt that no worker started is replaced without using up
 a retry (`replace_lost`). A rescue gives a failed TaskRun its retries again (`reopen`).
 
-An attempt of a paused thread is PENDING too, until the thread resumes (`holds.py`). So is one that waits for the
+An attempt of a paused thread is PENDING too, until the thread resumes (`parking.py`). So is one that waits for the
 permits of its limits (`permits/`). It holds them while it is SCHEDULED or RUNNING.
 """
 
@@ -34,7 +34,7 @@ from konik.statemachine import limits, meta, version
 from konik.statemachine.entry import Cancellation
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.tasks import block_claims, holds, queue, retry_policy, task_runs
+from konik.statemachine.runs.tasks import block_claims, parking, queue, retry_policy, task_runs
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, RETRIED, Task
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.timing import timers
@@ -56,7 +56,7 @@ def schedule(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
         task.set_status(TASK_PENDING)
         task.context.send(task_runs.EXPIRE, task.task_run.id.wf_run_id)
         return
-    if task.task_run.permits and (holds.hold_for_queue(task) or not task.require_permits()):
+    if task.task_run.permits and (parking.park_for_queue(task) or not task.require_permits()):
         return
     task.set_status(TASK_SCHEDULED)
     counters.task_run_changed(task.context, task.task_def, "taskattempt_pending_to_scheduled", pending_ms)
@@ -64,9 +64,9 @@ def schedule(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
     queue.offer(task, first=first)
 
 
-def schedule_unless_held(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
+def schedule_or_park(task: Task, *, first: bool = False, pending_ms: int = 0) -> None:
     """Like `schedule`, for an attempt that becomes due while its thread stands still, and may be paused."""
-    if not holds.hold(task):
+    if not parking.park(task):
         task.attempt.paused = False
         schedule(task, first=first, pending_ms=pending_ms)
 
@@ -138,7 +138,7 @@ def replace_lost(task: Task, message: str) -> None:
     task.end_blocks()
     task.set_started(False)
     _add_uncounted_attempt(task)
-    schedule_unless_held(task, first=True)
+    schedule_or_park(task, first=True)
 
 
 def _add_uncounted_attempt(task: Task) -> None:
@@ -164,7 +164,7 @@ def reopen(task: Task) -> None:
     task_run.total_attempts = min(task.number + allowed, limits.TASK_ATTEMPTS_MAX)
     if task_run.unlimited_retries:
         task_run.total_attempts = limits.TASK_ATTEMPTS_MAX
-    schedule_unless_held(task)
+    schedule_or_park(task)
 
 
 def cancel(task: Task) -> None:
@@ -211,14 +211,14 @@ def abandon(task: Task) -> None:
 def end_backoff(task: Task) -> None:
     """Queues the latest attempt, whose backoff has elapsed."""
     task.attempt.ClearField("due_time")
-    schedule_unless_held(task, pending_ms=_waited_ms(task))
+    schedule_or_park(task, pending_ms=_waited_ms(task))
 
 
 def skip_backoff(task: Task) -> None:
     """Queues the latest attempt now, if it waits for a backoff whose end is recorded."""
     if task.attempt.HasField("due_time"):
         stop_backoff(task)
-        schedule_unless_held(task, pending_ms=_waited_ms(task))
+        schedule_or_park(task, pending_ms=_waited_ms(task))
         task.save()
 
 
@@ -248,7 +248,7 @@ def _schedule_retry(task: Task) -> None:
     """
     if (is_lost := task.attempt.is_lost) or not task.task_run.HasField("exponential_backoff"):
         task.add_attempt()
-        schedule_unless_held(task, first=is_lost)
+        schedule_or_park(task, first=is_lost)
         return
     delay_ms = retry_policy.backoff_ms(task, task.number)
     task.add_attempt()

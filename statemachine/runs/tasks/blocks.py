@@ -59,21 +59,21 @@ def outer_limits(task: Task, wanted: LimitId, within: Iterable[int]) -> list[str
         )
     if _own_permit(task, wanted) is not None:
         return []
-    held = [each.limit for each in (*around, *task.task_run.permits)]
-    if any(each.name == name and each.key > wanted.key for each in held):
+    owned = [each.limit for each in (*around, *task.task_run.permits)]
+    if any(each.name == name and each.key > wanted.key for each in owned):
         raise failed_precondition(
             f"the task already runs under a greater key of the limit {name}, so two tasks could wait for each other "
             "forever. Take the keys in sorted order, or together with limit=[…]"
         )
-    return [each for each in sorted({each.name for each in held} - {name}) if _counts_holders(context, each)]
+    return [each for each in sorted({each.name for each in owned} - {name}) if _counts_holders(context, each)]
 
 
 def occupies_slot(task: Task) -> bool:
     """Returns whether the running attempt counts against the `concurrent` of a limit, for its call or for a block."""
-    return any(_counts_holders(task.context, each.limit.name) for each in held_permits(task))
+    return any(_counts_holders(task.context, each.limit.name) for each in granted_permits(task))
 
 
-def held_permits(task: Task) -> tuple[Permit, ...]:
+def granted_permits(task: Task) -> tuple[Permit, ...]:
     """Returns the permits of the running attempt: those of its call, and those of its blocks."""
     return *task.task_run.permits, *_permits(task, task.attempt.blocks.held)
 

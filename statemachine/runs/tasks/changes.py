@@ -7,7 +7,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine import limits
 from konik.statemachine.plan.task_options import POLICY
 from konik.statemachine.runs.permits import claims
-from konik.statemachine.runs.tasks import attempts, holds, queue, queue_pauses, retry_policy
+from konik.statemachine.runs.tasks import attempts, parking, queue, queue_pauses, retry_policy
 from konik.statemachine.runs.tasks.task_runs import ROUTE, Task, copy_fields
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import TASK_RUNS
@@ -50,8 +50,8 @@ def move(task: Task, to: str) -> None:
     queued = queue.take_out(task) if task_run.status == TASK_SCHEDULED else None
     task_run.queue, task_run.is_queue_masked, task_run.is_moved = to, False, True
     if task.attempt.paused:
-        attempts.schedule_unless_held(task)
-    elif queued is not None and not (task_run.permits and holds.hold_for_queue(task)):
+        attempts.schedule_or_park(task)
+    elif queued is not None and not (task_run.permits and parking.park_for_queue(task)):
         queue.offer_at(task, queued)
     task.save()
 
@@ -102,7 +102,7 @@ def _withdraw(task: Task) -> None:
     attempts.stop_backoff(task)
     queue.remove(task)
     task.release_permits()
-    holds.forget(task)
+    parking.forget(task)
     task.attempt.ClearField("schedule_time")
 
 
@@ -118,7 +118,7 @@ def _reroute(task: Task, wanted: TaskRun, *, has_other_call: bool) -> None:
     copy_fields(wanted, task_run, ROUTE)
     claims.revise(context, task_run.id, task_run.permits)
     if task.attempt.paused and queue_pauses.stored(context.txn, context.tenant).paused:
-        attempts.schedule_unless_held(task)  # The queue that it has left may have held it.
+        attempts.schedule_or_park(task)  # The queue that it has left may have parked it.
         return
     if queued is None and not task.attempt.awaits_permit:
         return
@@ -128,4 +128,4 @@ def _reroute(task: Task, wanted: TaskRun, *, has_other_call: bool) -> None:
     elif queued is not None or is_granted:
         task.attempt.awaits_permit = False
         task.attempt.ClearField("schedule_time")
-        attempts.schedule_unless_held(task)
+        attempts.schedule_or_park(task)

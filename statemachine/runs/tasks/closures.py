@@ -21,8 +21,8 @@ def close(task: Task, limit: str, until_ms: int) -> None:
     """Closes the keys of that limit which the call, the blocks around it, or the last block inside it use."""
     blocks = task.attempt.blocks
     # A worker releases in the background, so its report can overtake the release of its last blocks.
-    held = filter(None, (block_claims.find(task.context, task.task_run.id, each) for each in blocks.held))
-    inside = [each for each in held if each.limit.name == limit] or blocks.recent
+    granted = filter(None, (block_claims.find(task.context, task.task_run.id, each) for each in blocks.held))
+    inside = [each for each in granted if each.limit.name == limit] or blocks.recent
     used = [each for each in (*task.task_run.permits, *of_blocks(task), *inside) if each.limit.name == limit]
     for permit in used:
         task.context.send(protocol.UPDATE, PermitUpdate(limit=permit.limit, closes_until_ms=until_ms))

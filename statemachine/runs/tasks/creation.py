@@ -24,12 +24,18 @@ from konik.statemachine.values.expressions.evaluate import evaluate
 
 
 def create(
-    run: Run, task_run: TaskRun, node: TaskNode, scope: Scope, *, may_be_held: bool = False, omitted: Iterable[int] = ()
+    run: Run,
+    task_run: TaskRun,
+    node: TaskNode,
+    scope: Scope,
+    *,
+    may_be_paused: bool = False,
+    omitted: Iterable[int] = (),
 ) -> None:
     """Completes a new TaskRun that has its `task_guid` and `source`, stores it, and offers it to the workers.
 
-    A thread that has just moved is not paused. Every other caller passes `may_be_held`. `omitted` are the positions of
-    the arguments that a job's start has left out.
+    A thread that has just moved is not paused. Every other caller passes `may_be_paused`. `omitted` are the positions
+    of the arguments that a job's start has left out.
 
     Raises NodeFailure or EvaluationError if the TaskDef does not exist or an input cannot be evaluated, and Rejection
     if the inputs are too large to store.
@@ -38,7 +44,7 @@ def create(
     for position in omitted:
         task_run.input_variables[position].is_default = True
     fill_route(run, task_run, node, scope)
-    schedule(run, task_run, may_be_held=may_be_held)
+    schedule(run, task_run, may_be_paused=may_be_paused)
 
 
 def fill_call(run: Run, task_run: TaskRun, node: TaskNode, scope: Scope) -> None:
@@ -66,7 +72,7 @@ def inputs(run: Run, node: TaskNode, scope: Scope) -> list[VariableValue]:
     return [each.value for each in task_run.input_variables]
 
 
-def schedule(run: Run, task_run: TaskRun, *, may_be_held: bool = False) -> None:
+def schedule(run: Run, task_run: TaskRun, *, may_be_paused: bool = False) -> None:
     """Stores a TaskRun that has its inputs, and offers it to the workers. Raises Rejection if it is too large."""
     set_timestamp(task_run.scheduled_at, run.now_ms)
     if trace_parent := run.wf_run.trace_parent:
@@ -80,7 +86,7 @@ def schedule(run: Run, task_run: TaskRun, *, may_be_held: bool = False) -> None:
         task_run.masked = version.MASKED_TASKS.is_active(run.context.txn)
     key = run.prefix + task_run_part(task_run.id.task_guid)
     run.context.create(TASK_RUNS, key, task_run, grows_by=limits.TASK_RUN_MARGIN_BYTES)
-    (attempts.schedule_unless_held if may_be_held else attempts.schedule)(Task(run.context, key, task_run))
+    (attempts.schedule_or_park if may_be_paused else attempts.schedule)(Task(run.context, key, task_run))
 
 
 def _task_def(run: Run, node: TaskNode, scope: Scope) -> Signatures:

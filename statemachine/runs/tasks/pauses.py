@@ -1,6 +1,6 @@
 """Takes a run's attempts out of their queues when a pause begins, and queues them again when it ends.
 
-Neither needs fuel, so a pause takes effect while its tenant rests. `holds.py` decides which attempts are held.
+Neither needs fuel, so a pause takes effect while its tenant rests. `parking.py` decides which attempts are parked.
 """
 
 from itertools import islice
@@ -12,7 +12,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
-from konik.statemachine.runs.tasks import attempts, holds, queue, task_runs
+from konik.statemachine.runs.tasks import attempts, parking, queue, task_runs
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
@@ -26,7 +26,7 @@ def withdraw_queued(run: Run) -> None:
     Call it when a thread is paused or the run is terminated.
     """
     queued = run.prefix + keys.PART_QUEUED_TASK
-    if version.HELD_ATTEMPTS.is_active(run.context.txn) and run.context.txn.first(queued, keys.after(queued)):
+    if version.PARKED_ATTEMPTS.is_active(run.context.txn) and run.context.txn.first(queued, keys.after(queued)):
         run.context.send(_on_withdraw, TaskRunId(wf_run_id=run.wf_run.id))
 
 
@@ -44,19 +44,19 @@ def _on_withdraw(context: Context, after: TaskRunId) -> None:
         assert task_run is not None, "a queued attempt without its TaskRun"
         context.spend(work.PER_OBJECT + task_run.ByteSize() // work.STORED_BYTES_PER_UNIT)
         task = Task(context, key, task_run)
-        if holds.is_terminated(run):
+        if parking.is_terminated(run):
             attempts.cancel(task)
-        elif holds.hold(task):
+        elif parking.park(task):
             queue.remove(task)
         if count == limits.HELD_PER_TRANSACTION_MAX or context.has_spent_slice():
             context.send(_on_withdraw, task_run.id)
             return
 
 
-def release_held(run: Run, thread: ThreadRun) -> None:
-    """Queues the attempts that the thread holds, after this transaction. Call it when it resumes or is terminated."""
-    held = holds.held_by(run, thread)
-    if run.context.txn.first(held, keys.after(held)):
+def release_parked(run: Run, thread: ThreadRun) -> None:
+    """Queues the thread's parked attempts after this transaction. Call it when the thread resumes or is terminated."""
+    parked = parking.parked_by(run, thread)
+    if run.context.txn.first(parked, keys.after(parked)):
         run.context.send(_RELEASE, NodeRunId(wf_run_id=run.wf_run.id, thread_run_number=thread.number))
 
 
@@ -66,20 +66,20 @@ _RELEASE: Final = messages.MessageKind("ReleaseHeldAttempts", NodeRunId, order=l
 
 @_RELEASE.on_receipt()
 def _on_release(context: Context, id: NodeRunId) -> None:
-    """Releases one attempt, unless the thread has been paused again. A thread rarely holds more."""
+    """Releases one attempt, unless the thread has been paused again. A thread rarely has more."""
     run = wf_runs.find(context, id.wf_run_id)
     thread = None if run is None else run.active_thread(id.thread_run_number)
     if run is None or thread is None or thread.status == HALTED:
         return
-    held = holds.held_by(run, thread)
-    if (found := context.txn.first(held, keys.after(held))) is None:
+    parked = parking.parked_by(run, thread)
+    if (found := context.txn.first(parked, keys.after(parked))) is None:
         return
     context.txn.delete(found[0])
     task = task_runs.find(context, TaskRunId(wf_run_id=id.wf_run_id, task_guid=found[1].decode()))
     if task is not None and task.attempt.paused:
-        if holds.is_terminated(run) or holds.is_obsolete(run, task):
+        if parking.is_terminated(run) or parking.is_obsolete(run, task):
             attempts.cancel(task)
         else:
-            attempts.schedule_unless_held(task)
+            attempts.schedule_or_park(task)
             task.save()
-    release_held(run, thread)
+    release_parked(run, thread)

@@ -41,7 +41,7 @@ from konik.statemachine.entry import Delivery, Process, ProcessLost, QueueChange
 from konik.statemachine.meta import signatures
 from konik.statemachine.metrics import counters
 from konik.statemachine.runs.tasks import (
-    holds,
+    parking,
     plain_workers,
     presence,
     queue_pauses,
@@ -93,9 +93,9 @@ def _enqueue(context: Context, process: Process, tickets: Iterable[Ticket], line
         WaitingTicket(node=process.node, nonce=process.nonce),
         keys.of_process(keys.TICKET_PLACE, *process),
     )
-    held, writes = waiting.ticket, {}
+    stored_ticket, writes = waiting.ticket, {}
     for ticket in tickets:
-        held.CopyFrom(ticket)
+        stored_ticket.CopyFrom(ticket)
         writes[places + TICKET_ID.pack(ticket.stream, ticket.number)] = key = line + _next_position(context)
         writes[key] = waiting.SerializeToString(deterministic=True)
     context.txn.write(writes)
@@ -170,7 +170,7 @@ def _on_rematch(context: Context, left: RemainingKeys) -> None:
 
 
 def remove(task: Task) -> None:
-    """Removes the attempt of a cancelled or held TaskRun from the queue, if it is there."""
+    """Removes the attempt of a cancelled or parked TaskRun from the queue, if it is there."""
     forget(task)
     task.context.txn.delete(_pointer_key(task))
 
@@ -260,7 +260,7 @@ def _unassign(task: Task, attempt: AttemptRef) -> None:
     for field in ("start_time", "task_worker_id", "task_worker_version", "is_lost"):
         task.attempt.ClearField(field)
     has_permits = task.set_started(False)
-    if holds.hold(task) or (task.task_run.permits and holds.hold_for_queue(task)):
+    if parking.park(task) or (task.task_run.permits and parking.park_for_queue(task)):
         return
     if has_permits or task.require_permits():
         task.set_status(TASK_SCHEDULED)

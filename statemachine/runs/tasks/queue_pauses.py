@@ -1,7 +1,7 @@
 """Says which queues an operator has paused. `commands/definitions/queue_pauses.py` changes that.
 
 A paused queue keeps its attempts and gives none to a ticket, so a pause takes effect at once, however long the queue
-is. Only an attempt with limits is held outside it, because its permits would block the calls of other queues.
+is. Only an attempt with limits is parked outside it, because its permits would block the calls of other queues.
 """
 
 from konik.api.pb.calls_pb2 import QueuePauses

@@ -56,8 +56,8 @@ def _on_review(context: Context, id: TaskRunId) -> None:
 
 
 def _is_under_lock(task: Task) -> bool:
-    held = (*blocks.held_permits(task), *closures.of_blocks(task))
-    return any(limit_keys.is_lock(task.context, each.limit.name) for each in held)
+    granted = (*blocks.granted_permits(task), *closures.of_blocks(task))
+    return any(limit_keys.is_lock(task.context, each.limit.name) for each in granted)
 
 
 def rescue(run: Run) -> bool:

@@ -183,7 +183,7 @@ class Everything(PathStep):
 
 
 class Condition(Protocol):
-    def holds(self, at: JsonPlace, visit: Visit) -> bool: ...
+    def is_true(self, at: JsonPlace, visit: Visit) -> bool: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,9 +195,9 @@ class Filter(PathStep):
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         match at.content:
             case list():
-                return [place for place in children(at, visit) if self.condition.holds(place, visit)]
+                return [place for place in children(at, visit) if self.condition.is_true(place, visit)]
             case dict():
-                return [at] if self.condition.holds(at, visit) else []
+                return [at] if self.condition.is_true(at, visit) else []
             case _:
                 return None
 
@@ -209,7 +209,7 @@ class DeepFilter(PathStep):
     condition: Condition
 
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
-        return [at] if isinstance(at.content, dict) and self.condition.holds(at, visit) else None
+        return [at] if isinstance(at.content, dict) and self.condition.is_true(at, visit) else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -265,7 +265,7 @@ class Exists:
     operand: Operand
     needs_match: bool
 
-    def holds(self, at: JsonPlace, visit: Visit) -> bool:
+    def is_true(self, at: JsonPlace, visit: Visit) -> bool:
         found = self.operand.value(at, visit)
         return not isinstance(found, Missing) and not (self.needs_match and found == [])
 
@@ -274,7 +274,7 @@ class Exists:
 class Constant:
     truth: bool
 
-    def holds(self, at: JsonPlace, visit: Visit) -> bool:
+    def is_true(self, at: JsonPlace, visit: Visit) -> bool:
         return self.truth
 
 
@@ -284,7 +284,7 @@ class Comparison:
     operator: str
     right: Operand
 
-    def holds(self, at: JsonPlace, visit: Visit) -> bool:
+    def is_true(self, at: JsonPlace, visit: Visit) -> bool:
         left, right = self.left.value(at, visit), self.right.value(at, visit)
         visit.look(effort(self.operator, left, right))
         return COMPARISONS[self.operator](left, right)
@@ -294,21 +294,21 @@ class Comparison:
 class Not:
     condition: Condition
 
-    def holds(self, at: JsonPlace, visit: Visit) -> bool:
-        return not self.condition.holds(at, visit)
+    def is_true(self, at: JsonPlace, visit: Visit) -> bool:
+        return not self.condition.is_true(at, visit)
 
 
 @dataclass(frozen=True, slots=True)
 class And:
     conditions: tuple[Condition, ...]
 
-    def holds(self, at: JsonPlace, visit: Visit) -> bool:
-        return all(condition.holds(at, visit) for condition in self.conditions)
+    def is_true(self, at: JsonPlace, visit: Visit) -> bool:
+        return all(condition.is_true(at, visit) for condition in self.conditions)
 
 
 @dataclass(frozen=True, slots=True)
 class Or:
     conditions: tuple[Condition, ...]
 
-    def holds(self, at: JsonPlace, visit: Visit) -> bool:
-        return any(condition.holds(at, visit) for condition in self.conditions)
+    def is_true(self, at: JsonPlace, visit: Visit) -> bool:
+        return any(condition.is_true(at, visit) for condition in self.conditions)

@@ -13,7 +13,7 @@ from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.expressions.evaluate import condition, evaluate
 
-register(NodeType(Kind.ENTRYPOINT, proceed=lambda at: not delays.holds(at.run)))
+register(NodeType(Kind.ENTRYPOINT, proceed=lambda at: not delays.is_waiting(at.run)))
 register(NodeType(Kind.NOP))
 
 
@@ -70,7 +70,7 @@ register(NodeType(Kind.EXIT, proceed=_may_exit))
 # The condition is evaluated whenever the WfRun advances, and when a variable that it reads in another WfRun changes.
 
 
-def _condition_holds(at: At) -> bool:
+def _is_true(at: At) -> bool:
     node, scope = at.plan.node.wait_for_condition, Scope(at.run, at.thread)
     if condition(getattr(node, node.WhichOneof("node_condition") or ""), scope):
         return True
@@ -79,4 +79,4 @@ def _condition_holds(at: At) -> bool:
     return False
 
 
-register(NodeType(Kind.WAIT_FOR_CONDITION, proceed=_condition_holds))
+register(NodeType(Kind.WAIT_FOR_CONDITION, proceed=_is_true))

@@ -6,7 +6,7 @@ below imports only the lines under it.
     states.py repairs/                  what a woken thread does next; what an operator can change
     transitions.py                      from one step to the next
     switches/                           another version at the start of a round
-    holds.py timeouts.py migration.py   what else can happen at a step
+    paused_threads.py timeouts.py       what else can happen at a step
     steps/                              each type of step
     control/                            aborts, pauses, interrupts, held failures and permits
     history/                            finished steps, and their deletion

@@ -25,7 +25,7 @@ class ThreadState(IntEnum):
     INTERRUPT_QUEUED = auto()
     """Thread 0 has handlers to start."""
     INTERRUPTED = auto()
-    """A handler is running, and holds the threads outside it."""
+    """A handler is running, and pauses the threads outside it."""
     IN_LINE = auto()
     """Its step ended during a pause or a handler. Such threads continue in the order of their arrivals."""
     MIGRATING = auto()
@@ -66,17 +66,17 @@ def of_live(turn: ThreadTurn) -> ThreadState:
         return ThreadState.PAUSED
     if thread.number:
         return of_unpaused(turn)
-    if wf_run.is_delayed and delays.holds(run):
+    if wf_run.is_delayed and delays.is_waiting(run):
         return ThreadState.DELAYED
     if is_starting := thread.current_node_position == wf_run.first_position:
         interrupts.on_start(run)
     if wf_run.pending_interrupts:
-        if is_starting or (not interrupts.holding(run) and _precedes_handlers(current_node(run, thread))):
+        if is_starting or (not interrupts.pausing(run) and _precedes_handlers(current_node(run, thread))):
             return ThreadState.COMPUTING
         return ThreadState.INTERRUPT_QUEUED
     if wf_run.has_stored_interrupts:
         return ThreadState.INTERRUPT_QUEUED
-    return of_unpaused(turn) if thread.halt_reasons else of_unheld(turn)
+    return of_unpaused(turn) if thread.halt_reasons else of_running(turn)
 
 
 def _precedes_handlers(at: At) -> bool:
@@ -85,10 +85,10 @@ def _precedes_handlers(at: At) -> bool:
 
 
 def of_unpaused(turn: ThreadTurn) -> ThreadState:
-    return ThreadState.INTERRUPTED if interrupts.hold_back(turn.run, turn.thread) else of_unheld(turn)
+    return ThreadState.INTERRUPTED if interrupts.pause_for_handlers(turn.run, turn.thread) else of_running(turn)
 
 
-def of_unheld(turn: ThreadTurn) -> ThreadState:
+def of_running(turn: ThreadTurn) -> ThreadState:
     turn.at = at = current_node(turn.run, turn.thread)
     return ThreadState.IN_LINE if at.node_run.turn else of_movable(at)
 

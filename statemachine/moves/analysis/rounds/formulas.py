@@ -63,8 +63,8 @@ class Formulas:
         self._shared = {name for each in with_branches(version.points) if each.branches for name in each.writes}
         self._holders = defaultdict[int, list[str]](list)
         for name in filter(plain_name, {*version.inputs, *version.anywhere.names}):
-            for held in version.objects.ever_of(name):
-                self._holders[held].append(name)
+            for referent in version.objects.ever_of(name):
+                self._holders[referent].append(name)
         for _ in range(2):  # The second pass sees what one round leaves to the next.
             for point in with_branches(version.graph.points):
                 self._visit(point)

@@ -94,22 +94,22 @@ def fits(old: Any, new: Any) -> bool:
 
 
 def _changed_definitions(old: Loop, source: str, new: Loop, name: str, subject: str) -> Iterator[Remark]:
-    def held(loop: Loop, variable: str, kind: str) -> set[str]:
+    def symbols(loop: Loop, variable: str, kind: str) -> set[str]:
         objects = loop.version.objects.of(variable, loop.head)
         loop.version.budget.spend(len(objects))
         return loop.version.objects.tagged(kind, objects)
 
     olds, news = (each.version.plan.programs.module.definitions.classes for each in (old, new))
-    for class_id in sorted(held(old, source, "class") & olds.keys()):
+    for class_id in sorted(symbols(old, source, "class") & olds.keys()):
         before, after = olds[class_id], news.get(class_id)
         contains = f"{subject} can contain a {before.name}"
         if after is None:
             yield Remark(f"{contains}, and the new code does not use that class. Keep the class and its name")
         elif problem := next(class_changes.incompatibilities({class_id: before}, {class_id: after}), None):
             yield Remark(f"{contains}, and {problem}. Only add members, or fields that have defaults")
-    for function in sorted(held(old, source, "table function") - held(new, name, "table function")):
+    for function in sorted(symbols(old, source, "table function") - symbols(new, name, "table function")):
         yield Remark(f"{subject} can contain the function {function}, which has left its table. Keep it in the table")
-    had, has = held(old, source, "shared"), held(new, name, "shared")
+    had, has = symbols(old, source, "shared"), symbols(new, name, "shared")
     if has - had and (had - has or not any(old.version.objects.constants.values())):
         text = f"{subject} can contain an object of the module that is another object in the new code"
         yield Remark(f"{text}, so `is` would not recognise it. Compare with `==`, and change only copies of it")

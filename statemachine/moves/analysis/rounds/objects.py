@@ -18,7 +18,7 @@ from konik.statemachine.moves.analysis.rounds.budget import VisitBudget
 from konik.statemachine.moves.analysis.rounds.code import plain_name, shape
 from konik.statemachine.moves.analysis.rounds.graph import Point, with_branches
 
-Held: TypeAlias = frozenset[int]
+Referents: TypeAlias = frozenset[int]
 
 MUTATORS: Final = frozenset(
     """
@@ -51,7 +51,7 @@ _UNREPEATABLE: Final = {
 }
 _REPEATED: Final = (tree.For, tree.ForClause, tree.While, tree.Comprehension, tree.LambdaExpression)
 _ANY_KEY: Final = "*"
-_NONE: Final[Held] = frozenset()
+_NONE: Final[Referents] = frozenset()
 
 
 class Objects:
@@ -70,14 +70,14 @@ class Objects:
         self._functions = parse_functions(module)
         self._digests = {name: shape(each) for name, each in self._functions.items()}
         self._numbers: dict[Hashable, int] = {}
-        self._contents = defaultdict[int, dict[Hashable, Held]](dict)
-        self._names: dict[Hashable, Held] = {}
-        self._arriving = defaultdict[Point, dict[Hashable, Held]](dict)
-        self._latest: dict[str, Held] = {}
+        self._contents = defaultdict[int, dict[Hashable, Referents]](dict)
+        self._names: dict[Hashable, Referents] = {}
+        self._arriving = defaultdict[Point, dict[Hashable, Referents]](dict)
+        self._latest: dict[str, Referents] = {}
         """The temporaries that the current block has just assigned. Its statement may use them for other values too."""
-        self._consumed: dict[Hashable, Held] = {}
+        self._consumed: dict[Hashable, Referents] = {}
         """What changes when an iterator or a defaultdict is read."""
-        self._immutable, self._reached = set[int](), dict[Held, Held]()
+        self._immutable, self._reached = set[int](), dict[Referents, Referents]()
         self._calls: dict[str, int] = {}
         self._depth = 0
         self._evaluated = set[Point]()
@@ -102,15 +102,15 @@ class Objects:
         view._budget, view._reached = budget, {}
         return view
 
-    def ever_of(self, name: str) -> Held:
+    def ever_of(self, name: str) -> Referents:
         """Returns the objects that can be reached from a name at any point."""
         return self.inside(self._names.get(name, _NONE))
 
-    def of(self, name: str, point: Point) -> Held:
+    def of(self, name: str, point: Point) -> Referents:
         """Returns the objects that can be reached from a name on arrival at the point."""
         return self.inside((self._arriving[point] if _is_reused(name) else self._names).get(name, _NONE))
 
-    def inside(self, objects: Held) -> Held:
+    def inside(self, objects: Referents) -> Referents:
         if objects not in self._reached:
             found = new = objects
             while new:
@@ -135,42 +135,42 @@ class Objects:
 
     def _pass_temporaries(self, point: Point) -> None:
         arriving = self._arriving[point]
-        leaving = {name: held for name, held in arriving.items() if name not in point.certain}
+        leaving = {name: referents for name, referents in arriving.items() if name not in point.certain}
         for each in with_branches([point]):
             self._budget.spend(2 + len(each.writes))
             for name in each.writes & point.writes:
-                if held := self._names.get((each, tree.Var, name)):
-                    leaving[name] = leaving.get(name, _NONE) | held
+                if referents := self._names.get((each, tree.Var, name)):
+                    leaving[name] = leaving.get(name, _NONE) | referents
         others = [*point.failing, *(branch.points[0] for branch in point.branches)]
         for names, successors in ((leaving, point.following + others), (arriving, others)):
             for successor in successors:
-                for key, held in names.items():
-                    self._add(self._arriving[successor], key, held, (successor, key))
+                for key, referents in names.items():
+                    self._add(self._arriving[successor], key, referents, (successor, key))
 
-    def _add(self, table: dict[Hashable, Held], key: Hashable, objects: Held, entry: Hashable = None) -> None:
+    def _add(self, table: dict[Hashable, Referents], key: Hashable, objects: Referents, entry: Hashable = None) -> None:
         """`entry` is the key in `_readers`, if that differs."""
         self._budget.spend(1 + len(objects) // 30)
-        if not objects <= (held := table.get(key, _NONE)):
-            table[key], self._has_grown = held | objects, True
+        if not objects <= (referents := table.get(key, _NONE)):
+            table[key], self._has_grown = referents | objects, True
             self._evaluated.difference_update(self._readers.pop(key if entry is None else entry, ()))
 
-    def _read(self, key: Hashable) -> Held:
+    def _read(self, key: Hashable) -> Referents:
         self._readers[key].add(self._point)
         return self._names.get(key, _NONE)
 
-    def _object(self, site: Hashable, contents: Held = _NONE) -> Held:
+    def _object(self, site: Hashable, contents: Referents = _NONE) -> Referents:
         made = frozenset([self._numbers.setdefault(site, len(self._numbers))])
         self._put(made, _ANY_KEY, contents)
         return made
 
-    def _symbol(self, kind: str, name: str) -> Held:
+    def _symbol(self, kind: str, name: str) -> Referents:
         """A member of an enum or a function of a table. It cannot change, but a new version must know it."""
         made = self._object((kind, name))
         self.tags[min(made)].add((kind, name))
         self._immutable |= made
         return made
 
-    def _typed(self, site: Hashable, described: Any, depth: int = 0) -> Held:
+    def _typed(self, site: Hashable, described: Any, depth: int = 0) -> Referents:
         """Returns the objects of a value that is decoded as this type."""
         self._budget.spend(2 + len(text := json.dumps(described)) // 30, self._depth + depth)
         match described:
@@ -198,35 +198,35 @@ class Objects:
                 self._put(made, _ANY_KEY, made)
         return made
 
-    def _put(self, owners: Held, key: Code, objects: Held) -> None:
+    def _put(self, owners: Referents, key: Code, objects: Referents) -> None:
         for owner in owners - self._immutable if objects else ():
             self._add(self._contents[owner], key if type(key) is str else _ANY_KEY, objects, owner)
 
-    def _lookup(self, owners: Held, key: Code = None) -> Held:
+    def _lookup(self, owners: Referents, key: Code = None) -> Referents:
         found = set[int]()
         for owner in owners:
-            for name, held in self._contents[owner].items():
-                self._budget.spend(1 + len(held) // 30)
+            for name, referents in self._contents[owner].items():
+                self._budget.spend(1 + len(referents) // 30)
                 if type(key) is not str or name in (key, _ANY_KEY):
-                    found |= held
+                    found |= referents
         return frozenset(found)
 
-    def _parts(self, owners: Held, key: Code = None) -> Held:
+    def _parts(self, owners: Referents, key: Code = None) -> Referents:
         if not owners:
             return _NONE
         self.mutated[self._point] |= self._consumed_with(owners)
         return self._lookup(owners, key)
 
-    def _consumed_with(self, owners: Held) -> Held:
+    def _consumed_with(self, owners: Referents) -> Referents:
         for owner in owners:
             self._readers[owner].add(self._point)
         return _NONE.union(*(self._consumed.get(each, _NONE) for each in owners))
 
-    def _mutate(self, owners: Held, key: Code, objects: Held) -> None:
+    def _mutate(self, owners: Referents, key: Code, objects: Referents) -> None:
         self.mutated[self._point] |= owners
         self._put(owners, key, objects)
 
-    def _store(self, target: tree.Assignable | None, objects: Held) -> None:
+    def _store(self, target: tree.Assignable | None, objects: Referents) -> None:
         match target:
             case tree.Var(name):
                 self._add(self._names, name, objects)
@@ -250,7 +250,7 @@ class Objects:
         self._position += 1
         return self._frame, self._position
 
-    def _value(self, code: Code) -> Held:
+    def _value(self, code: Code) -> Referents:
         if isinstance(code, tree.Pair | tree.ExceptClause | tree.ModelField):
             code = stored(code)
         if not isinstance(code, tree.Node):
@@ -271,7 +271,7 @@ class Objects:
             self.touched[self._point] |= found
         return found
 
-    def _form(self, code: tree.Node, site: Hashable) -> Held:
+    def _form(self, code: tree.Node, site: Hashable) -> Referents:
         match code:
             case tree.Var(name) if not _is_reused(name):
                 return self._read(name)
@@ -336,7 +336,7 @@ class Objects:
                 return found | (self._built_in(name, site, given, named) if given[0] or "split" in name else _NONE)
         return self._construction(code, site)
 
-    def _construction(self, code: tree.Node, site: Hashable) -> Held:
+    def _construction(self, code: tree.Node, site: Hashable) -> Referents:
         tag, *parts = stored(code)
         match code:
             case tree.StepOutput(described) | tree.EncodedConstant(_, described):
@@ -372,10 +372,10 @@ class Objects:
         self.mutated[self._point] |= self._consumed_with(found)
         return _NONE if tag in _SCALARS else found
 
-    def _caught(self, site: Hashable) -> Held:
+    def _caught(self, site: Hashable) -> Referents:
         return self._typed(site, "any") | self._read((None, "raise"))
 
-    def _record(self, name: str, site: Hashable, fields: Mapping[str, Code]) -> Held:
+    def _record(self, name: str, site: Hashable, fields: Mapping[str, Code]) -> Referents:
         made = self._typed(site, ["record", name])
         for key, value in fields.items():
             self._put(made, key, self._value(value))
@@ -384,7 +384,9 @@ class Objects:
                 self._put(made, field["name"], self._call(field["factory"], site, [], {}))
         return made
 
-    def _arguments(self, arguments: Sequence[Code], keywords: Mapping[str, Code]) -> tuple[list[Held], dict[str, Held]]:
+    def _arguments(
+        self, arguments: Sequence[Code], keywords: Mapping[str, Code]
+    ) -> tuple[list[Referents], dict[str, Referents]]:
         """A lambda gets the items of the other arguments, and stands for a collection of its results."""
         codes = [*arguments, *keywords.values()]
         found = list(map(self._value, codes))
@@ -397,7 +399,7 @@ class Objects:
                     found[number] = self._object(self._site(), found[number])
         return found[: len(arguments)], dict(zip(keywords, found[len(arguments) :], strict=True))
 
-    def _built_in(self, name: str, site: Hashable, given: list[Held], named: dict[str, Held]) -> Held:
+    def _built_in(self, name: str, site: Hashable, given: list[Referents], named: dict[str, Referents]) -> Referents:
         """The receiver of a method is its first argument."""
         first, others = _NONE.union(*given[:1]), _NONE.union(*given[1:], *named.values())
         items, other_items = self._parts(first), self._parts(others)
@@ -432,11 +434,13 @@ class Objects:
         tables = (self._classes.get(each, {}).get(kind, {}) for each in self.tagged("class", owners))
         return sorted({table[name] for table in tables if type(name) is str and name in table})
 
-    def _call_members(self, kind: str, name: Code, site: Hashable, given: list[Held], named: dict[str, Held]) -> Held:
+    def _call_members(
+        self, kind: str, name: Code, site: Hashable, given: list[Referents], named: dict[str, Referents]
+    ) -> Referents:
         self._budget.spend(len(given[0]))
         return _NONE.union(*[self._call(each, site, given, named) for each in self._members(kind, name, given[0])])
 
-    def _call(self, name: str, site: Hashable, given: list[Held], named: dict[str, Held]) -> Held:
+    def _call(self, name: str, site: Hashable, given: list[Referents], named: dict[str, Referents]) -> Referents:
         function = self._functions[name]
         self.functions[self._point].add(self._digests[name])
         outer, is_recursive = (self._frame, self._position), name in self._calls

@@ -13,19 +13,19 @@ from konik.statemachine.moves.analysis.rounds.graph import expressions_in
 from konik.statemachine.moves.analysis.rounds.loops import Loop
 
 
-class Held(NamedTuple):
+class BlockPermit(NamedTuple):
     limit: str
     key: object
     """Its literal, or the code that computes it."""
 
 
-def described(loop: Loop, blocks: Sequence[AcquireNode]) -> list[Held]:
+def described(loop: Loop, blocks: Sequence[AcquireNode]) -> list[BlockPermit]:
     """Returns the permits of the blocks, in the order in which a run takes their limits."""
     found = []
     for permit in (each for block in blocks for each in sorted(block.permits, key=lambda each: each.limit)):
         code = expressions_in(permit.key)
         key = permit.key.literal_value, shape(code, bool), CodeSlice(loop, names_in(code)).signature
-        found.append(Held(permit.limit, key))
+        found.append(BlockPermit(permit.limit, key))
     return found
 
 

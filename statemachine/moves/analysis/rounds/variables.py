@@ -111,12 +111,12 @@ class Variables:
         unchanged = list(filter(self._is_unchanged, constants))
         computed = (name for name in new.variables if name not in self.kept and name not in unchanged)
         made = {each for name in computed for each in new.version.objects.of(name, new.head)}
-        held = {each for source in self.kept.values() for each in old.version.objects.of(source, old.head)}
+        referents = {each for source in self.kept.values() for each in old.version.objects.of(source, old.head)}
         for name in constants:
             source = self.sources[name]
             self._list("recomputed", name)
             is_shared = made & new.version.objects.of(name, new.head)
-            if name in unchanged and (not is_shared or held & old.version.objects.of(source, old.head)):
+            if name in unchanged and (not is_shared or referents & old.version.objects.of(source, old.head)):
                 self.kept[name] = source
             else:
                 self._compute(name)
@@ -135,8 +135,8 @@ class Variables:
     def _is_unchanged(self, name: str) -> bool:
         source = self.sources[name]
         # An earlier switch has not computed a name that nothing read, if that needed an input which the run lacked.
-        is_held = source in self.old.live or name not in self.new.live
-        if source in self.changed or not is_held or self.before[source].definitions != self.after[name].definitions:
+        has_value = source in self.old.live or name not in self.new.live
+        if source in self.changed or not has_value or self.before[source].definitions != self.after[name].definitions:
             return False
         return not any(kept_values.problems(self.before, source, self.after, name, ""))
 

@@ -9,7 +9,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.kernel import flow
-from konik.statemachine.engines.python.live import holds
+from konik.statemachine.engines.python.live import paused_threads
 from konik.statemachine.engines.python.live.control import abort, deadline, failure_holds
 from konik.statemachine.engines.python.live.repairs import rescue
 from konik.statemachine.engines.python.live.scheduling import wakeups
@@ -108,7 +108,7 @@ def _must_not_wake(last: PastStep, cursor: TraceCursor) -> bool:
     is_kept = not cursor.HasField("cut") and not cursor.replaces
     if not is_kept or not version.WHOLE_REQUESTS.is_active(last.run.context.txn):
         return False
-    return _has_put_off_condition(last) or holds.precedes_turns(last) or abort.may_reach_children_twice(last)
+    return _has_put_off_condition(last) or paused_threads.precedes_turns(last) or abort.may_reach_children_twice(last)
 
 
 def _has_put_off_condition(last: PastStep) -> bool:

@@ -126,10 +126,10 @@ def _drop_kept_arguments(record: PastStep, request: Node) -> None:
 
 def _require_blocks(old: Node, new: Node, earlier: Sequence[Finding], place: str) -> None:
     """Work that has started cannot wait for a permit. A wait may get it late, if a consent must name that limit."""
-    held = [(each.limit, each.key.literal_value) for block in old.blocks for each in block.permits]
+    owned = [(each.limit, each.key.literal_value) for block in old.blocks for each in block.permits]
     named = {name for each in earlier for name in each.consent.partition(":")[2].split("+")}
     for each in (each for block in new.blocks for each in block.permits):
-        if (each.limit, each.key.literal_value) not in held and each.limit not in named:
+        if (each.limit, each.key.literal_value) not in owned and each.limit not in named:
             text = f"it has no permit of {each.limit}, under which the new code takes its open step; try again later"
             raise Untraceable(text, place)
 
@@ -141,8 +141,8 @@ def _require_kept_locks(record: PastStep, old: Node, new: Node, place: str) -> N
         for node in (old, new)
     )
     for index, kept in enumerate(after):
-        is_held_lock = kept in before and locks.is_lock(record.run, kept[0])
-        if is_held_lock and (added := set(after[:index]) - set(before[: before.index(kept)])):
+        has_lock = kept in before and locks.is_lock(record.run, kept[0])
+        if has_lock and (added := set(after[:index]) - set(before[: before.index(kept)])):
             text = f"it would have to give up the lock {kept[0]} to wait for {min(added)[0]}"
             raise Untraceable(f"{text}; try again after that block", place)
 

@@ -159,8 +159,10 @@ def _stored(loop: Loop, points: list[Point], name: str) -> list[Code]:
     """Returns the values and keys that the points put into the variable."""
     version, found = loop.version, list[Code]()
     version.budget.spend(len(points) // 4)
-    held = version.objects.of(name, loop.head)
-    for point in (x for x in points if name in x.writes or not held.isdisjoint(version.objects.mutated.get(x, ()))):
+    referents = version.objects.of(name, loop.head)
+    for point in (
+        x for x in points if name in x.writes or not referents.isdisjoint(version.objects.mutated.get(x, ()))
+    ):
         version.budget.spend(3 * point.size)
         match point.code:
             case tree.Do(tree.MethodCall(_, "append" | "add", [item])) | tree.Assign(

@@ -40,8 +40,8 @@ class UntypedUsages(Usages):
 class UntypedBatchUses(BatchUses):
     search = UntypedSearch()
 
-    def _carries(self, code: Code, held: frozenset[str]) -> bool:
-        return _carries(as_lists(code), held)
+    def _carries(self, code: Code, carriers: frozenset[str]) -> bool:
+        return _carries(as_lists(code), carriers)
 
 
 class UntypedPrograms(Programs):
@@ -57,16 +57,16 @@ class UntypedPrograms(Programs):
         return _HANDOVER.sub("", text or "[]")
 
 
-def _carries(code: Any, held: frozenset[str]) -> bool:
+def _carries(code: Any, carriers: frozenset[str]) -> bool:
     match code:
         case ["var", str(name)]:
-            return name in held
+            return name in carriers
         case ["call", "len" | "bool" | "any" | "all", *_] | ["compare" | "isinstance", *_] | ["unary", "not", _]:
             return False
         case ["item", _, int() | ["slice", int(), _, _] | ["slice", _, int(), _]]:
             return False
         case ["choose", _, *parts] | [*parts]:
-            return any(_carries(each, held) for each in parts)
+            return any(_carries(each, carriers) for each in parts)
         case dict():
-            return any(_carries(each, held) for each in code.values())
+            return any(_carries(each, carriers) for each in code.values())
     return False

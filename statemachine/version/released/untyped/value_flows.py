@@ -17,28 +17,28 @@ class UntypedValueFlows(ValueFlows):
     def _parts_of(self, function: tree.FunctionDefinition) -> Iterable[Code]:
         return lists_in(as_lists(function))
 
-    def _read(self, code: Any, held: dict[str, _Parts]) -> _Parts:
+    def _read(self, code: Any, contents: dict[str, _Parts]) -> _Parts:
         if (node := _as_node(code)) is not None:
-            return super()._read(node, held)
+            return super()._read(node, contents)
         found = _NOTHING
         match code:
             case ["assign" | "let" | "for" | "advance", target, value, *blocks]:
-                self._assign(target, found := self._use(value, held), held)
-                _alias(_as_node(target), _as_node(_root(value)), held)
-                self._read(["try", *blocks], held)
+                self._assign(target, found := self._use(value, contents), contents)
+                _alias(_as_node(target), _as_node(_root(value)), contents)
+                self._read(["try", *blocks], contents)
             case ["try" | "while", *blocks]:
-                self._read_optional(blocks, held)
+                self._read_optional(blocks, contents)
             case ["log", *parts]:
-                self._reach(self._read(parts, held), self._node.nop.masked)
+                self._reach(self._read(parts, contents), self._node.nop.masked)
                 self._note("", code, self._node.nop.masked)
             case ["do" | "raise" | "assert", *parts]:
-                self._use(parts, held)
+                self._use(parts, contents)
             case ["method", owner, name, *arguments] if name in _STORING_METHODS:
-                self._assign(["item", owner, None], self._read(arguments, held), held)
-                found = self._read(owner, held)
+                self._assign(["item", owner, None], self._read(arguments, contents), contents)
+                found = self._read(owner, contents)
             case list() | dict():
                 for each in code.values() if type(code) is dict else code:
-                    found |= self._read(each, held)
+                    found |= self._read(each, contents)
                 found |= {(Source("draw", self._place), "")} if self._may_draw(code) else _NOTHING
         self._spend(1 + len(found))
         return found
@@ -53,15 +53,15 @@ class UntypedValueFlows(ValueFlows):
                 return any(id.endswith(f".{name}") for id in self._drawing)
         return False
 
-    def _assign(self, target: Any, parts: _Parts, held: dict[str, _Parts], is_added: bool = False) -> None:
+    def _assign(self, target: Any, parts: _Parts, contents: dict[str, _Parts], is_added: bool = False) -> None:
         match target:
             case ["unpack" | "star", *targets]:
                 for each in targets:
-                    self._assign(each, parts, held)
+                    self._assign(each, parts, contents)
             case ["item" | "attribute" | "method", owner, key, *_]:
-                super()._assign(tree.Item(owner, key), parts, held)
+                super()._assign(tree.Item(owner, key), parts, contents)
             case _:
-                super()._assign(_as_node(target), parts, held, is_added)
+                super()._assign(_as_node(target), parts, contents, is_added)
 
 
 def _as_node(code: Any) -> tree.Node | None:

@@ -1,1 +1,1 @@
-"""What holds or stops threads from outside their own code: aborts, interrupts, pauses, held failures and permits."""
+"""What pauses or stops threads from outside their own code: aborts, interrupts, pauses, held failures and permits."""

@@ -35,7 +35,7 @@ def abort_run(run: Run, reason: str, *, by_parent: bool = False) -> None:
 
 
 def _abort_after_rewind(run: Run, reason: str, *, by_parent: bool) -> None:
-    """The abort is raised where the rewind ends. Until then it only removes what could hold the rewind up."""
+    """The abort is raised where the rewind ends. Until then it only removes what could delay the rewind."""
     main, pending = run.threads[0], run.wf_run.rewind
     pending.is_abort_by_parent = by_parent and (pending.is_abort_by_parent or not pending.HasField("abort_reason"))
     pending.abort_reason = failures.cut(reason, limits.FAILURE_MESSAGE_BYTES_MAX)
@@ -64,8 +64,8 @@ def abort_handler(run: Run, handler: ThreadRun, reason: str) -> None:
     abort_thread(run, handler, reason, by_parent=True)
 
 
-def is_held_up(at: At) -> bool:
-    """Returns whether the thread, which handlers are holding, is thread 0 and would otherwise raise an abort."""
+def is_delayed_by_handlers(at: At) -> bool:
+    """Returns whether the thread, which handlers have paused, is thread 0 and would otherwise raise an abort."""
     is_aborted = at.thread.number == 0 and is_pending(at.thread) and not is_cleanup(at)
     return is_aborted and version.ABORTED_HANDLERS.is_active(at.run.context.txn)
 

@@ -43,7 +43,7 @@ def may_start(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
     if step.kind == Kind.EXIT:
         claims.release(run.context, run.id_of(thread))
         return True
-    if _ancestors_hold(run, thread) and _hold_for(run, thread, step) and locks.may_resume(run, thread, step):
+    if _claim_for_ancestors(run, thread) and _claim_for(run, thread, step) and locks.may_resume(run, thread, step):
         claims.set_started(run.context, run.id_of(thread))
         return True
     if abort.due_at(At(run, thread, run.node_run(thread), step)) is not None:
@@ -51,23 +51,23 @@ def may_start(run: Run, thread: ThreadRun, step: NodePlan) -> bool:
     return (deadline_ms := _deadline_ms(run, thread, step)) is not None and deadline_ms <= run.now_ms
 
 
-def hold(run: Run, thread: ThreadRun, blocks: Iterable[AcquireNode], *, may_ask: bool = True) -> bool:
+def claim(run: Run, thread: ThreadRun, blocks: Iterable[AcquireNode], *, may_ask: bool = True) -> bool:
     """Makes the thread's claim that of these blocks, and returns whether it is granted."""
     wanted = permits(run, thread, blocks)
     locks.keep_after_move(run, thread, wanted)
     return claims.require(run.context, run.id_of(thread), wanted, may_ask=may_ask and thread.status != HALTED)
 
 
-def _hold_for(run: Run, thread: ThreadRun, step: NodePlan, *, may_ask: bool = True) -> bool:
-    """Like `hold`. A compensation takes over the locks that the thread has, with the permits outside them."""
+def _claim_for(run: Run, thread: ThreadRun, step: NodePlan, *, may_ask: bool = True) -> bool:
+    """Like `claim`. A compensation takes over the locks that the thread has, with the permits outside them."""
     if not step.node.compensates or not version.KEPT_LOCKS.is_active(run.context.txn):
-        return hold(run, thread, step.node.blocks, may_ask=may_ask)
-    held, wanted, kept = locks.claimed(run, thread), permits(run, thread, step.node.blocks), 0
-    for count, permit in enumerate(held, 1):
+        return claim(run, thread, step.node.blocks, may_ask=may_ask)
+    claimed, wanted, kept = locks.claimed(run, thread), permits(run, thread, step.node.blocks), 0
+    for count, permit in enumerate(claimed, 1):
         if wanted and permit.limit == wanted[0].limit:
             kept, wanted = count, wanted[1:]
     may_ask = may_ask and thread.status != HALTED
-    return claims.require(run.context, run.id_of(thread), [*held[:kept], *wanted], may_ask=may_ask)
+    return claims.require(run.context, run.id_of(thread), [*claimed[:kept], *wanted], may_ask=may_ask)
 
 
 def permits(run: Run, thread: ThreadRun, blocks: Iterable[AcquireNode]) -> list[Permit]:
@@ -95,12 +95,12 @@ def _deadline_ms(run: Run, thread: ThreadRun, step: NodePlan) -> int | None:
     return milliseconds(deadline.utc_timestamp) if deadline.HasField("utc_timestamp") else None
 
 
-def _ancestors_hold(run: Run, thread: ThreadRun) -> bool:
+def _claim_for_ancestors(run: Run, thread: ThreadRun) -> bool:
     """Acquires for the threads above, the outermost first. They lack permits only after a repair or a hold."""
     for above in reversed(list(locks.ancestors(run, thread))) if run.may_lack_permits else ():
         if not above.plan.node.blocks or (above.thread.status in TERMINAL and not above.thread.rescuable):
             continue
-        if not hold(above.run, above.thread, above.plan.node.blocks):
+        if not claim(above.run, above.thread, above.plan.node.blocks):
             grants.add_dependent(above.run, above.thread.number, run.id_of(thread))
             return False
         if not locks.may_resume(above.run, above.thread, above.plan):
@@ -183,8 +183,8 @@ def _on_moved(context: Context, id: NodeRunId) -> None:
         step = run.thread_plan(at.thread).nodes[at.node_run.continuation.node_name]
     with suppress(*failures.NODE_ERRORS):  # The next step will fail.
         if at.plan.kind == Kind.ACQUIRE:
-            hold(run, at.thread, (*step.node.blocks, step.node.acquire), may_ask=False)
+            claim(run, at.thread, (*step.node.blocks, step.node.acquire), may_ask=False)
         else:
-            _hold_for(run, at.thread, step, may_ask=not waits)
+            _claim_for(run, at.thread, step, may_ask=not waits)
     if waits:
         wf_runs.wake_thread(context, id)

@@ -1,7 +1,7 @@
-"""The deadline of a whole run ends whatever holds the run, as an abort does.
+"""The deadline of a whole run ends any pause and any held failure, as an abort does.
 
 The steps raise the deadline themselves (`timeouts.py`), but only when their thread may move. The timer here makes sure
-that it may. It is started only when the run is held, so other runs pay nothing.
+that it may. It is started only when one of those begins, so other runs pay nothing.
 """
 
 from typing import Final
@@ -23,7 +23,7 @@ _TIMER: Final = b"deadline"
 
 
 def watch(run: Run, *, is_overdue: bool = False) -> None:
-    """Call it when something begins to hold the run. After the deadline, an operator can still pause the clean-up.
+    """Call it when a pause or a failure hold begins. After the deadline, an operator can still pause the clean-up.
 
     `is_overdue` says that a move has just given the run a deadline that has passed.
     """

@@ -28,7 +28,7 @@ def review(at: At) -> None:
         run, thread = each.run, each.thread
         is_enclosed = any(above.plan.node.blocks for above in lineage[depth + 1 :])
         # The threads that this handler pauses may be idle now. Each finds that out in its own turn.
-        if (is_enclosed or run.plan.has_blocks) and thread.number in interrupts.holding(run) and is_stopped(each):
+        if (is_enclosed or run.plan.has_blocks) and thread.number in interrupts.pausing(run) and is_stopped(each):
             wakeups.wake_all(run, wakeups.INTERRUPTED)
         is_idle = is_stopped(each) and not _keep_only_locks(each) and is_enclosed
         if is_idle == thread.is_idle:
@@ -72,7 +72,7 @@ def awaits_held_handler(at: At) -> bool:
     # An ACQUIRE would ask again before the threads above it, and the children of a cancelled step still run.
     if not node_run.turn or at.plan.kind == Kind.ACQUIRE or (has_children and node_run.HasField("cancellation")):
         return False
-    handlers = (current_node(run, run.thread(each)) for each in interrupts.holding(run))
+    handlers = (current_node(run, run.thread(each)) for each in interrupts.pausing(run))
     is_paused = wakeups.contains(run, wakeups.INTERRUPTED, at.thread.number)
     return is_paused and version.KEPT_LOCKS.is_active(run.context.txn) and any(map(is_stopped, handlers))
 
@@ -80,14 +80,14 @@ def awaits_held_handler(at: At) -> bool:
 def _keep_only_locks(at: At) -> bool:
     """Releases the permits after the last lock whose block continues. Returns whether there is such a lock."""
     run, thread = at.run, at.thread
-    if not (held := locks.claimed(run, thread)):
+    if not (claimed := locks.claimed(run, thread)):
         return False
     needed = {name for step in _next_steps(at) for name in locks.around(run, step)}
     kept = max(
-        (count for count, each in enumerate(held, 1) if each.is_granted and each.limit.name in needed), default=0
+        (count for count, each in enumerate(claimed, 1) if each.is_granted and each.limit.name in needed), default=0
     )
-    locks.abandon(run, thread, held[kept:])
-    claims.require(run.context, run.id_of(thread), held[:kept], may_ask=False)
+    locks.abandon(run, thread, claimed[kept:])
+    claims.require(run.context, run.id_of(thread), claimed[:kept], may_ask=False)
     return kept > 0
 
 

@@ -1,7 +1,7 @@
 """Interrupts and requests: their queue, and the threads of their handlers.
 
 While a handler runs, no thread outside a handler moves, but their tasks, forms and timers continue. A concurrent
-handler holds nothing, and the run ends only after it.
+handler pauses nothing, and the run ends only after it.
 
 The queue is in the WfRun, so it has a limit. Further interrupts stay among the run's unclaimed events, as do those that
 are sent before its start or while it has failed.
@@ -109,19 +109,19 @@ def _link_request(run: Run, handler: ThreadRun) -> None:
 
 def handlers(run: Run) -> list[int]:
     """Returns the numbers of the handlers that are running."""
-    return [*holding(run), *run.wf_run.concurrent_handlers]
+    return [*pausing(run), *run.wf_run.concurrent_handlers]
 
 
-def holding(run: Run) -> list[int]:
-    """Returns the numbers of the running handlers that hold the other threads."""
+def pausing(run: Run) -> list[int]:
+    """Returns the numbers of the running handlers that pause the other threads."""
     reasons = run.threads[0].halt_reasons[:]  # A list is faster to iterate.
     return [reason.interrupted.interrupt_thread_id for reason in reasons if reason.HasField("interrupted")]
 
 
-def hold_back(run: Run, thread: ThreadRun) -> bool:
+def pause_for_handlers(run: Run, thread: ThreadRun) -> bool:
     """Returns whether the thread has to wait for handlers. If so, it is woken after the last one has ended."""
-    # Before ORDERED_TURNS, an interrupt that is only queued also holds the threads.
-    if not holding(run) and (not run.wf_run.pending_interrupts or version.ORDERED_TURNS.is_active(run.context.txn)):
+    # Before ORDERED_TURNS, an interrupt that is only queued also pauses the threads.
+    if not pausing(run) and (not run.wf_run.pending_interrupts or version.ORDERED_TURNS.is_active(run.context.txn)):
         return False
     ancestor: ThreadRun | None = thread
     while ancestor is not None:
@@ -141,7 +141,7 @@ def on_handler_end(run: Run, handler: ThreadRun) -> None:
     if handler.HasField("failure") and not handler.aborted and not replies(run, handler):
         handler_failures.add(run, handler)
     run.save()
-    if not holding(run):
+    if not pausing(run):
         wakeups.wake_all(run, wakeups.INTERRUPTED, removes=True)
 
 

@@ -75,14 +75,14 @@ def keep_after_move(run: Run, thread: ThreadRun, wanted: Sequence[Permit]) -> No
         return
     needed = [each.limit for each in wanted]
     for index, limit in enumerate(needed):
-        held = claimed(run, thread)
-        entered = [each.limit for each in held if each.is_granted and not each.HasField("joint")]
+        current = claimed(run, thread)
+        entered = [each.limit for each in current if each.is_granted and not each.HasField("joint")]
         if limit not in entered or not is_lock(run, limit.name):
             continue
         outer = entered[: entered.index(limit)]
         if [each for each in outer if each in needed[:index]] != needed[:index]:
-            abandon(run, thread, [each for each in held[len(outer) :] if each.limit in needed[index:]])
-            claims.require(run.context, run.id_of(thread), held[: len(outer)], may_ask=False)
+            abandon(run, thread, [each for each in current[len(outer) :] if each.limit in needed[index:]])
+            claims.require(run.context, run.id_of(thread), current[: len(outer)], may_ask=False)
         else:
             gone = [place for place, each in enumerate(outer) if each not in needed[:index]]
             claims.release_at(run.context, run.id_of(thread), gone)

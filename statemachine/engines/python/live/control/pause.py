@@ -46,7 +46,7 @@ def refresh(run: Run, thread: ThreadRun) -> bool:
         threads.save(run, thread)
         _pass_to_child_run(run, thread, is_paused=is_paused)
         if not is_paused:
-            pauses.release_held(run, thread)
+            pauses.release_parked(run, thread)
     return is_paused
 
 

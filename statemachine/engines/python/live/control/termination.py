@@ -33,6 +33,6 @@ def end_thread(run: Run, thread: ThreadRun, failure: Failure) -> None:
     at = node_type.current_node(run, thread)
     failure_holds.cancel(at)
     stop_work(at, failure)
-    pauses.release_held(run, thread)
+    pauses.release_parked(run, thread)
     threads.end(run, thread, node_runs.fail(at, failure))
     run.context.fuel += limits.FUEL_PER_NODE

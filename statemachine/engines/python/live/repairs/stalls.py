@@ -67,7 +67,7 @@ def _may_be_stuck(run: Run) -> bool:
 
 def _has_hope_at_cursor(run: Run) -> bool:
     txn, live = run.context.txn, run.prefix + wakeups.LIVE
-    if (cursor := txn.get(run.prefix + _CURSOR)) is None or interrupts.holding(run):
+    if (cursor := txn.get(run.prefix + _CURSOR)) is None or interrupts.pausing(run):
         return False
     if (found := txn.first(live + cursor, keys.after(live))) is None:
         return False
@@ -147,7 +147,7 @@ def _movable(run: Run) -> list[tuple[Run, int]]:
     """Returns the handlers and the body that they do not pause, or nothing while a thread waits for fuel."""
     if wakeups.first(run, wakeups.DEFERRED) is not None:
         return []
-    return [(run, number) for number in interrupts.handlers(run) + ([] if interrupts.holding(run) else [0])]
+    return [(run, number) for number in interrupts.handlers(run) + ([] if interrupts.pausing(run) else [0])]
 
 
 def _awaited(at: At) -> list[Permit]:
@@ -161,7 +161,7 @@ def _awaited(at: At) -> list[Permit]:
 
 def _paused(run: Run, waiting: list[At]) -> list[At]:
     """Returns the body and its branches if a handler pauses them. They cannot return their permits meanwhile."""
-    if not interrupts.holding(run) or not any(map(_awaited, waiting)):
+    if not interrupts.pausing(run) or not any(map(_awaited, waiting)):
         return []
     live = run.prefix + wakeups.LIVE
     found = islice(run.context.txn.scan(live, keys.after(live)), limits.THREADS_REVIEWED_MAX)
@@ -175,13 +175,13 @@ def _taken_limits(waiting: list[At], paused: list[At]) -> set[str] | None:
     The override of a key is stored in another home, and is not considered.
     """
     granted = (each.limit for at in waiting + paused for each in locks.claimed(at.run, at.thread) if each.is_granted)
-    held, taken = Counter((each.name, each.key) for each in granted), set[str]()
+    owned, taken = Counter((each.name, each.key) for each in granted), set[str]()
     for at in waiting:
         wanted = [each.limit for each in _awaited(at)]
         own = {
             each.name
             for each in wanted
-            if 0 < limit_keys.settings_of(at.run.context, LimitKey(id=each)).concurrent <= held[each.name, each.key]
+            if 0 < limit_keys.settings_of(at.run.context, LimitKey(id=each)).concurrent <= owned[each.name, each.key]
         }
         if wanted and not own:
             return None
@@ -210,6 +210,6 @@ def _reason(run: Run, waiting: list[At], taken: set[str]) -> str:
         return "restart() waits for a handler that waits for a condition, and no further handler starts before it"
     if can_be_met:
         return ""
-    if interrupts.holding(run):
+    if interrupts.pausing(run):
         return "a handler waits for a condition, and pauses the code that could make it true; see pauses=False"
     return "the run waits for a condition that none of its code can make true"

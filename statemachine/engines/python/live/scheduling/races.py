@@ -7,8 +7,8 @@ keep their order, so its offer comes before the confirmation.
 A switch can start a race as of an earlier time. Its sleeps and time limits that are already over take turns too, by
 their due times. So does a sleep of no time.
 
-A handler does not hold a child workflow. But if it holds a thread that has already beaten the child, the child's waits
-take no events until that thread has moved.
+A handler does not pause a child workflow. But if it pauses a thread that has already beaten the child, the child's
+waits take no events until that thread has moved.
 """
 
 from konik.api.pb.ids_pb2 import NodeRunId
@@ -85,7 +85,7 @@ def on_member_started(at: At, member: ThreadRun) -> None:
 
 
 def would_start_late(run: Run, branches: list[str]) -> bool:
-    """Returns whether a queued handler can hold one of these unstarted branches until its event has lost the race."""
+    """Returns whether a queued handler can pause one of these unstarted branches until its event has lost the race."""
     if not any(_may_take_events(run, each) for each in branches):
         return False
     queued = (each.handler_spec_name for each in run.wf_run.pending_interrupts)
@@ -163,7 +163,7 @@ def _beaten_lineage(at: At) -> list[At]:
 
 
 def _beaten_in_parent(at: At) -> At | None:
-    """Returns the node that waits for this run, if a handler holds a timeout or a rival of it that is already over."""
+    """Returns the node that waits for this run, if a handler delays a timeout or a rival of it that is already over."""
     parent = wf_runs.awaiting_parent(at.run)
     if parent is None or wakeups.first(parent, wakeups.INTERRUPTED) is None or at.plan.node.shielded:
         return None
@@ -174,12 +174,12 @@ def _beaten_in_parent(at: At) -> At | None:
     while thread is not None:
         rivals.append(thread.number)
         thread = parent.parent(thread) if thread.type == CHILD else None
-    held = (parent.thread(each) for each in rivals if wakeups.contains(parent, wakeups.INTERRUPTED, each))
-    return waiting if any(parent.node_run(each).turn for each in held) else None
+    paused = (parent.thread(each) for each in rivals if wakeups.contains(parent, wakeups.INTERRUPTED, each))
+    return waiting if any(parent.node_run(each).turn for each in paused) else None
 
 
 def is_beaten(at: At) -> bool:
-    """Returns whether a rival has finished its last wait during a hold, and so will abort this step afterwards."""
+    """Returns whether a rival has finished its last wait during a pause, and so will abort this step afterwards."""
     if at.plan.node.shielded or at.plan.node.HasField("shielded_if"):
         return False
     run = at.run

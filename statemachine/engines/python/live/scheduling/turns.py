@@ -1,8 +1,8 @@
 """Turns: the order in which threads move when several are ready.
 
-Normally a thread moves as soon as its step is over, so the order is that of the log. A held thread cannot. It records
+Normally a thread moves as soon as its step is over, so the order is that of the log. A paused thread cannot. It records
 the time in `NodeRun.turn`, and afterwards asks for its turn with an ordered message (`messages.py`). The threads of a
-run and of its children therefore move in the order in which they would have moved without the hold, and each sees all
+run and of its children therefore move in the order in which they would have moved without the pause, and each sees all
 consequences of the earlier ones. Interrupts that arrive during a pause take their turns in the same order.
 
 An event's turn is its arrival at the cluster, which can be before its wait began (`races.py`).

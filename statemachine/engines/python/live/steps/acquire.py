@@ -36,11 +36,11 @@ def _has_missed_turn(at: At, wanted: list[Permit]) -> bool:
 
 
 def _is_granted(at: At) -> bool:
-    """A grant that came before the deadline counts, even if the thread was held meanwhile."""
+    """A grant that came before the deadline counts, even if the thread was paused meanwhile."""
     node, waiting = at.plan.node, at.node_run.acquire
     if abort.due_at(at) is not None or (at.node_run.HasField("cancellation") and not waiting.is_granted):
         return False
-    waiting.is_granted = blocks.hold(at.run, at.thread, (*node.blocks, node.acquire))
+    waiting.is_granted = blocks.claim(at.run, at.thread, (*node.blocks, node.acquire))
     return waiting.is_granted
 
 

@@ -29,7 +29,7 @@ from konik.statemachine.version.released import batch_readers
 
 
 def require_time(at: At) -> None:
-    """Fails a wait that a hold has kept beyond its deadline. Its event could fill a batch that no step will get."""
+    """Fails a wait that a pause has kept beyond its deadline. Its event could fill a batch that no step will get."""
     if flow.gives_way(at.plan) and (batch := _batch(at)) is not None and open_batches.size(at):
         if _is_overdue(at, batch) and not _survives_deadline(at, batch, can_grow=True):
             raise failures.NodeFailed(failures.not_in_time(at.plan.node))
@@ -184,8 +184,8 @@ def _raised_above(at: At) -> Iterator[Raise]:
 
 
 def _expired(at: At, batch: CollectCall) -> str | None:
-    return next((clause for clause, test in batch.time_limits() if test is None or not _holds(at, test)), None)
+    return next((clause for clause, test in batch.time_limits() if test is None or not _is_true(at, test)), None)
 
 
-def _holds(at: At, test: tree.Expression) -> bool:
+def _is_true(at: At, test: tree.Expression) -> bool:
     return evaluate(VariableAssignment(program=dump(tree.Encode(test, "bool"))), Scope(at.run, at.thread)).bool

@@ -142,7 +142,7 @@ def _claim_event(at: At) -> bool:
 def _leaves_events(at: At) -> bool:
     """Version 2 leaves only queued events."""
     context, name = at.run.context, at.node_run.external_event.external_event_def_id.name
-    return version.HELD_EVENTS.is_active(context.txn) or bool(events.config_of(context, name).queue_limit)
+    return version.RESERVED_EVENTS.is_active(context.txn) or bool(events.config_of(context, name).queue_limit)
 
 
 def _event_content(at: At) -> VariableValue:
@@ -203,7 +203,7 @@ def _cancel_form(at: At) -> bool:
 def _drop_reminders(at: At, form: UserTaskRun) -> None:
     """Drops the waiting attempts of a closed form's reminders. A running one finishes, since it may have closed it."""
     context = at.run.context
-    if form.status in user_tasks.OPEN or not version.HELD_ATTEMPTS.is_active(context.txn):
+    if form.status in user_tasks.OPEN or not version.PARKED_ATTEMPTS.is_active(context.txn):
         return
     for event in form.events:
         task = task_runs.find(context, event.task_executed.task_run) if event.HasField("task_executed") else None
@@ -211,11 +211,11 @@ def _drop_reminders(at: At, form: UserTaskRun) -> None:
             attempts.cancel(task)
 
 
-def _holds(at: At) -> bool:
-    return not _is_overruled(at) and holds_or_watch(at, at.plan.node.wait_for_condition.condition)
+def _is_true(at: At) -> bool:
+    return not _is_overruled(at) and is_true_or_watch(at, at.plan.node.wait_for_condition.condition)
 
 
-def holds_or_watch(at: At, test: VariableAssignment) -> bool:
+def is_true_or_watch(at: At, test: VariableAssignment) -> bool:
     """Evaluates the condition. If it is false, the thread is woken when a heap key that it has read changes."""
     with evaluator(at.run, at.thread.number) as programs:
         read = programs.host.read = {}
@@ -236,5 +236,5 @@ STEPS: Final = {
         _expect_event, _claim_event, _event_content, _cancel_event, EXTERNAL_EVENT_NODE.output, _change_event
     ),
     Kind.USER_TASK: StepType(_open_form, _is_answered, _take_answer, _cancel_form, _stored_answer, _change_form),
-    Kind.WAIT_FOR_CONDITION: StepType(proceed=_holds),
+    Kind.WAIT_FOR_CONDITION: StepType(proceed=_is_true),
 }

@@ -1,11 +1,11 @@
-"""Held attempts: those that are due, but must not start because their thread is paused.
+"""Parked attempts: those that are due, but must not start because their thread is paused.
 
 An attempt is checked whenever it would enter the queue, except the first one of a step, whose thread has just moved.
 Nothing is checked when it leaves the queue, because every task would pay for that. `pauses.py` therefore takes the
-queued attempts out when a pause begins, and releases the held ones when it ends.
+queued attempts out when a pause begins, and releases the parked ones when it ends.
 
-Invariant: a held attempt has a pointer under a thread that is HALTED, or whose release is on its way. The pointer of an
-attempt that was cancelled stays until that release. One that its queue holds is found by the index of calls instead.
+Invariant: a parked attempt has a pointer under a thread that is HALTED, or whose release is on its way. The pointer of
+a cancelled attempt stays until that release. The index of calls finds the attempts that a paused queue has parked.
 """
 
 from konik.api.pb.enums_pb2 import TASK_PENDING
@@ -21,36 +21,36 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
 
 
-def hold(task: Task) -> bool:
-    """Returns whether the latest attempt must not be in the queue. It is then held, or ended if it is obsolete."""
+def park(task: Task) -> bool:
+    """Returns whether the latest attempt must not be in the queue. It is then parked, or ended if it is obsolete."""
     context = task.context
-    if not version.HELD_ATTEMPTS.is_active(context.txn):
+    if not version.PARKED_ATTEMPTS.is_active(context.txn):
         return False
     if (run := wf_runs.find(context, task.task_run.id.wf_run_id)) is None:
         return False
-    holder = _holder(run, task)
+    pauser = _pauser(run, task)
     # With LittleHorse's semantics a reminder outlasts its form, so only a termination ends it.
     if (run.plan.semantics.ends_reminders or is_terminated(run)) and is_obsolete(run, task):
         task.task_run.cancelled = True
         task.drop()
         return True
-    if holder is None:
+    if pauser is None:
         return False
     guid = task.task_run.id.task_guid
-    context.txn.put(held_by(run, holder) + keys.rare_text(guid), guid.encode())
-    _set_held(task)
+    context.txn.put(parked_by(run, pauser) + keys.rare_text(guid), guid.encode())
+    _set_parked(task)
     return True
 
 
-def hold_for_queue(task: Task) -> bool:
-    """Holds an attempt with limits if its queue is paused (`queue_pauses.py`). Returns whether it did."""
+def park_for_queue(task: Task) -> bool:
+    """Parks an attempt with limits if its queue is paused (`queue_pauses.py`). Returns whether it did."""
     is_paused = queue_pauses.is_paused(task.context, task.task_def, task.task_run.queue)
-    if is_held := is_paused and version.CALL_STATES.is_active(task.context.txn):
-        _set_held(task)
-    return is_held
+    if is_parked := is_paused and version.CALL_STATES.is_active(task.context.txn):
+        _set_parked(task)
+    return is_parked
 
 
-def _set_held(task: Task) -> None:
+def _set_parked(task: Task) -> None:
     task.release_permits()
     task.set_status(TASK_PENDING)
     task.attempt.paused = True
@@ -58,23 +58,23 @@ def _set_held(task: Task) -> None:
 
 
 def forget(task: Task) -> None:
-    """Stops holding an attempt that is no longer due."""
+    """Forgets a parked attempt that is no longer due."""
     if task.attempt.paused:
         task.attempt.paused = False
         run = wf_runs.require(task.context, task.task_run.id.wf_run_id)
-        if (holder := _holder(run, task)) is not None:
-            task.context.txn.delete(held_by(run, holder) + keys.rare_text(task.task_run.id.task_guid))
+        if (pauser := _pauser(run, task)) is not None:
+            task.context.txn.delete(parked_by(run, pauser) + keys.rare_text(task.task_run.id.task_guid))
 
 
-def _holder(run: Run, task: Task) -> ThreadRun | None:
+def _pauser(run: Run, task: Task) -> ThreadRun | None:
     # A task can outlast its thread, which `steps_kept` may then have dropped.
     thread = run.active_thread(task.node_run_id.thread_run_number) or run.threads[0]
-    return engine_of(run.plan).holder_of_attempts(run, thread)
+    return engine_of(run.plan).pausing_thread(run, thread)
 
 
-def held_by(run: Run, thread: ThreadRun) -> bytes:
-    """Returns the prefix of the pointers to the attempts that the thread holds. Each has a task's guid."""
-    return run.prefix + keys.PART_HELD_TASK + keys.number(thread.number)
+def parked_by(run: Run, thread: ThreadRun) -> bytes:
+    """Returns the prefix of the pointers to the attempts that the thread has parked. Each has a task's guid."""
+    return run.prefix + keys.PART_PARKED_TASK + keys.number(thread.number)
 
 
 def is_terminated(run: Run) -> bool:

@@ -1,6 +1,6 @@
-"""What a thread does while a pause or a handler holds it, and when it may move again.
+"""What a thread does while an operator or a handler has paused it, and when it may move again.
 
-Every arrival still wakes a held thread. The thread only records when its step was over, and passes an abort on.
+Every arrival still wakes a paused thread. The thread only records when its step was over, and passes an abort on.
 """
 
 from konik.api.programs.steps.kinds import Kind
@@ -15,16 +15,16 @@ from konik.statemachine.runs.node_type import At
 from konik.statemachine.storage.encoding import milliseconds
 
 
-def on_held(at: At) -> None:
+def on_paused(at: At) -> None:
     if version.ORDERED_TURNS.is_active(at.run.context.txn):
         if turn := at.node_run.turn or _turn_if_over(at):
             turns.record(at, turn)
-        offers.hold(at.run, at.node_run)
+        offers.set_aside(at.run, at.node_run)
     external_events.pass_on(at)
 
 
 def pass_abort_on(at: At) -> None:
-    """Aborts the branches or the child workflow of a step that handlers hold. A handler does not hold a child."""
+    """Aborts the branches or the child workflow of a step that handlers have paused. A handler pauses no child."""
     if at.plan.kind == Kind.NOP:  # The thread stands at a program that has failed.
         return
     step, node_run = STEPS[at.plan.kind], at.node_run
@@ -47,7 +47,7 @@ def may_move(at: At) -> bool:
     is_racing = at.plan.kind == Kind.EXTERNAL_EVENT or races.takes_turn(at) or races.overdue_limit_ms(at)
     if not is_urgent and is_racing and races.is_undecided(at):
         turns.record(at, at.node_run.turn)
-        offers.hold(at.run, at.node_run)
+        offers.set_aside(at.run, at.node_run)
         return False
     if not is_urgent and not at.node_run.has_turn:
         turns.request(at)
@@ -99,5 +99,5 @@ def precedes_turns(at: At) -> bool:
     """
     if version.ORDERED_TURNS.is_in(at.run.wf_run.machine_version) or at.node_run.turn or at.plan.kind == Kind.NOP:
         return False
-    is_held = wakeups.contains(at.run, wakeups.INTERRUPTED, at.thread.number)
-    return is_held and (abort.is_pending(at.thread) or bool(_turn_if_over(at)))
+    is_paused = wakeups.contains(at.run, wakeups.INTERRUPTED, at.thread.number)
+    return is_paused and (abort.is_pending(at.thread) or bool(_turn_if_over(at)))
