@@ -1,7 +1,7 @@
 """The limits of requests. The API server and the test kit check them before a request reaches the log or a query.
 
 Applying an entry never checks them, because a log can hold entries from before a limit. They can therefore change
-without a new version. Handlers have narrower rules of their own, which are replicated behaviour (`limits.py`).
+without a new version. Handlers have narrower rules of their own, which are replicated behaviour (`__init__.py`).
 
 A field that creates a name has a short limit. A field that refers to an object allows everything that can be stored, so
 an object from before a limit can still be read, run and deleted.

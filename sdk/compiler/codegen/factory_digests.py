@@ -1,4 +1,17 @@
-"""Identifies the default factories that cannot be compiled, so that a migration notices when one changes."""
+"""Digests the default factories that the compiler cannot compile, so that a migration notices when one changes.
+
+    def next_invoice_number() -> str:
+        return PREFIX + counter.take()
+
+    @dataclass
+    class Invoice:
+        number: str = field(default_factory=next_invoice_number)
+
+The module has no code for this default, so two versions would look equal after an edit of the factory. The module
+therefore stores a digest for the field `number`. The digest covers the factory's code, the value of `PREFIX`, and the
+functions of the same file that the factory uses. It does not cover `counter`, which is neither a constant nor callable.
+`statemachine/programs/class_changes.py` compares the digests.
+"""
 
 import ast
 import inspect
@@ -18,63 +31,72 @@ from konik.sdk.values.schema import has_sealed_default
 
 
 def factory_digests(module: Module) -> dict[str, dict[str, str]]:
-    """Returns the module's `FACTORIES` and `FACTORY_SYNTAX`, unless they are empty. Their keys are `CLASS_ID.FIELD`."""
+    """Returns two tables of digests for the module, each by `CLASS_ID.FIELD`, or nothing if no field needs one.
+
+    `FACTORY_SYNTAX` covers syntax trees. `FACTORIES` covers source text, to compare with versions of Konik 0.4.0.
+    """
     factories: dict[str, object] = {}
-    for kind, id in module.class_ids.items():
+    for cls, id in module.class_ids.items():
         for entry in module.classes.get(id, {}).get("fields", ()):
-            field = record_of(kind).fields[entry["name"]]
+            field = record_of(cls).fields[entry["name"]]
             # A digest would let a reader test guesses of a sealed default.
             if field.factory and not entry.keys() & {"default", "factory"} and not has_sealed_default(field):
                 factories[f"{id}.{entry['name']}"] = field.factory
-    found: dict[str, dict[str, str]] = {}
-    for key, read in ((FACTORIES, _words), (FACTORY_SYNTAX, _syntax)) if factories else ():
+    if not factories:
+        return {}
+    tables: dict[str, dict[str, str]] = {}
+    for key, read_code in ((FACTORIES, _source_words), (FACTORY_SYNTAX, _syntax_tree)):
         with suppress(SourceLost):
-            texts = {name: ascii(list(_descriptions(each, read))) for name, each in factories.items()}
-            found[key] = {name: blake2b(text.encode(), digest_size=4).hexdigest() for name, text in texts.items()}
-    return found
+            texts = {name: ascii(list(_digested_parts(factory, read_code))) for name, factory in factories.items()}
+            tables[key] = {name: blake2b(text.encode(), digest_size=4).hexdigest() for name, text in texts.items()}
+    return tables
 
 
-def _descriptions(factory: object, read: Callable[[FunctionType], object]) -> Iterator[object]:
-    """Yields the source of the factory and of its helpers in that module, their constants, and other objects' names."""
-    parts, home = [factory], getattr(factory.func if isinstance(factory, partial) else factory, "__module__", None)
-    for part in parts:
+def _digested_parts(factory: object, read_code: Callable[[FunctionType], object]) -> Iterator[object]:
+    """Walks from the factory to all that it uses. Yields a scalar's value, a function's code, or else only a name."""
+    parts, factory_module = (
+        [factory],
+        getattr(factory.func if isinstance(factory, partial) else factory, "__module__", None),
+    )
+    for part in parts:  # The list grows during the loop.
         used: list[object] = []
         yield part if type(part) in (str, bytes, int, float, bool) else _name(part)
         if isinstance(part, partial):
             used = [part.func, *part.args, *part.keywords.values()]
-        elif inspect.isfunction(part) and part.__module__ == home:
-            with suppress(OSError, ValueError):  # It has no source file, or an unassigned variable.
-                yield read(part)
+        elif inspect.isfunction(part) and part.__module__ == factory_module:
+            with suppress(OSError, ValueError):  # The function has no source file, or its closure has an empty cell.
+                yield read_code(part)
                 scope = inspect.getclosurevars(part)
-                used = [each for name, each in sorted(scope.globals.items()) if name.isupper() or callable(each)]
+                used = [value for name, value in sorted(scope.globals.items()) if name.isupper() or callable(value)]
                 used += scope.nonlocals.values()
-        parts.extend(each for each in used if not any(each is known for known in parts))
+        parts.extend(value for value in used if not any(value is known for known in parts))
 
 
-def _words(function: FunctionType) -> object:
+def _source_words(function: FunctionType) -> object:
     return inspect.getsource(function).split()
 
 
-def _syntax(function: FunctionType) -> object:
-    """A line can have several lambdas. The function is the innermost one whose body spans one of its positions."""
+def _syntax_tree(function: FunctionType) -> object:
+    """Several lambdas can share a line. The right one is the innermost whose body contains a position of the code."""
     function = cast(FunctionType, inspect.unwrap(function))
-    found = definitions_of(function)[1]
+    candidates = definitions_of(function)[1]
     starts = [(line, column) for line, _, column, _ in function.__code__.co_positions() if line and column is not None]
-    for each in reversed(found):
-        if isinstance(body := each.body, ast.expr):
+    for candidate in reversed(candidates):
+        if isinstance(body := candidate.body, ast.expr):
             first, end = (body.lineno, body.col_offset), (body.end_lineno or 0, body.end_col_offset or 0)
             if any(first <= start < end for start in starts):
-                return _plain([each])
-    return _plain(found)
+                return _comparable([candidate])
+    return _comparable(candidates)
 
 
-def _plain(node: object) -> object:
-    """Leaves out docstrings, the prefix `u`, and empty fields, of which later versions of Python have more."""
+def _comparable(node: object) -> object:
+    """Returns the tree as plain data, without docstrings, the prefix `u`, and the empty fields of newer Pythons."""
     if isinstance(node, ast.AST):
-        fields = ((name, each) for name, each in ast.iter_fields(node) if name != "kind" and each not in (None, []))
-        return type(node).__name__, {name: _plain(each) for name, each in fields}
+        fields = ((name, part) for name, part in ast.iter_fields(node) if name != "kind" and part not in (None, []))
+        return type(node).__name__, {name: _comparable(part) for name, part in fields}
     if is_list(node):
-        return [_plain(it) for it in node if not (isinstance(it, ast.Expr) and isinstance(it.value, ast.Constant))]
+        kept = (item for item in node if not (isinstance(item, ast.Expr) and isinstance(item.value, ast.Constant)))
+        return list(map(_comparable, kept))
     return node
 
 

@@ -2,5 +2,5 @@
 
 `tracing/` does that for one version, and `steps/` and `failures/` compare what it finds with the run.
 `installation.py` makes a trace the run's state. `migration/`, `rewinds.py`, `assignments.py` and `inspection.py` are
-the four uses.
+its uses.
 """

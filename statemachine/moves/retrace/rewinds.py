@@ -1,9 +1,21 @@
-"""Continues a run from an earlier step of thread 0, with the heap that it had there.
+"""Rewinds a run: thread 0 continues from an earlier step, the *target*, with the variables that it had there.
 
-What handlers and operators have changed since is retraced on top of that heap. Anything that the rewind would lose
-needs a consent. If the present step cannot stop at once, or compensations are owed, the finished trace waits in the
-run's workspace. The step is cancelled, and the thread unwinds the compensations that it has registered since. The
-installation after that cannot fail. A move in the meantime replaces the waiting trace with that of the new code.
+    seat = reserve(flight)       # The target.
+    undo(release, seat)
+    charge(customer, amount)     # An operator has set `amount` since the target.
+    confirmed.wait()             # The run stands here.
+
+1. `_Rewinding` retraces the history twice at once. The `current` tracer follows every record, and must arrive at the
+   run's heap. The `rewound` tracer stops thread 0 before `reserve`, and then follows only handlers and operators. Its
+   heap therefore lacks `seat`, and has the new `amount`.
+2. `rewind` refuses while something would be lost without a consent, such as an event that a later step has taken. It
+   also refuses if a compensation was registered since the target, unless the request says `compensate`.
+3. `_begin` stores the rewound trace in the run's workspace, and cancels the wait with the failure `Rewound`. The thread
+   then runs `release`, and `takes_over` steers it past the `except` and `finally` clauses.
+4. `_install` replaces the heap, marks the steps from the target on as abandoned, and starts `reserve` as a new call.
+
+If no compensation is owed and the open step can stop at once, 4 directly follows 2. Only 1 and 2 can refuse. A move
+between 3 and 4 replaces the stored trace with a trace of the new code (`retraced_with`).
 """
 
 from collections.abc import Iterable, Iterator, MutableSequence
@@ -60,128 +72,136 @@ T = TypeVar("T")
 
 
 class _Rewinding(Pass):
-    """The second tracer stops before the step at `progress.target`, and after that follows only handlers."""
+    """A pass over the history with two tracers. `progress.findings` collects the consents that the rewind needs."""
 
     def __init__(self, run: Run, space: Workspace, plan: Plan) -> None:
         super().__init__(run, space, plan, plan)
         self._plan = plan
-        self.own, self.earlier = self.tracers
+        self.current, self.rewound = self.tracers
 
     def on_record(self, record: PastStep) -> None:
-        progress, was_past_step = self.progress, self._is_past_step
+        """Feeds the record to both tracers. From the target on, notes who changed which variable, and what is lost."""
+        progress, was_past_target = self.progress, self._is_past_target
         # A handler that ran after the target step is not undone, so its changes count as made from outside.
-        if was_past_step and self.earlier.cursor(record.thread) is not None and record.thread.number:
+        if was_past_target and self.rewound.cursor(record.thread) is not None and record.thread.number:
             with self._outside_change():
                 self._follow(record)
             return
         self._follow(record)
-        if was_past_step:
-            _add(progress.changed_by_body, self.own.session.assignments if not record.is_a_note else ())
-        elif self._is_past_step:
-            self._changed()
-        if self._is_past_step and not record.node_run.HasField("abandoned"):
-            _add(progress.findings, losses.of(record))
-        if was_past_step and record.thread.number == 0 and record.plan.traits.is_step:
-            _add(progress.findings, self._released_locks(record))
+        if was_past_target:
+            _add_missing(progress.changed_by_body, self.current.session.assignments if not record.is_a_note else ())
+        elif self._is_past_target:
+            self._newly_changed()  # This record is the target. Later changes are measured from its values.
+        if self._is_past_target and not record.node_run.HasField("abandoned"):
+            _add_missing(progress.findings, losses.of(record))
+        if was_past_target and record.thread.number == 0 and record.plan.traits.is_step:
+            _add_missing(progress.findings, self._released_locks(record))
 
     def _released_locks(self, later: PastStep) -> Iterator[Finding]:
-        run, step = self.run, self.earlier.node(self.earlier.cursors[0])
+        """Finds the locks around the target that a later step lacks. Another run may have had them in between."""
+        run, step = self.run, self.rewound.node(self.rewound.cursors[0])
         for name in sorted(locks.around(run, step) - locks.around(run, later.plan)):
             if locks.has_relied_on(run, later.thread, name, self.progress.target - 1):
                 text = f"it has released the lock {name} since, so what it read earlier in that block may be stale"
                 yield Finding(text=text, consent=f"stale:{name}")
 
     def on_repair(self, repair: KeptRepair) -> None:
-        with self._outside_change() if self._is_past_step else nullcontext():
+        with self._outside_change() if self._is_past_target else nullcontext():
             super().on_repair(repair)
 
     @property
-    def _is_past_step(self) -> bool:
-        return self.own.is_faithful and 0 in self.earlier.cursors and self.earlier.cursors[0].HasField("cut")
+    def _is_past_target(self) -> bool:
+        """A cursor has a `cut` once it has stopped at the target. Old versions track no changes after that."""
+        return self.current.is_faithful and 0 in self.rewound.cursors and self.rewound.cursors[0].HasField("cut")
 
     @contextmanager
     def _outside_change(self) -> Iterator[None]:
         """Attributes the changes so far to the body, and those inside the block to a handler or an operator."""
-        _add(self.progress.changed_by_body, self._changed())
-        self.own.session.count_again()
+        _add_missing(self.progress.changed_by_body, self._newly_changed())
+        self.current.session.count_again()
         yield
-        _add(self.progress.changed_from_outside, [*self.own.session.assignments, *self._changed()])
+        _add_missing(self.progress.changed_from_outside, [*self.current.session.assignments, *self._newly_changed()])
 
-    def _changed(self) -> list[str]:
-        """Returns the variables of the run's own trace whose values have changed since the last call."""
-        digests, last = _digests(self.own, self._plan.entrypoint.variables), self.progress.digests
+    def _newly_changed(self) -> list[str]:
+        """Returns the variables whose values in the current trace have changed since the last call."""
+        digests, last = _digests(self.current, self._plan.entrypoint.variables), self.progress.digests
         names = [name for name in digests if digests[name] != last[name]]
         last.update(digests)
         return names
 
     def _follow(self, record: PastStep) -> None:
+        """Advances the current tracer, and the rewound one unless the record is of thread 0 after the target."""
         try:
-            before = matching.follow(self.own, record)
+            before = matching.follow(self.current, record)
         except Untraceable as error:
             raise passes.as_own(error) from None
-        main = self.earlier.cursor(self.run.threads[0])
+        main = self.rewound.cursor(self.run.threads[0])
         assert main is not None
-        # Marking the target as abandoned makes the second tracer run the code before it, and stop there.
+        # Marking the target as abandoned makes the rewound tracer run the code before the target, and stop.
         if record.thread.number == 0 and record.position == self.progress.target and not record.is_abandoned:
             record.is_abandoned, main.cut.position = True, record.position
         elif record.thread.number == 0 and main.HasField("cut"):
             return
         try:
-            matching.follow(self.earlier, record, before.request)
+            matching.follow(self.rewound, record, before.request)
         except Untraceable as error:
             raise Untraceable("a handler that has run since would have taken other steps", error.place) from None
         if record.thread.number == 0 and main.HasField("cut"):
             main.cut.digests.update(self._shared_digests())
 
     def _shared_digests(self) -> dict[str, bytes]:
-        """Digests the values that a handler can change. A helper's parameter can be the same object as a variable."""
+        """Digests the rewound values that a handler can change. A helper's parameter can alias a variable."""
         body = self._plan.entrypoint
-        of_helpers = filter(local_name, body.spec.temporaries if self.own.is_faithful else ())
-        return _digests(self.earlier, (*body.variables, *of_helpers)) if body.interrupts else {}
+        of_helpers = filter(local_name, body.spec.temporaries if self.current.is_faithful else ())
+        return _digests(self.rewound, (*body.variables, *of_helpers)) if body.interrupts else {}
 
     def conclude(self) -> None:
-        """Checks that the step can start again, and notes the variables from which its arguments must be recomputed."""
-        main = self.earlier.cursors.get(0)
+        """Checks that the target can start again, and notes the changed variables that its arguments must include."""
+        main = self.rewound.cursors.get(0)
         if main is None or not main.HasField("cut") or main.state != BEFORE_STEP:
             raise Untraceable("that step was abandoned by an earlier repair, or is not in its present version")
-        step, now_ms = self.earlier.node(main), self.run.now_ms
-        alarms = requests.of(step, self.earlier.evaluator(0), now_ms, is_refused=True).alarms
+        step, now_ms = self.rewound.node(main), self.run.now_ms
+        alarms = requests.of(step, self.rewound.evaluator(0), now_ms, is_refused=True).alarms
         if any(each.due_ms <= now_ms for each in alarms):
             raise Untraceable("the time limit around that step has passed", findings.place_of(step))
         main.cut.changed.extend(
             name for name, digest in self._shared_digests().items() if digest != main.cut.digests[name]
         )
-        if self.own.is_faithful:
+        if self.current.is_faithful:
             self._find_overwritten(main)
             if step.kind == Kind.SLEEP:
                 self._restart_sleep(main)
-        self.earlier.finish()
-        self.earlier.session.skip_draws()
+        self.rewound.finish()
+        self.rewound.session.skip_draws()
 
     def _find_overwritten(self, main: TraceCursor) -> None:
+        """Asks for a consent for each change by an operator or a handler that the repeated code would undo or miss."""
         run, progress = self.run, self.progress
         target = run.node_run(run.threads[0], progress.target)
-        _add(main.cut.changed, target.recomputed_from)
+        _add_missing(main.cut.changed, target.recomputed_from)
         changed = [*main.cut.changed, *recording.assigned_since(run, target.sequence)]
-        again = Recomputation(run, self._plan, main.thread_spec, main.node, changed)
-        for name in () if again.is_possible(0, self.earlier.reader()) else again.names:
+        recomputation = Recomputation(run, self._plan, main.thread_spec, main.node, changed)
+        missed = [] if recomputation.is_possible(0, self.rewound.reader()) else recomputation.names
+        for name in missed:
             name = local_name(name) or name
             progress.findings.append(readers.overwritten(name, f"the step would get the earlier value of `{name}`"))
-        for name in sorted({*progress.changed_by_body, *self._changed()}.intersection(progress.changed_from_outside)):
+        for name in sorted(
+            {*progress.changed_by_body, *self._newly_changed()}.intersection(progress.changed_from_outside)
+        ):
             text = f"the repeated code changes `{name}`, which an operator or a handler has set since"
             progress.findings.append(readers.overwritten(name, text))
 
     def _restart_sleep(self, main: TraceCursor) -> None:
-        """The code before a sleep of a computed length has saved its end."""
-        again = Recomputation(self.run, self._plan, main.thread_spec, main.node, [CLOCK])
-        if again.is_possible(0, self.earlier.reader()):
-            _add(main.cut.changed, [CLOCK])
+        """The code before a sleep has computed its end from the clock, so that code must run again."""
+        recomputation = Recomputation(self.run, self._plan, main.thread_spec, main.node, [CLOCK])
+        if recomputation.is_possible(0, self.rewound.reader()):
+            _add_missing(main.cut.changed, [CLOCK])
         else:
             text = "the length of the sleep cannot be computed again, so it would keep its earlier end"
             self.progress.findings.append(Finding(text=text, consent="timing:sleep"))
 
 
-def _add(found: MutableSequence[T], items: Iterable[T]) -> None:
+def _add_missing(found: MutableSequence[T], items: Iterable[T]) -> None:
     for item in items:
         if item not in found:
             found.append(item)
@@ -197,8 +217,14 @@ def _digests(tracer: Tracer, names: Iterable[str]) -> dict[str, bytes]:
     return found
 
 
+# Judging a rewind
+
+
 def rewind(run: Run, request: RepairAction.Rewind, fuel: int) -> RepairResult:
-    """Does one slice. Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
+    """Retraces one slice of the history, and begins the rewind after the last.
+
+    Raises INVALID_ARGUMENT or FAILED_PRECONDITION.
+    """
     _check_run(run)
     space = workspace.for_command(run, request)
     space.progress.target = space.progress.target or _target(run, request)
@@ -207,7 +233,7 @@ def rewind(run: Run, request: RepairAction.Rewind, fuel: int) -> RepairResult:
         if not rewinding.advance(fuel):
             space.store(run)
             return rewinding.unfinished()
-        passes.check(rewinding.own, rewinding.present())
+        passes.check(rewinding.current, rewinding.present())
         rewinding.conclude()
         kept_count, owed = _compensations(rewinding)
     except Untraceable as reason:
@@ -243,7 +269,7 @@ def _check_run(run: Run) -> None:
 
 
 def was_stopped(run: Run) -> bool:
-    """Returns whether the run has ended on request. No repair overrules that."""
+    """Returns whether the run was aborted or terminated. No repair revives such a run."""
     return not {"Aborted", "Terminated"}.isdisjoint(run.wf_run.failure.classes)
 
 
@@ -252,7 +278,7 @@ def _is_cleaning_up(run: Run) -> bool:
 
 
 def _target(run: Run, request: RepairAction.Rewind) -> int:
-    """Returns the position of the step. That of a child workflow is where the child is started."""
+    """Returns the position of the target in thread 0. The request gives a position or a name."""
     main = run.threads[0]
     try:
         if request.HasField("step"):
@@ -278,11 +304,12 @@ def _is_step(record: PastStep) -> bool:
 
 
 def _is_inside_batch(record: PastStep) -> bool:
-    """The code would have events there that may have returned to their queue, and that cannot return any more."""
+    """Inside `collect`, the rewound heap would have events that may since have returned to their queue."""
     return flow.gives_way(record.plan) and version.RETURNED_BATCHES.is_active(record.run.context.txn)
 
 
 def _latest(run: Run, name: str) -> PastStep:
+    """Returns the latest step of thread 0 with this name, skipping the steps that earlier repairs abandoned."""
     main, seen = run.threads[0], set[str]()
     position = main.current_node_position
     for _ in range(limits.STEPS_SEARCHED_MAX):
@@ -303,23 +330,24 @@ def _latest(run: Run, name: str) -> PastStep:
 
 
 def _compensations(rewinding: _Rewinding) -> tuple[int, str]:
-    """Returns how many entries of thread 0's stack stay, and describes what must be undone."""
-    run, own, earlier = rewinding.run, rewinding.own, rewinding.earlier
-    reader, earlier_reader = own.reader(), earlier.reader()
-    now, then = own.compensations(reader, 0), earlier.compensations(earlier_reader, 0)
-    if now[: len(then)] != then:
+    """Returns how many compensations thread 0 had at the target, and describes those that were registered since."""
+    run, current, rewound = rewinding.run, rewinding.current, rewinding.rewound
+    reader, rewound_reader = current.reader(), rewound.reader()
+    registered, kept = current.compensations(reader, 0), rewound.compensations(rewound_reader, 0)
+    if registered[: len(kept)] != kept:
         raise Untraceable(
             "compensations that must stay pending at that step have run, or a handler has added some since"
         )
-    owed = now[len(then) :]
+    owed = registered[len(kept) :]
     for thread in rewinding.present()[1:]:
-        owed += own.compensations(reader, thread.number)
-    run.context.fuel += reader.meter.used + earlier_reader.meter.used
-    described = [f"the compensation {name}" for name in dict.fromkeys(each[0].str for each in owed if each and each[0])]
+        owed += current.compensations(reader, thread.number)
+    run.context.fuel += reader.meter.used + rewound_reader.meter.used
+    tasks = dict.fromkeys(entry[0].str for entry in owed if entry and entry[0])
+    described = [f"the compensation {name}" for name in tasks]
     lasts = (history.last_record(run, thread) for thread in rewinding.present())
     if any(map(_owes_child, lasts)):
         described.append("the work of a running child workflow")
-    return len(then), " and ".join(described[: limits.FINDINGS_MAX])
+    return len(kept), " and ".join(described[: limits.FINDINGS_MAX])
 
 
 def _owes_child(last: PastStep) -> bool:
@@ -330,6 +358,9 @@ def _owes_child(last: PastStep) -> bool:
         return True
     child = child_wf.child_of(last)
     return child is None or child.wf_run.status not in FAILED
+
+
+# Carrying it out
 
 
 def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
@@ -345,7 +376,7 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
         run.wf_run.ClearField("aborted_handlers")
     wakeups.wake(run, 0)
     if not has_owed and _stops_at_once(last):
-        _install(rewinding.earlier)
+        _install(rewinding.rewound)
         workspace.discard(run)
         return
     rewinding.workspace.store(run)
@@ -361,12 +392,13 @@ def _begin(rewinding: _Rewinding, kept_count: int, *, has_owed: bool) -> None:
 
 
 def _drop_compensations(session: ProbingSession, plan: Plan, count: int) -> None:
+    """Removes the oldest `count` compensations, so that unwinding runs only those since the target."""
     for edge in plan.programs.clauses[plan.entrypoint.name].unwinding:
         session.drop_items(0, edge.only_if, count)
 
 
 def _stops_at_once(last: PastStep) -> bool:
-    """A task that has started may succeed. The code after it must then run, because it can register a compensation."""
+    """A running task may still succeed. The code after the task must then run, to register its compensation."""
     if last.failure is not None:
         return not last.plan.node.compensates or last.thread.status in TERMINAL
     if last.plan.kind == Kind.TASK:
@@ -377,7 +409,10 @@ def _stops_at_once(last: PastStep) -> bool:
 
 
 def takes_over(at: At) -> bool:
-    """Call it at each failure of thread 0 during a rewind. Returns False if the failure takes its usual way."""
+    """Leads thread 0 from a failure to its next compensation, or installs the rewind after the last one.
+
+    Returns False for the failure of a compensation, which takes its ordinary failure edge.
+    """
     run = at.run
     if at.plan.node.compensates:
         run.wf_run.rewind.has_failed_compensation = True
@@ -390,37 +425,37 @@ def takes_over(at: At) -> bool:
     if sink is not None:
         transitions.catch(at, sink)
         return True
-    _install(_waiting(run).earlier)
+    _install(_stored_rewind(run).rewound)
     workspace.discard(run)
     return True
 
 
-class _WaitingRewind(NamedTuple):
-    earlier: Tracer
+class _StoredRewind(NamedTuple):
+    rewound: Tracer
     progress: RetracingProgress
 
 
-def _waiting(run: Run) -> _WaitingRewind:
+def _stored_rewind(run: Run) -> _StoredRewind:
     space = workspace.stored(run)
     assert space is not None, "a rewind has lost its trace"
-    return _WaitingRewind(Tracer(run, run.plan, space.progress.traces[1], space.heaps[1]), space.progress)
+    return _StoredRewind(Tracer(run, run.plan, space.progress.traces[1], space.heaps[1]), space.progress)
 
 
-def _install(earlier: Tracer) -> None:
-    run = earlier.run
-    main, cursor = run.threads[0], earlier.cursors[0]
+def _install(rewound: Tracer) -> None:
+    run = rewound.run
+    main, cursor = run.threads[0], rewound.cursors[0]
     last = history.last_record(run, main)
     installation.abandon(last, cursor.cut)
     if last.failure is not None and failures.REWOUND in last.failure.classes:
         _hide_cancellation(last)
     recording.keep_repair(run, KeptRepair(abandoned_from=cursor.cut.position, abandoned_through=last.position))
-    installation.install(earlier, [main])
+    installation.install(rewound, [main])
     installation.continue_thread(run, main, cursor, is_rewind=True)
     _end_rewind(run, main)
 
 
 def _hide_cancellation(last: PastStep) -> None:
-    """The step has not failed: it was given up."""
+    """The rewind has given up the open step, so the history must not show the step as failed."""
     last.node_run.status = HALTED
     last.node_run.ClearField("failures")
     last.node_run.ClearField("error_message")
@@ -430,7 +465,7 @@ def _hide_cancellation(last: PastStep) -> None:
 def _end_rewind(run: Run, main: ThreadRun) -> None:
     """Raises an abort that has arrived meanwhile, and lets the queued handlers start.
 
-    After a failed compensation the run pauses, because it would repeat an effect that has not been undone.
+    After a failed compensation the run pauses, because the code would repeat an effect that was not compensated.
     """
     pending = run.wf_run.rewind
     if pending.has_failed_compensation:
@@ -440,7 +475,7 @@ def _end_rewind(run: Run, main: ThreadRun) -> None:
     for field in ("pending_failure", "aborted", "aborted_by_parent", "aborted_again", "is_unwinding"):
         main.ClearField(field)
     if (rule := switch_rules.covering(run.context, run.plan)) is not None:
-        # It may be back at the first wait of a round, without having passed the head of the loop.
+        # The run may be back at the first wait of a round, without having passed the head of the loop.
         run.wf_run.pending_switch.CopyFrom(PendingSwitch(wf_spec_id=rule.wf_spec_id))
     run.save()
     if reason is not None:
@@ -454,15 +489,15 @@ def _end_rewind(run: Run, main: ThreadRun) -> None:
 
 
 def drop_kept_compensations(run: Run, tracers: Iterable[Tracer]) -> None:
-    """Does to traces of the present what the start of the rewind has done to the run's heap."""
-    count = len(_stack(_waiting(run).earlier))
+    """Repeats `_drop_compensations` in the traces of a move, so that they match the run's heap."""
+    count = len(_compensation_stack(_stored_rewind(run).rewound))
     for tracer in tracers:
         _drop_compensations(tracer.session, tracer.plan, count)
 
 
 def retraced_with(run: Run, plan: Plan) -> Workspace | None:
-    """Returns the waiting trace for another version, or None unless one slice shows that it is the same rewind."""
-    old, space = _waiting(run), Workspace(b"")
+    """Retraces the rewind with another version. Returns None if that needs several slices, or is another rewind."""
+    old, space = _stored_rewind(run), Workspace(b"")
     space.progress.target = old.progress.target
     try:
         new = _Rewinding(run, space, plan)
@@ -472,13 +507,15 @@ def retraced_with(run: Run, plan: Plan) -> Workspace | None:
         _compensations(new)
     except Untraceable:
         return None
-    before, after = ((label(each.node(each.cursors[0]).node), _stack(each)) for each in (old.earlier, new.earlier))
+    before, after = (
+        (label(each.node(each.cursors[0]).node), _compensation_stack(each)) for each in (old.rewound, new.rewound)
+    )
     accepted, needed = ({finding.consent for finding in each.progress.findings} for each in (old, new))
     # The operator's consents cover the new trace only for the same step, compensations and losses.
     return space if before == after and needed <= accepted else None
 
 
-def _stack(tracer: Tracer) -> list[list[VariableValue | None]]:
+def _compensation_stack(tracer: Tracer) -> list[list[VariableValue | None]]:
     found = tracer.compensations(reader := tracer.reader(), 0)
     tracer.run.context.fuel += reader.meter.used
     return found

@@ -3,9 +3,8 @@
 An ordinary step passes through `states.py`, `transitions.py`, `sessions/evaluation.py` and `steps/task.py`. Each line
 below imports only the lines under it.
 
-    states.py repairs/                  what a woken thread does next; what an operator can change
+    states.py repairs/                  what a woken thread does next; rescues, and stuck runs
     transitions.py                      from one step to the next
-    switches/                           another version at the start of a round
     paused_threads.py timeouts.py       what else can happen at a step
     steps/                              each type of step
     control/                            aborts, pauses, interrupts, held failures and permits

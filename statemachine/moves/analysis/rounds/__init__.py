@@ -1,7 +1,9 @@
 """Decides how a run switches from one version to another at the start of a round of a loop.
 
 Only compiled code decides. A node computes the plan before the log, and `apply` uses only `carry.py` and `checks.py`.
-`released/rounds/` runs the layers from `transfer.py` down inside `apply`, so their results and costs must not change.
+
+`version/released/rounds/` runs most of these modules inside `apply`, for old entries. Their first line calls them
+frozen. Before you change what such a module computes or costs, copy it into that package.
 
 Each line below is a layer, which imports only the lines under it.
 

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Bounds the time of a comparison, with the same result on every replica."""
 
 from typing import Final

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """The plan of a switch: the result of comparing the loops of two versions. It depends on no run.
 
 These classes are stored as JSON, so a new field needs a default and goes last.

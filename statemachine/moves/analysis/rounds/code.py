@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Digests of code, and the names that it reads and assigns."""
 
 import json

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Compares the loops of two versions of a workflow."""
 
 from collections.abc import Iterator

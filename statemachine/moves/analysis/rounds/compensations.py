@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Keeps the compensations that a run owes.
 
 An entry of the stack is a tuple: a key that selects the graph node, retries, a timeout, the arguments, and further

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Finds the name of the old version whose value each name of the new version continues.
 
 A variable continues the one with its name, or else one that is gone and had the same first value and the same updates.

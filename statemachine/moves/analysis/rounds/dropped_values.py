@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """A variable that has collected values for a step is dropped only with a consent."""
 
 from collections.abc import Iterator

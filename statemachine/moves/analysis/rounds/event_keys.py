@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Finds the waits whose key changes, so that a run that switches would leave its queued events behind."""
 
 from collections import defaultdict

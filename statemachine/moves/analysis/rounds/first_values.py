@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Slices the code before a loop: finds the statements and conditions that give names their values at its head."""
 
 from bisect import bisect_left

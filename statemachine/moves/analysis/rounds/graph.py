@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """The control flow between the statements and steps of one thread, with the names that are live and bound at each."""
 
 import json

@@ -1,6 +1,14 @@
-"""Infers the types that a module does not record: Konik 0.2.0 has only those of inputs, outputs and fields.
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
+"""Infers the type of a variable or an expression from the compiled code, where the module records no type.
 
-Types are JSON, and "any" means unknown.
+A switch keeps a variable's value only if the type is the same in both versions (`kept_values.py`). A module of Konik
+0.2.0 records only the types of inputs, step outputs and fields, and no module records those of a helper's variables:
+
+    price = quote(item)          # ["record", "Price"], from the step's output
+    total = price.amount * 3     # "decimal": the type of the field, which outranks the int
+    extra = json.loads(text)     # "any": no rule applies
+
+A type is written in the JSON of `sdk/values/type_json.py`. "any" means that the type is unknown.
 """
 
 from typing import Any, Final
@@ -11,10 +19,10 @@ from konik.api.programs.walker import Code
 from konik.statemachine.moves.analysis.rounds.loops import Version
 
 AMBIGUOUS: Final = ("float", "str")
-"""A variable has one of these primitive types also if it is a Decimal, a date, a timedelta, a UUID or an enum."""
+"""These primitive types also store a Decimal, a date, a timedelta, a UUID or an enum, so they decide nothing."""
 _PRIMITIVES: Final = {BOOL: "bool", DOUBLE: "float", INT: "int", STR: "str"}
 _CONTAINERS: Final = {tree.ListDisplay: "list", tree.SetDisplay: "set", tree.DictDisplay: "dict"}
-_RESULTS: Final = {
+_RETURN_TYPES: Final = {
     name: result
     for result, names in {
         "date": "datetime.date datetime.date.fromisoformat date",
@@ -28,48 +36,53 @@ _RESULTS: Final = {
     }.items()
     for name in names.split()
 }
-"""Those of functions and methods."""
-_DOMINANCE: Final = ("str", "decimal", "datetime", "date", "timedelta", "float", "int")
-"""Arithmetic gives the operand's type that comes first here, apart from the exceptions in `_arithmetic`."""
+"""Return types, by the name of a function or method."""
+_RANKS: Final = ("str", "decimal", "datetime", "date", "timedelta", "float", "int")
+"""The result of arithmetic has the type of the operand that is listed first. `_arithmetic` has the exceptions."""
 _DEPTH_MAX: Final = 12
 
 
 def primitive(version: Version, name: str) -> str:
+    """Returns the primitive type in which the WfSpec stores the variable."""
     types = version.plan.entrypoint.types
     return _PRIMITIVES.get(types[name].primitive_type, "any") if name in types else "any"
 
 
-def of_variable(version: Version, name: str, path: tuple[str, ...] = ()) -> Any:
-    """Returns the type of one of the workflow's own variables. `path` has those that are being inferred already."""
+def of_variable(version: Version, name: str, visiting: tuple[str, ...] = ()) -> Any:
+    """Returns the variable's recorded type, or else that of the first assignment whose type is known.
+
+    `visiting` has the variables whose inference is in progress, and an empty string for each nested expression.
+    """
     if (declared := version.module.get("variables", {}).get(name)) is not None:
         return declared
     if (stored := primitive(version, name)) not in ("any", *AMBIGUOUS):
         return stored
     # A variable can be assigned from itself, directly or through others, so the recursion needs an end.
-    if name in path or len(path) > _DEPTH_MAX or name not in version.plan.entrypoint.types:
+    if name in visiting or len(visiting) > _DEPTH_MAX or name not in version.plan.entrypoint.types:
         return "any"
     version.budget.spend(len(version.points) // 10)
     found = "any"
-    for point in (each for each in version.points if name in each.certain):
+    # An int decides nothing, because `total = 0` also starts a sum of floats or Decimals.
+    for point in (point for point in version.points if name in point.certain):
         match point.code:
             case tree.Assign(tree.Var(), value):
-                if (assigned := of_expression(version, value, (*path, name))) not in ("any", "int"):
+                if (assigned := of_expression(version, value, (*visiting, name))) not in ("any", "int"):
                     return assigned
                 if assigned == "int" and stored == "float":  # As in `total: float = 0`.
                     found = stored
     return found
 
 
-def of_expression(version: Version, code: Code, path: tuple[str, ...] = ()) -> Any:
-    def of(part: Code) -> Any:
-        return of_expression(version, part, (*path, ""))
+def of_expression(version: Version, code: Code, visiting: tuple[str, ...] = ()) -> Any:
+    def type_of(part: Code) -> Any:
+        return of_expression(version, part, (*visiting, ""))
 
     version.budget.spend(5)
-    match code if len(path) <= _DEPTH_MAX else None:
+    match code if len(visiting) <= _DEPTH_MAX else None:
         case bool() | int() | float() | str():
             return type(code).__name__
         case tree.Var(name):
-            return of_variable(version, name, path)
+            return of_variable(version, name, visiting)
         case tree.StepOutput(described) | tree.EncodedConstant(_, described):
             return described
         case tree.FString():
@@ -80,39 +93,40 @@ def of_expression(version: Version, code: Code, path: tuple[str, ...] = ()) -> A
             return ["record", class_id]
         case tree.ListDisplay() | tree.SetDisplay() | tree.DictDisplay() as display:
             return [_CONTAINERS[type(display)], "any"]
-        case tree.BuiltInCall(name) | tree.MethodCall(_, name) if name in _RESULTS:
-            return _RESULTS[name]
+        case tree.BuiltInCall(name) | tree.MethodCall(_, name) if name in _RETURN_TYPES:
+            return _RETURN_TYPES[name]
         case tree.BinaryOp(symbol, left, right) | tree.InPlaceOp(symbol, left, right):
-            return _arithmetic(symbol, of(left), of(right))
+            return _arithmetic(symbol, type_of(left), type_of(right))
         case tree.Choose(_, one, other) | tree.OrOp([one, other]) | tree.BuiltInCall("min" | "max", [one, other]):
-            return found if (found := of(one)) == of(other) else "any"
+            return found if (found := type_of(one)) == type_of(other) else "any"
         case (
-            tree.UnaryOp("-", x)
-            | tree.BuiltInCall("abs", [x])
-            | tree.BuiltInCall("round", [x, _])
-            | tree.Item(x, tree.SliceIndex())
+            tree.UnaryOp("-", operand)
+            | tree.BuiltInCall("abs", [operand])
+            | tree.BuiltInCall("round", [operand, _])
+            | tree.Item(operand, tree.SliceIndex())
         ):
-            return of(x)
+            return type_of(operand)
         case tree.Item(owner):
-            return _item(of(owner), ("list", "vartuple", "dict"))
+            return _item_type(type_of(owner), ("list", "vartuple", "dict"))
         case tree.BuiltInCall("sum" | "min" | "max", [items, *_]):
-            return _item(of(items), ("list", "vartuple", "set"))
+            return _item_type(type_of(items), ("list", "vartuple", "set"))
         case tree.Attribute(owner, name):
-            match of(owner):
+            match type_of(owner):
                 case ["record", class_id, *_]:
                     fields = version.module["classes"][class_id].get("fields", ())
-                    return next((each.get("type", "any") for each in fields if each["name"] == name), "any")
+                    return next((field.get("type", "any") for field in fields if field["name"] == name), "any")
     return "any"
 
 
-def _item(container: Any, kinds: tuple[str, ...]) -> Any:
+def _item_type(container: Any, kinds: tuple[str, ...]) -> Any:
+    """The type of a list's items, or of a dict's values, comes last, as in ["list", "int"]."""
     return container[-1] if type(container) is list and container[0] in kinds else "any"
 
 
 def _arithmetic(symbol: str, left: Any, right: Any) -> str:
-    if left not in _DOMINANCE or right not in _DOMINANCE:
-        # These two combine with no type that dominates them, except in `text % value`.
-        return next((each for each in ("str", "decimal") if each == left or (each == right and symbol != "%")), "any")
+    if left not in _RANKS or right not in _RANKS:
+        # One operand that is a str or a Decimal decides. `unknown % decimal` may format a string.
+        return next((kind for kind in ("str", "decimal") if kind == left or (kind == right and symbol != "%")), "any")
     match symbol, left if left == right else None:
         case "-", "date" | "datetime":
             return "timedelta"
@@ -120,4 +134,4 @@ def _arithmetic(symbol: str, left: Any, right: Any) -> str:
             return "float"
         case "//", "timedelta":
             return "int"
-    return str(min(left, right, key=_DOMINANCE.index))
+    return str(min(left, right, key=_RANKS.index))

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Checks that the new code can read a value that the old code has stored, and keeps its mask."""
 
 from collections.abc import Iterator

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """The loops of one version, and what the code before, in and after each of them can change."""
 
 import json

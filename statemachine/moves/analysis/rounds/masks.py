@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Checks that a kept value keeps its mask.
 
 Only the workflow's own variables record a mask. A program is masked as a whole, so a helper's variable or a temporary

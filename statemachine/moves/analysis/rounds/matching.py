@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Finds the loop of the new version that continues each loop of the old one.
 
 The most similar loop is only a proposal. It needs a consent unless the two have the same position among all loops,

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Changes to a kept value that need a consent, even if the code that reads it is the same."""
 
 from collections.abc import Iterator, Set

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """A points-to analysis: which objects each name can hold, and which of them each statement can change.
 
 One number stands for all objects that an expression makes. Scalars have none, so `total += price` shares nothing. A

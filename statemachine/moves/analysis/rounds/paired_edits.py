@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Finds edits in two places, of which a run that switches would get only one. Each of these needs a consent:
 
 * Both a statement that has written a kept variable and a use of that variable have changed.

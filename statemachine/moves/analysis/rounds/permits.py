@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Compares the `with limit:` blocks around a loop, in the middle of which a run switches."""
 
 from collections.abc import Iterator, Sequence

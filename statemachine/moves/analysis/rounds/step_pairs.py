@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Finds edits on both sides of a loop that may belong together, such as a deposit and its refund.
 
 A run that switches has taken the old steps before the loop, and takes the new ones after it.

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Finds the steps that a switch would repeat or skip, and the wait at which a round has had no effect yet."""
 
 from collections import Counter, defaultdict

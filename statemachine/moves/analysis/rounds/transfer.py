@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Writes the renaming and the program that take a run's heap from the old loop to the new one."""
 
 from functools import partial

@@ -1,3 +1,4 @@
+# Frozen: old entries run this module in `apply`. See `__init__.py` before you change it.
 """Decides for each name at the head of the new loop whether it keeps an old value or is computed."""
 
 from collections.abc import Iterator, Set
