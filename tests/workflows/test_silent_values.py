@@ -16,7 +16,7 @@ PROGRAM = """
 import logging
 from collections import defaultdict
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from typing import Annotated, Any
 
@@ -107,6 +107,8 @@ def compiler_warnings(module):
         ("row = {}; row[1] = 1; keep([row])", "key of class int"),
         ("row = defaultdict(int); row[len(secret)] += 1; store(row)", "key of class int"),
         ("store(PRICES)", "class Decimal"),
+        ("ask(Box, group='g', reminders=[reminder(timedelta(1), store, {'price': price})])", "class Decimal"),
+        ("ask(Box, group='g', exclude=('ada',), show={'price': price, 'count': 1})", None),
         ("pack(Box({'tags': {secret}}))", "class set"),
         ("keep([Box(None)])", "class Box"),
         ("store({'price': str(price), **load()}); keep([secret, 1.5]); store(TABLE)", None),

@@ -24,10 +24,12 @@ from konik.sdk.values.type_tree import UNKNOWN, ArrayOf, DictOf, RecordRef, Type
 def check(source: Source, to: Translator) -> None:
     """The masks must be solved."""
     values = Values(to)
-    for step in (each for each in values.steps if traits_of(each.node).sends_values):
+    for step in values.steps:
+        reminded = {id(each) for action in step.node.user_task.actions for each in action.task.task.variables}
         messages = [
             loss
             for each in step.arguments
+            if traits_of(step.node).sends_values or id(each.field) in reminded
             for loss in values.losses(each.code, values.types.parse(each.type), set(), NATIVE)
         ]
         if child := to.definitions.children.get(step.node.run_child_wf.wf_spec_name):
