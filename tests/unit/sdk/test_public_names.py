@@ -37,9 +37,10 @@ def test_a_program_that_defines_workflows_starts_without_the_rest() -> None:
 
 
 def test_type_checkers_see_the_names_that_are_imported_on_first_use() -> None:
-    (block,) = (each for each in ast.parse(inspect.getsource(konik.sdk)).body if isinstance(each, ast.If))
+    block = next(each for each in ast.parse(inspect.getsource(konik.sdk)).body if isinstance(each, ast.If))
     declared = {name.name: each.module.removeprefix("konik.sdk.") for each in block.body for name in each.names}
     assert declared == konik.sdk._MODULES
+    assert all(name.asname == name.name for each in block.body for name in each.names)
 
 
 def test_names_and_their_modules_are_attributes_before_their_first_use() -> None:
