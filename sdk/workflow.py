@@ -7,38 +7,11 @@ and gives it the builder's names.
 
 import sys
 
-from konik.sdk.builder import (
-    Expression,
-    FormatString,
-    IfStatement,
-    NodeOutput,
-    SpawnedChildWf,
-    SpawnedThread,
-    SpawnedThreads,
-    ThreadBuilder,
-    ThreadFunction,
-    WaitForThreadsOutput,
-    WfRunVariable,
-    Workflow,
-)
+from konik.sdk import builder
+from konik.sdk.builder import *  # noqa: F403
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.workflow_function import workflow as _decorator
 
-__all__ = [
-    "Expression",
-    "FormatString",
-    "IfStatement",
-    "NodeOutput",
-    "SpawnedChildWf",
-    "SpawnedThread",
-    "SpawnedThreads",
-    "ThreadBuilder",
-    "ThreadFunction",
-    "WaitForThreadsOutput",
-    "WfRunVariable",
-    "Workflow",
-]
-
 warn_deprecated("The module konik.sdk.workflow", "konik.sdk.builder")
-vars(_decorator).update({name: globals()[name] for name in (*__all__, "__all__", "__spec__")})
+vars(_decorator).update({name: getattr(builder, name) for name in (*builder.__all__, "__all__")}, __spec__=__spec__)
 sys.modules[__name__] = _decorator  # type: ignore[assignment]
