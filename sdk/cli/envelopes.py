@@ -8,7 +8,7 @@ from konik.api.inputs.numbers import parse_with_digits, with_floats
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.client.async_client import Client
 from konik.sdk.resources.input_types import Enclosed
 from konik.sdk.resources.owners import owner_of, tenant_of
@@ -46,20 +46,16 @@ async def starting(client: Client, id: str | None) -> AsyncGenerator[RunWfReques
 def from_text(name: str, text: str, declared: Enclosed) -> Document:
     """Returns the envelope for an argument. For a `Stored` one, `@PATH` reads a file. Raises UsageError."""
     data = text.encode(errors="surrogateescape")
-    try:
+    with as_usage_error(OSError, UnicodeDecodeError, about=name):
         if Marking.STORED in declared.marking and text.startswith("@"):
             data = Path(text[1:]).expanduser().read_bytes()
         content: Document = data if declared.content == "bytes" else data.decode()
-    except (OSError, UnicodeDecodeError) as error:
-        raise UsageError(f"{name}: {error}") from None
     if declared.content not in ("bytes", "str", "Decimal"):
         with suppress(ValueError):  # A date, or the value of an enum, needs no quotes.
             content = parse_with_digits(content)
-        try:
+        with as_usage_error(ValueError, about=name):
             content = float(content) if declared.content == "float" and isinstance(content, float) else content
             content = with_floats(content)
-        except ValueError as error:
-            raise UsageError(f"{name}: {error}") from None
     return enclose(declared.marking, lambda: enclosed(content))
 
 

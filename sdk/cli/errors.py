@@ -24,6 +24,15 @@ class UsageError(KonikError):
 
 
 @contextmanager
+def as_usage_error(*kinds: type[Exception], about: str | None = None) -> Generator[None]:
+    """Raises UsageError in place of these exceptions. `about` names the argument, and starts the message."""
+    try:
+        yield
+    except kinds as error:
+        raise UsageError(str(error) if about is None else f"{about}: {error}") from None
+
+
+@contextmanager
 def in_one_line(arguments: Sequence[str]) -> Generator[None]:
     """Turns an expected exception into a one-line message and an exit code. A bug keeps its traceback."""
     command = " ".join(("konik", *(name for name in arguments[:1] if not name.startswith("-"))))

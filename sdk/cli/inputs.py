@@ -15,7 +15,7 @@ from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import Array, InlineStructDef, Map, Struct, TypeDefinition, VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.envelopes import enclosed, from_text
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.markers import places_in, places_of_event, require_markers
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
@@ -55,13 +55,11 @@ async def typed(
         return _of_any_type(name, text, python_type)
     if _is_primitive(type):
         return _primitive(name, text, type.primitive_type, python_type)
-    try:
+    with as_usage_error(ValueError, about=name):
         document = parse_with_digits(text)
         if python_type is not None:
             document, _ = python_type.read(name, document)  # Only to convert it. The StructDef checks the fields.
         document = with_floats(document)
-    except ValueError as error:
-        raise UsageError(f"{name}: {error}") from error
     return await _from_json(client, name, enclosed(document), type)
 
 
@@ -78,10 +76,8 @@ def _of_any_type(name: str, text: str, python_type: InputType | None) -> Variabl
         document, problems = min((python_type.read(name, each) for each in readings), key=lambda read: bool(read[1]))
         if problems:
             raise UsageError(problems[0])
-    try:
+    with as_usage_error(ValueError, ValueConversionError, about=name):
         return to_value(enclosed(with_floats(document)))
-    except (ValueError, ValueConversionError) as error:
-        raise UsageError(f"{name}: {error}") from error
 
 
 def _is_primitive(type: TypeDefinition) -> bool:
@@ -89,7 +85,7 @@ def _is_primitive(type: TypeDefinition) -> bool:
 
 
 def _primitive(name: str, text: str, kind: VariableType, python_type: InputType | None = None) -> VariableValue:
-    try:
+    with as_usage_error(ValueError, ValueConversionError, about=name):
         if python_type is not None and python_type.is_duration:
             return to_value(_signed_seconds(text))
         value = _parse(text, kind)
@@ -98,8 +94,6 @@ def _primitive(name: str, text: str, kind: VariableType, python_type: InputType 
             if problems:
                 raise UsageError(problems[0])
         return to_value(enclosed(with_floats(value)))
-    except (ValueError, ValueConversionError) as error:
-        raise UsageError(f"{name}: {error}") from error
 
 
 def _signed_seconds(text: str) -> float:
@@ -140,7 +134,7 @@ async def _from_json(client: Client, path: str, document: object, type: TypeDefi
     """Converts one part of a JSON document. `path` names it in errors, as in `order.items[2]`."""
     if document is None:
         return VariableValue()
-    try:
+    with as_usage_error(ValueError, about=path):
         match type.WhichOneof("defined_type"):
             case "inline_array_def":
                 item_type = type.inline_array_def.array_type
@@ -168,8 +162,6 @@ async def _from_json(client: Client, path: str, document: object, type: TypeDefi
                 return _primitive(path, _expect(document, str), type.primitive_type)
             case _:
                 return _primitive(path, json.dumps(document), type.primitive_type)
-    except ValueError as error:
-        raise UsageError(f"{path}: {error}") from error
 
 
 async def _fill(

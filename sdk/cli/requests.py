@@ -21,7 +21,7 @@ from konik.api.inputs.numbers import parse_with_digits, with_floats
 from konik.api.inputs.quantities import parse_boolean, parse_integer, parse_number, parse_seconds
 from konik.api.inputs.times import is_whole_day, parse_time
 from konik.api.pb import changes_pb2, limits_pb2, runs_pb2, schedule_control_pb2, service_pb2
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.ids import wf_run_id
 from konik.sdk.values.conversion import to_value
@@ -232,15 +232,13 @@ def _is(field: FieldDescriptor, message: str) -> bool:
 def put(message: Message, field: FieldDescriptor, text: str) -> None:
     """Parses `text` and sets the field. Raises UsageError."""
     _refuse_alternative(message, field)
-    try:
+    with as_usage_error(ValueError, TypeError, ParseError, ValueConversionError, about=field.name):
         if field.is_repeated:
             ParseDict({field.name: parse_json(text)}, message)
         elif field.message_type is not None:
             _put_message(message, field, text)
         else:
             setattr(message, field.name, _scalar(field, text))
-    except (ValueError, TypeError, ParseError, ValueConversionError) as error:
-        raise UsageError(f"{field.name}: {error}") from error
 
 
 def _scalar(field: FieldDescriptor, text: str) -> object:

@@ -5,7 +5,7 @@ from datetime import datetime, tzinfo
 from konik.api.inputs.times import parse_time
 from konik.api.pb.overview_pb2 import RunList, RunSummary
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.spec_names import current_spec, spec_name
 from konik.sdk.errors import InvalidArgument
 from konik.sdk.ids import wf_run_id_text
@@ -17,10 +17,8 @@ def period(since: str | None, until: str | None, zone: tzinfo | None = None) -> 
     """Parses --since and --until. A date includes its whole day. Raises UsageError."""
 
     def parse(option: str, text: str | None, is_end: bool) -> datetime | None:
-        try:
+        with as_usage_error(ValueError, about=option):
             return None if text is None else parse_time(text, zone=zone, durations_are_past=True, is_end=is_end)
-        except ValueError as error:
-            raise UsageError(f"{option}: {error}") from error
 
     start, end = parse("--since", since, False), parse("--until", until, True)
     if start is not None and end is not None and start > end:

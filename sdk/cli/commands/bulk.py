@@ -11,7 +11,7 @@ from rich.text import Text
 from konik.sdk.cli.arguments import Reason, Yes
 from konik.sdk.cli.commands.runs import Since
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.cli.output import Format, Output, print_all
 from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
 from konik.sdk.cli.searches import period
@@ -65,10 +65,8 @@ def delete(
     """
     start, end = period(since, until)
     assert end is not None
-    try:
+    with as_usage_error(ValueError):
         deletions.select(workflow, status, start, end)  # A mistake in the options needs no cluster.
-    except ValueError as error:
-        raise UsageError(str(error)) from None
     name = ask_cluster(server, certificates, lambda client: current_spec(client, workflow)).id.name
     operations = deletions.select(name, status, start, end)
     with spinner("Counting the runs…"):

@@ -13,7 +13,7 @@ from konik.api.inputs.documents import read_text
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.commands.subscription import Statuses, Workflows
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
@@ -119,10 +119,8 @@ def webhook(
     elif os.environ.get(SECRET):
         raise UsageError(f"both --secret-file and {SECRET} are set; remove one of them")
     else:
-        try:
+        with as_usage_error(ValueError, about=str(secret_file)):
             secrets = read_text(secret_file)
-        except ValueError as error:
-            raise UsageError(f"{secret_file}: {error}") from None
         signers = signers_of(secrets, str(secret_file))
     opening = connect(Endpoint(url, signers, chosen, concurrency, timeout), _tenant())
     _run(server, certificates, subscription, opening, workflows, statuses)

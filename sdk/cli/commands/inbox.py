@@ -18,7 +18,7 @@ from konik.sdk.cli.arguments import ListsByDefault, Reason, Yes
 from konik.sdk.cli.commands import answers
 from konik.sdk.cli.commands.forms import Fields, parsed_fields
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.inputs import inputs_of
 from konik.sdk.cli.output import Format, Output, console, print_all, print_one, printable
 from konik.sdk.cli.previews import CountOnly, approved, counted
@@ -71,10 +71,8 @@ def list_(
     certificates: Certificates = None,
 ) -> None:
     """List forms, the most urgent first. Answered forms are listed the latest first."""
-    try:
+    with as_usage_error(ValueError, about="--due-before"):
         due = None if due_before is None else parse_time(due_before)
-    except ValueError as error:
-        raise UsageError(f"--due-before: {error}") from error
     request = inbox.list_request(box.value, user, group or None, name, title, due)
     page = ask_cluster(server, certificates, lambda client: inbox.page(client, request, limit, None))
     print_all(output, map(_as_dict, page.forms), lambda: _table(page.forms, box) if page.forms else "no forms")

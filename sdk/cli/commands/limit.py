@@ -16,7 +16,7 @@ from konik.api.inputs.quantities import parse_integer, parse_seconds
 from konik.api.pb import limits_pb2 as pb
 from konik.api.pb.permits_pb2 import LimitId, Permit
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, printable
 from konik.sdk.cli.values import duration, moment, upcoming
 from konik.sdk.client.async_client import Client
@@ -121,13 +121,11 @@ def delete(
 
 def _parse_rate(text: str, burst: int | None, *, strict: bool) -> Rate:
     count, slash, period = (part.strip() for part in text.lower().replace(" per ", "/").partition("/"))
-    try:
+    with as_usage_error(ValueError, OverflowError, WorkflowError, about="--rate"):
         if not slash and parse_integer(count):
             raise ValueError(f"{text!r} has no period; write 10/s, 600/min or 5/10s")
         seconds = parse_seconds(period if period[:1].isdigit() else f"1{period or 's'}")
         return Rate(parse_integer(count), timedelta(seconds=seconds), burst, strict=strict)
-    except (ValueError, OverflowError, WorkflowError) as error:
-        raise UsageError(f"--rate: {error}") from None
 
 
 def _title(id: LimitId) -> str:

@@ -16,7 +16,7 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.arguments import Reason
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import RUNS_STAY, UsageError
+from konik.sdk.cli.errors import RUNS_STAY, UsageError, as_usage_error
 from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, print_one, printable
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied, WorkflowError
@@ -97,10 +97,8 @@ async def _run_named(client: Client, id: str) -> WfRun | None:
 
 def checked(accept: list[str] | None) -> list[str]:
     """Returns the consents. Raises UsageError for a malformed one."""
-    try:
+    with as_usage_error(WorkflowError, about="--accept"):
         return migrations.consents(accept or ())
-    except WorkflowError as error:
-        raise UsageError(f"--accept: {error}") from None
 
 
 async def with_progress(

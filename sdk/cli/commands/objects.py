@@ -8,7 +8,7 @@ import typer
 
 from konik.api.inputs.quantities import parse_seconds
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client.collector import MIN_AGE, collect_objects
 
@@ -25,10 +25,8 @@ def collect(
     certificates: Certificates = None,
 ) -> None:
     """Remove the objects in KONIK_OBJECTS that no run, schedule or event of the tenant can use any more."""
-    try:
+    with as_usage_error(ValueError, OverflowError, about="--min-age"):
         age = timedelta(seconds=parse_seconds(min_age))
-    except (ValueError, OverflowError) as error:
-        raise UsageError(f"--min-age: {error}") from None
     log_to_stderr("INFO", "%(asctime)s %(message)s")
     with suppress(KeyboardInterrupt):
         count = ask_cluster(server, certificates, lambda client: collect_objects(client, min_age=age, follow=not once))

@@ -12,7 +12,7 @@ from konik.api.inputs.quantities import parse_seconds
 from konik.api.pb.retention_pb2 import Retention
 from konik.sdk.cli.arguments import Yes
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.output import Format, Output, print_all, printable
 from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
 from konik.sdk.cli.spec_names import current_spec, spec_name
@@ -131,10 +131,8 @@ def _parsed(text: str) -> Retention:
         return Retention()
     if not any(each.isalpha() or each == ":" for each in text):  # Days that were read as seconds would lose data.
         raise UsageError(f"--keep {text} has no unit; write a duration such as 30d or 12h, or `forever`")
-    try:
+    with as_usage_error(ValueError, about="--keep"):
         return Retention(seconds=math.ceil(parse_seconds(text)))
-    except ValueError as error:
-        raise UsageError(f"--keep: {error}") from None
 
 
 def _period(kept: Retention) -> str:

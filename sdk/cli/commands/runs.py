@@ -16,7 +16,7 @@ from konik.api.pb.incidents_pb2 import CurrentStep
 from konik.api.pb.overview_pb2 import RunMatch, RunMatchList, RunSummary
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.output import (
     REFRESH_S,
     Format,
@@ -97,10 +97,8 @@ def list_runs(
     if version is not None and workflow is None:
         raise UsageError("--version filters by a version of one workflow; name the workflow")
     start, end = period(since, until)
-    try:
+    with as_usage_error(ValueError):
         request = search_request(workflow, status=status, state=state, since=start, until=end)
-    except ValueError as error:
-        raise UsageError(str(error)) from error
     request.id_prefix, request.roots_only = (id or "").strip(), not children and workflow is None
 
     if where or version is not None:

@@ -15,7 +15,7 @@ from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.sdk.cli import schedule_tables
 from konik.sdk.cli.commands.start import Inputs, Name, request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, printable
 from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.client.async_client import Client
@@ -69,10 +69,8 @@ def start(
     certificates: Certificates = None,
 ) -> None:
     """Create or update a schedule that starts runs of a workflow or a task, and print its id."""
-    try:
+    with as_usage_error(WorkflowError):
         timing = Timing(_when(cron), timezone, overlap.value, _catch_up(catch_up))
-    except WorkflowError as error:
-        raise UsageError(str(error)) from None
 
     async def put(client: Client) -> ScheduledWfRun:
         placeholder = [f"{time_input}=1970-01-01T00:00Z"] if time_input else []
@@ -109,10 +107,8 @@ def _when(text: str) -> str | timedelta:
 def _catch_up(text: str | None) -> timedelta | None:
     if text is None:
         return None
-    try:
+    with as_usage_error(ValueError, OverflowError, about="--catch-up"):
         return timedelta.max if text.strip().lower() == "all" else timedelta(seconds=parse_seconds(text))
-    except (ValueError, OverflowError) as error:
-        raise UsageError(f"--catch-up: {error}") from None
 
 
 @app.command("list")
@@ -176,10 +172,8 @@ def backfill(
 
 def _time(text: str, zone: str, *, is_end: bool = False) -> datetime:
     rules = time_zones.load(time_zones.official_name(zone))
-    try:
+    with as_usage_error(ValueError):
         return parse_time(text, zone=rules, durations_are_past=True, is_end=is_end)
-    except ValueError as error:
-        raise UsageError(str(error)) from None
 
 
 @app.command()

@@ -10,7 +10,7 @@ from rich.text import Text
 from konik.api.inputs.quantities import parse_bytes
 from konik.api.pb.changes_pb2 import SubscriptionSummary
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.cli.output import Format, Output, as_dict, print_all
 from konik.sdk.cli.values import moment
 from konik.sdk.client import changes
@@ -21,11 +21,9 @@ app = typer.Typer(no_args_is_help=True, add_completion=False, help="Manage subsc
 
 
 def _checked(statuses: list[str] | None) -> list[str] | None:
-    try:
+    with as_usage_error(WorkflowError, about="--status"):
         if statuses:
             changes.status_numbers(statuses)
-    except WorkflowError as error:
-        raise UsageError(f"--status: {error}") from None
     return statuses
 
 
@@ -61,16 +59,12 @@ def set_(
     certificates: Certificates = None,
 ) -> None:
     """Create a subscription, or replace its settings. It collects the changes from now on."""
-    try:
+    with as_usage_error(ValueError, about="--max-bytes"):
         size = None if max_bytes is None else parse_bytes(max_bytes)
-    except ValueError as error:
-        raise UsageError(f"--max-bytes: {error}") from None
     kinds = cast("list[changes.Kind] | None", kind or None)
-    try:
+    with as_usage_error(WorkflowError, about="--kind"):
         if kinds is not None:
             changes.kind_numbers(kinds)
-    except WorkflowError as error:
-        raise UsageError(f"--kind: {error}") from None
     chosen = cast("list[Status] | None", statuses or None)
     ask_cluster(
         server,
