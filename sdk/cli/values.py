@@ -80,11 +80,11 @@ def actor(user: str, caller: str) -> str:
     return user if caller in ("", ANONYMOUS, user) else ", through ".join(filter(None, (user, caller)))
 
 
-def moment(of: Timestamp) -> str:
+def moment(of: Timestamp | datetime | None) -> str:
     """Formats a timestamp in the local time zone and with that zone, without the date if it is today."""
-    if not of.ByteSize():
+    if of is None or (isinstance(of, Timestamp) and not of.ByteSize()):
         return ""
-    here = of.ToDatetime(tzinfo=UTC)
+    here = of.ToDatetime(tzinfo=UTC) if isinstance(of, Timestamp) else of
     with suppress(OverflowError, OSError):  # The year 9999 may have no local time.
         here = here.astimezone()
     is_today = here.date() == datetime.now(UTC).astimezone().date()

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import Annotated, BinaryIO
 
 import typer
-from google.protobuf.timestamp_pb2 import Timestamp
 from rich.table import Column, Table
 from rich.text import Text
 
@@ -116,11 +115,10 @@ def _request(since: str | None, until: str | None, user: str | None, workflow: s
 def _table(forms: list[AnsweredForm]) -> Table:
     table = Table(*(Column(each, overflow="fold") for each in ("answered", "run", "form")), show_lines=True)
     for each in forms:
-        time = moment(Timestamp(seconds=int(each.answered.timestamp())))
         parts = {"notes": each.notes, "shown": each.shown, "proposed": each.initial, "answer": each.values}
         lines = [f"{name}: {as_json(value)}" for name, value in parts.items() if value not in (None, "", {})]
         table.add_row(
-            Text(f"{time}\n{actor(each.user or '', each.caller or '')}"),
+            Text(f"{moment(each.answered)}\n{actor(each.user or '', each.caller or '')}"),
             Text(f"{each.run}\n{each.workflow}"),
             Text("\n".join([each.title or each.name, *lines])),
         )

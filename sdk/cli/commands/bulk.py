@@ -4,7 +4,6 @@ from dataclasses import asdict
 from typing import Annotated
 
 import typer
-from google.protobuf.timestamp_pb2 import Timestamp
 from rich.table import Column, Table
 from rich.text import Text
 
@@ -89,7 +88,6 @@ def _table(jobs: list[BulkJob]) -> Table:
         Column("job", no_wrap=True), "workflow", "action", "created", "by", Column("runs", justify="right"), "state"
     )
     for job in jobs:
-        created = moment(Timestamp(seconds=int(job.created.timestamp())))
         runs, state = "" if job.runs is None else f"{job.runs:,}", ": ".join(filter(None, (job.state, job.reason)))
-        table.add_row(*map(Text, (job.id, job.workflow, job.action, created, job.caller, runs, state)))
+        table.add_row(*map(Text, (job.id, job.workflow, job.action, moment(job.created), job.caller, runs, state)))
     return table

@@ -2,12 +2,10 @@
 
 import json
 from dataclasses import asdict
-from datetime import datetime
 from enum import StrEnum
 from typing import Annotated, Any, Final
 
 import typer
-from google.protobuf.timestamp_pb2 import Timestamp
 from rich.console import Group, RenderableType
 from rich.table import Column, Table
 from rich.text import Text
@@ -187,7 +185,7 @@ def _table(forms: list[OpenForm], box: Box) -> Table:
     fits = max(len(each.id) for each in forms) + _OTHER_COLUMNS_MIN <= console().width
     table.add_column("id", overflow="fold", no_wrap=fits)
     for each in forms:
-        cells = (each.title or each.name, _assignee(each.user, each.group), _time(each.answered or each.due), each.id)
+        cells = (each.title or each.name, _assignee(each.user, each.group), moment(each.answered or each.due), each.id)
         table.add_row(*map(Text, cells))
     return table
 
@@ -198,9 +196,9 @@ def _page(form: FormDetails) -> RenderableType:
         "run": form.run,
         "status": form.status,
         "assignee": _assignee(form.user, form.group),
-        "created": _time(form.created),
-        "due": _time(form.due),
-        "answered": form.answered and f"{_time(form.answered)} by {actor(form.user or '', form.caller or '')}",
+        "created": moment(form.created),
+        "due": moment(form.due),
+        "answered": form.answered and f"{moment(form.answered)} by {actor(form.user or '', form.caller or '')}",
         "notes": form.notes,
         "refusal": form.refusal,
     }
@@ -213,7 +211,7 @@ def _page(form: FormDetails) -> RenderableType:
         *_section(form.title or form.name, [(name, fact) for name, fact in facts.items() if fact]),
         *_section("\nShown", [(str(name), _text(value)) for name, value in shown.items()]),
         *_section("\nFields", fields),
-        *_section("\nComments", [(_time(x.time), actor(x.user, x.caller), x.text) for x in form.comments]),
+        *_section("\nComments", [(moment(x.time), actor(x.user, x.caller), x.text) for x in form.comments]),
     )
 
 
@@ -255,7 +253,3 @@ def _text(value: object) -> str:
 
 def _assignee(user: str | None, group: str | None) -> str:
     return " in ".join(filter(None, (user, group and f"the group {group}")))
-
-
-def _time(time: datetime | None) -> str:
-    return "" if time is None else moment(Timestamp(seconds=int(time.timestamp())))

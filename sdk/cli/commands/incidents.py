@@ -9,7 +9,6 @@ from datetime import datetime
 from typing import Annotated, Any
 
 import typer
-from google.protobuf.timestamp_pb2 import Timestamp
 from rich.console import Console, RenderableType
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
 from rich.table import Column, Table
@@ -367,18 +366,12 @@ def _incident_table(found: list[Incident]) -> RenderableType:
         if each.is_business_error:
             state = Text("business\nerror")
         if each.held_until is not None:
-            state.append(f" until\n{_moment(each.held_until)}")
+            state.append(f" until\n{moment(each.held_until)}")
         error = each.error
         if blocked := each.blocked_runs:
             error += f"\nwaiting for its permits: {', '.join(blocked[:3])}{' and more' if blocked[3:] else ''}"
             if each.state == "held":
                 error += "\nA held run keeps a limit of 1, unless that is declared with lock=False."
         texts = map(Text, (each.workflow, f"{each.step} ({each.place})" if each.place else each.step, error))
-        table.add_row(each.id, f"{each.runs:,}", state, *texts, _moment(each.first_time))
+        table.add_row(each.id, f"{each.runs:,}", state, *texts, moment(each.first_time))
     return table
-
-
-def _moment(time: datetime) -> str:
-    timestamp = Timestamp()
-    timestamp.FromDatetime(time)
-    return moment(timestamp)
