@@ -3,6 +3,7 @@
 import json
 import logging
 import sys
+import time
 from collections.abc import Callable, Iterable
 from enum import StrEnum
 from typing import Annotated, Any
@@ -131,12 +132,12 @@ def _yaml(found: dict[str, Any]) -> str:
     return yaml.safe_dump(found, sort_keys=False) if CONTROL.search(written) else written
 
 
-def watch(clock: Callable[[float], object], look: Callable[[], RenderableType]) -> None:
-    """Redraws the result of `look` until Ctrl-C. `clock` sleeps for a number of seconds."""
+def watch(look: Callable[[], RenderableType]) -> None:
+    """Redraws the result of `look` until Ctrl-C."""
     with Live(look(), console=console(), auto_refresh=False) as live:
         try:
             while True:
-                clock(REFRESH_S)
+                time.sleep(REFRESH_S)
                 live.update(look(), refresh=True)
         except KeyboardInterrupt:
             return

@@ -1,7 +1,6 @@
 """`konik get`, `search` and `count` read objects of any kind, and `konik call` calls any API method."""
 
 import json
-import time
 from contextlib import suppress
 from pathlib import Path
 from typing import Annotated, Any, cast
@@ -80,7 +79,7 @@ def search(
         return things
 
     if watched:
-        watch(time.sleep, lambda: _rows(found()))
+        watch(lambda: _rows(found()))
         return
     things = found()
     print_all(output, map(as_dict, things), lambda: _rows(things))
@@ -127,7 +126,7 @@ def count(
         return str(number)
 
     if watched:
-        watch(time.sleep, read)
+        watch(read)
     else:
         typer.echo(read())
 

@@ -67,7 +67,7 @@ def list_incidents(
         return sorted(found, key=lambda each: each.is_business_error)
 
     if watched:
-        watch(time.sleep, lambda: _incident_table(read()))
+        watch(lambda: _incident_table(read()))
         return
     found = read()
     print_all(output, map(_as_dict, found), lambda: _incident_table(found))

@@ -1,6 +1,5 @@
 """`konik queue` shows what waits in each task's queues, and pauses, resumes, aborts or moves it."""
 
-import time
 from contextlib import suppress
 from dataclasses import asdict
 from datetime import UTC, datetime
@@ -55,7 +54,7 @@ def list_(
     """
     view = partial(ask_cluster, server, certificates, lambda client: _view(client, task, queue))
     if watched:
-        watch(time.sleep, view)
+        watch(view)
         return
     output = Format.JSON if as_json else output
     found = [] if output is Format.TABLE else ask_cluster(server, certificates, lambda it: _find(it, task, queue))

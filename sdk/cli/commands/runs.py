@@ -1,6 +1,5 @@
 """`konik list` lists runs, and `konik tail` follows them as they start and finish."""
 
-import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
@@ -127,7 +126,7 @@ def _print(
         return _table(ask(find))
 
     if watched:
-        watch(time.sleep, table)
+        watch(table)
     else:
         print_all(output, [] if output is Format.TABLE else ask(in_full), table)
 

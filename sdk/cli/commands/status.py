@@ -1,7 +1,6 @@
 """`konik status` shows a cluster's members, its leader, each member's log indexes, and its problems."""
 
 import math
-import time
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Annotated, Any
@@ -65,7 +64,7 @@ def status(
         typer.echo("konik status: --json is deprecated; use --output json instead", err=True)
         output = Format.JSON
     if watched:
-        watch(time.sleep, lambda: _tables(*ask(server, certificates, _look_with_queues)))
+        watch(lambda: _tables(*ask(server, certificates, _look_with_queues)))
         return
     found, report, unserved = ask(server, certificates, _look_with_queues)
     print_one(output, as_dict(found, report, unserved), lambda: _tables(found, report, unserved))

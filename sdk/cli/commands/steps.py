@@ -1,6 +1,5 @@
 """`konik steps` shows where the runs of a workflow are, and where they spend their time."""
 
-import time
 from dataclasses import asdict
 from datetime import timedelta
 from typing import Annotated, Any
@@ -47,7 +46,7 @@ def steps(
         return await incidents.step_counts(client, name)
 
     if watched:
-        watch(time.sleep, lambda: _table(ask_cluster(server, certificates, read)))
+        watch(lambda: _table(ask_cluster(server, certificates, read)))
     elif isinstance(found := ask_cluster(server, certificates, read), StepTimes):
         print_one(output, asdict(found, dict_factory=_with_seconds), lambda: _table(found))
     else:
