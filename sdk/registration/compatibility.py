@@ -76,7 +76,7 @@ class _Wording(NamedTuple):
 
 
 _OF_CHANGE: Final = _Wording()
-_OF_DECLARATION: Final = _Wording(
+OF_DECLARATION: Final = _Wording(
     retyped="{place} is {old} in the declaration and {new} in the workflow, {effect}",
     refused="which does not accept every value of the declared type",
     unreadable="which can return values that the declared type does not accept",
@@ -87,6 +87,7 @@ _OF_DECLARATION: Final = _Wording(
     new_subclass="the subclass {} is missing from the declaration, or is not imported",
     constrained="{} has {} constraints in the workflow than in the declaration",
 )
+"""For a comparison of a declaration with the deployed code."""
 
 # The types themselves do not fit. The nearest enclosing field or parameter gives these their texts.
 _MISFIT: Final = Problem("")
@@ -140,26 +141,16 @@ def _result_problems(old: Signature, new: Signature, by_meaning: bool = True) ->
     return comparison.problems(new.result, old.result, "the result")
 
 
-def forward(old: Described, new: Described, place: str) -> list[Problem]:
+def forward(old: Described, new: Described, place: str, wording: _Wording = _OF_CHANGE) -> list[Problem]:
     """Returns the reasons why new code cannot read the values of old code."""
-    return _Comparison(old.classes, new.classes, is_reader_new=True).problems(old.type, new.type, place)
+    comparison = _Comparison(old.classes, new.classes, is_reader_new=True, wording=wording)
+    return comparison.problems(old.type, new.type, place)
 
 
-def backward(old: Described, new: Described, place: str) -> list[Problem]:
+def backward(old: Described, new: Described, place: str, wording: _Wording = _OF_CHANGE) -> list[Problem]:
     """Returns the reasons why old code cannot read the values of new code."""
-    return _Comparison(new.classes, old.classes, is_reader_new=False).problems(new.type, old.type, place)
-
-
-def declared_input(declared: Described, deployed: Described, place: str) -> list[Problem]:
-    """Returns the reasons why the deployed code cannot read the values of a declaration."""
-    comparison = _Comparison(declared.classes, deployed.classes, is_reader_new=True, wording=_OF_DECLARATION)
-    return comparison.problems(declared.type, deployed.type, place)
-
-
-def declared_result(declared: Described, deployed: Described, place: str) -> list[Problem]:
-    """Returns the reasons why the caller of a declaration cannot read the values of the deployed code."""
-    comparison = _Comparison(deployed.classes, declared.classes, is_reader_new=False, wording=_OF_DECLARATION)
-    return comparison.problems(deployed.type, declared.type, place)
+    comparison = _Comparison(new.classes, old.classes, is_reader_new=False, wording=wording)
+    return comparison.problems(new.type, old.type, place)
 
 
 class _Comparison:

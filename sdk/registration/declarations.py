@@ -19,7 +19,7 @@ from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
 from konik.api.programs.steps.traits import traits_of
 from konik.sdk.errors import PermissionDenied
 from konik.sdk.logs import logger
-from konik.sdk.registration.compatibility import declared_input, declared_result
+from konik.sdk.registration.compatibility import OF_DECLARATION, backward, forward
 from konik.sdk.registration.contracts import Contract
 from konik.sdk.registration.specs import Spec, latest_version, nodes_of, version_text
 from konik.sdk.source_files import is_stub_body
@@ -124,7 +124,7 @@ def _misfits(declaration: Workflow, owner: Spec, contract: Contract) -> Iterator
             continue
         given, wanted = variable.var_def.type_def, theirs[name].var_def.type_def
         if key in deployed:
-            yield from (each.text for each in declared_input(declared[key], deployed[key], place))
+            yield from (each.text for each in forward(declared[key], deployed[key], place, OF_DECLARATION))
         elif wanted.HasField("primitive_type") and given.primitive_type != wanted.primitive_type:
             sent, taken = (VariableType.Name(each.primitive_type) for each in (given, wanted))
             if (sent, taken) != ("INT", "DOUBLE"):
@@ -134,7 +134,8 @@ def _misfits(declaration: Workflow, owner: Spec, contract: Contract) -> Iterator
             yield f"{place} is masked only in the declaration"
     if (result := declaration.exchanged[_RESULT]) is not NoneType:
         if _RESULT in deployed:
-            yield from (each.text for each in declared_result(declared[_RESULT], deployed[_RESULT], "the result"))
+            problems = backward(declared[_RESULT], deployed[_RESULT], "the result", OF_DECLARATION)
+            yield from (each.text for each in problems)
         exits = owner.thread_specs[owner.entrypoint_thread_name].nodes.values()
         if any(each.exit.return_content.masked for each in exits) and not is_masked(result):
             yield "the result is masked in the workflow, but not in the declaration"
