@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
 
 import grpc
 from google.protobuf.empty_pb2 import Empty
@@ -47,11 +47,9 @@ from konik.sdk.resources.machine_version import NAMED_FORMS, require_version
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.values import transfers
-from konik.sdk.values.codec.enclosure import content_of, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of
-from konik.sdk.values.codec.shape import Document
-from konik.sdk.values.envelopes import envelopes_in
-from konik.sdk.values.narrowing import is_dict, is_plain_dict
+from konik.sdk.values.envelopes import envelopes_in, opened
+from konik.sdk.values.narrowing import is_dict
 from konik.sdk.values.object_names import Owner
 
 if TYPE_CHECKING:
@@ -362,16 +360,8 @@ async def submit(
 def _reuse_envelopes(request: CompleteUserTaskRunRequest, form: UserTaskRun) -> None:
     """Equal contents get different envelopes, so the cluster recognises a repetition only by the stored ones."""
     for name, value in request.results.items():
-        if name in form.results and _opened(document_of(value)) == _opened(document_of(form.results[name])):
+        if name in form.results and opened(document_of(value)) == opened(document_of(form.results[name])):
             value.CopyFrom(form.results[name])
-
-
-def _opened(document: Document) -> Document:
-    if marking_of_envelope(document):
-        return _opened(content_of(document))
-    if is_plain_dict(document):
-        return {key: _opened(value) for key, value in document.items()}
-    return list(map(_opened, cast("list[object]", document))) if isinstance(document, list) else document
 
 
 def _invalid(message: str) -> InvalidArgument:
