@@ -11,6 +11,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import DeadlineExceeded, NotFound, Throttled, Unavailable
 from konik.sdk.names import TASK_PREFIX
+from konik.sdk.resources.searches import pages
 from konik.sdk.worker.runner import Runner
 
 CHECK_S = 1.0
@@ -43,16 +44,13 @@ async def _has_backlog(client: Client, runners: Sequence[Runner]) -> bool:
 
 async def _has_call(client: Client, runner: Runner, status: TaskStatus) -> bool:
     request = SearchTaskRunRequest(task_def_name=runner.task.name, status=status)
-    while True:
-        page = await client.call("SearchTaskRun", request, TaskRunIdList)
+    async for page in pages(client, "SearchTaskRun", request, TaskRunIdList):
         for id in page.results:
             call = await client.call("GetTaskRun", id, TaskRun)
             is_served = call.is_queue_masked or call.queue in runner.queues
             if is_served and not call.attempts[-1].paused and await _can_read(client, runner, call):
                 return True
-        if not page.HasField("bookmark"):
-            return False
-        request.bookmark = page.bookmark
+    return False
 
 
 async def _can_read(client: Client, runner: Runner, call: TaskRun) -> bool:
