@@ -5,4 +5,5 @@
 their `notes`. `openapi` and `components` make one document of those schemas and the `http_routes`.
 `class_names` tells exception classes with one name apart, and `retried_classes` says which of them are retried.
 `steps` describes the kinds of graph nodes, and `characters` the Unicode version that all replicas know.
+`durations` writes and reads a timedelta as text.
 """

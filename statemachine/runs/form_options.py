@@ -9,6 +9,7 @@ from konik.api.pb.enums_pb2 import BYTES, DOUBLE, STR, TIMESTAMP, VariableType
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs import durations
 from konik.api.programs.steps import forms
 from konik.statemachine import limits
 from konik.statemachine.programs.codec import times
@@ -119,7 +120,7 @@ def _value(document: Json, wanted: VariableType | None = None) -> VariableValue:
         case int(number) | {"$float": str(number)} if wanted == DOUBLE:
             return VariableValue(double=float(number))
         case str() if wanted == DOUBLE:  # pydantic and msgspec write a timedelta as text.
-            return VariableValue(double=times.parse_duration(document).total_seconds())
+            return VariableValue(double=durations.parse_duration(document).total_seconds())
         case int() | float() if wanted == STR:  # It is the value of an enum's member.
             return VariableValue(str=str(document))
         case int() if not INT_MIN <= document <= INT_MAX:

@@ -13,6 +13,7 @@ from typing import Any
 from uuid import UUID
 
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.programs import durations
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.sdk.values.codec import times
@@ -190,13 +191,13 @@ class Duration(Scalar):
 
     def dump(self, value: timedelta) -> Document:
         if self.dialect.is_library:
-            return times.duration_text(value, all_units=self.dialect is Dialect.PYDANTIC)
+            return durations.duration_text(value, all_units=self.dialect is Dialect.PYDANTIC)
         seconds = value.total_seconds()
         if seconds < timedelta.max.total_seconds() and timedelta(seconds=seconds) == value:
             return seconds
         if self.dialect.is_native:
             raise ValueConversionError("a DOUBLE cannot hold the microseconds of so long a timedelta; round it")
-        return {"$duration": times.duration_text(value, all_units=False)}
+        return {"$duration": durations.duration_text(value, all_units=False)}
 
     def parse(self, document: Document) -> timedelta:
         if type(document) in (int, float):
@@ -204,7 +205,7 @@ class Duration(Scalar):
         text = document if isinstance(document, str) else escaped(document, "$duration")
         if text is None:
             raise self.misfit(document)
-        return times.parse_duration(text)
+        return durations.parse_duration(text)
 
 
 class RunId(Scalar):

@@ -1,17 +1,11 @@
-"""Datetimes and durations as strings."""
+"""Datetimes and times as strings."""
 
-import re
 import warnings
 from datetime import UTC, datetime, time, timedelta, timezone
 from zoneinfo import ZoneInfo
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.tags import Tagged
-
-_DURATION = re.compile(
-    r"([-+]?)P(?=.)(?:(\d+)Y)?(?:(\d+)W)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)(?:\.(\d+))?S)?)?", re.ASCII
-)
-_UNIT_SECONDS = (365 * 86400, 7 * 86400, 86400, 3600, 60, 1)
 
 
 def require_aware(value: object) -> datetime:
@@ -101,32 +95,3 @@ def _in_zone(value: datetime, key: str) -> datetime:
         if value.tzinfo is None or local.utcoffset() == value.utcoffset():
             return local
     return value.astimezone(zone)  # The sender has other rules for this zone. The instant counts.
-
-
-def duration_text(value: timedelta, *, all_units: bool) -> str:
-    """ISO 8601. pydantic uses all units, with years of 365 days; msgspec uses only days and seconds."""
-    size = abs(value)
-    years, days = divmod(size.days, 365) if all_units else (0, size.days)
-    hours, minutes = divmod(size.seconds // 60, 60) if all_units else (0, 0)
-    whole = size.seconds - 3600 * hours - 60 * minutes
-    seconds = f"{whole}.{size.microseconds:06d}".rstrip("0") if size.microseconds else whole
-    day_part = _units((years, "Y"), (days, "D"))
-    time_part = _units((hours, "H"), (minutes, "M"), (seconds, "S"))
-    if not size:
-        return "PT0S" if all_units else "P0D"
-    return f"{'-' if value.days < 0 else ''}P{day_part}{'T' if time_part else ''}{time_part}"
-
-
-def _units(*amounts: tuple[int | str, str]) -> str:
-    return "".join(f"{amount}{unit}" for amount, unit in amounts if amount)
-
-
-def parse_duration(text: str) -> timedelta:
-    """Reads an ISO 8601 duration without months. Raises ValueError or OverflowError."""
-    match = _DURATION.fullmatch(text)
-    if match is None:
-        raise ValueError("not a duration")
-    sign, *amounts, fraction = match.groups(default="0")
-    seconds = sum(int(amount) * unit for amount, unit in zip(amounts, _UNIT_SECONDS, strict=True))
-    microseconds = seconds * 1_000_000 + int(fraction[:6].ljust(6, "0"))
-    return timedelta(microseconds=-microseconds if sign == "-" else microseconds)

@@ -11,6 +11,7 @@ from types import NoneType
 from typing import ClassVar, Final
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs import durations
 from konik.statemachine import version
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.messages import (
@@ -318,13 +319,13 @@ class TimedeltaType(ScalarType):
     def dump(self, value: timedelta, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(50)
         if dialect in LIBRARY:
-            return times.duration_text(value, dialect == PYDANTIC)
+            return durations.duration_text(value, dialect == PYDANTIC)
         seconds = value.total_seconds()
         if seconds < timedelta.max.total_seconds() and timedelta(seconds=seconds) == value:
             return seconds
         if dialect in NATIVE:
             raise value_error("a DOUBLE cannot hold the microseconds of so long a timedelta; round it")
-        return {"$duration": times.duration_text(value, False)}
+        return {"$duration": durations.duration_text(value, False)}
 
     def convert(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
         if type(document) in (int, float):
@@ -333,7 +334,7 @@ class TimedeltaType(ScalarType):
         return self.from_text(escaped(document, "$duration") or document, meter)
 
     def parse(self, text: str) -> timedelta:
-        return times.parse_duration(text)
+        return durations.parse_duration(text)
 
 
 SCALAR_TYPES: Final[dict[str, Callable[[WireType], ScalarType]]] = {

@@ -1,4 +1,4 @@
-"""Dates, times and durations as strings.
+"""Dates and times as strings.
 
 The syntax is fixed here, because `fromisoformat` accepts different strings in different versions of Python. Parsers
 raise the host's ValueError or OverflowError.
@@ -22,10 +22,6 @@ _TIME: Final = re.compile(_CLOCK + _OFFSET, re.ASCII)
 _DATETIME: Final = re.compile(f"{_DAY}(?:[T ]{_CLOCK}{_OFFSET}{_KEY})?", re.ASCII)
 _ZONE: Final = re.compile(_OFFSET + _KEY, re.ASCII)
 _ZONE_NAME: Final = re.compile(r"[^\ud800-\udfff]{0,64}")
-_DURATION: Final = re.compile(
-    r"([-+]?)P(?=.)(?:(\d+)Y)?(?:(\d+)W)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)(?:\.(\d+))?S)?)?", re.ASCII
-)
-_UNIT_SECONDS: Final = (365 * 86400, 7 * 86400, 86400, 3600, 60, 1)
 
 
 def _groups(syntax: re.Pattern[str], text: str) -> tuple[str, ...]:
@@ -115,27 +111,3 @@ def restored(value: datetime | time, tag: Tagged) -> datetime | time:
             return value.replace(tzinfo=Zone(key, offset))
         case _:
             return value
-
-
-def parse_duration(text: str) -> timedelta:
-    sign, *amounts, fraction = _groups(_DURATION, text)
-    seconds = sum(int(amount or 0) * unit for amount, unit in zip(amounts, _UNIT_SECONDS, strict=True))
-    microseconds = seconds * 1_000_000 + _microseconds(fraction)
-    return timedelta(microseconds=-microseconds if sign == "-" else microseconds)
-
-
-def duration_text(value: timedelta, all_units: bool) -> str:
-    """Returns ISO 8601. pydantic uses all units, with years of 365 days; msgspec uses only days and seconds."""
-    if not value:
-        return "PT0S" if all_units else "P0D"
-    size = abs(value)
-    years, days = divmod(size.days, 365) if all_units else (0, size.days)
-    hours, minutes = divmod(size.seconds // 60, 60) if all_units else (0, 0)
-    whole = size.seconds - 3600 * hours - 60 * minutes
-    seconds = f"{whole}.{size.microseconds:06d}".rstrip("0") if size.microseconds else whole
-    clock = _units((hours, "H"), (minutes, "M"), (seconds, "S"))
-    return f"{'-' if value.days < 0 else ''}P{_units((years, 'Y'), (days, 'D'))}{'T' if clock else ''}{clock}"
-
-
-def _units(*amounts: tuple[int | str, str]) -> str:
-    return "".join([f"{amount}{unit}" for amount, unit in amounts if amount])

@@ -16,11 +16,11 @@ from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest
 from konik.api.pb.schemas_pb2 import ListSchemasRequest, SchemaList
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.programs import http_routes, json_schema, openapi
+from konik.api.programs.durations import duration_text
 from konik.sdk import Event, task, workflow
 from konik.sdk.client.standalone import register
 from konik.sdk.registration import job_types, standalone
 from konik.statemachine import limits
-from konik.statemachine.programs.codec.times import duration_text
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.unit.sdk.cli.terminal import konik
