@@ -2,7 +2,8 @@
 
 import asyncio
 import itertools
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
 from enum import StrEnum
 
 import grpc.aio
@@ -145,7 +146,8 @@ class StreamingWorker:
         raise ReportRefused(f"the stream to {address} has ended")
 
 
-def reporting_worker(
+@asynccontextmanager
+async def reporting_worker(
     protocol: Protocol,
     wire: RawClient,
     background: Background,
@@ -155,13 +157,12 @@ def reporting_worker(
     task: str = TASK,
     *,
     blocks: bool = False,
-) -> PollingWorker | StreamingWorker:
-    """A worker for either protocol. `do` and `stored` are as for StreamingWorker.
+) -> AsyncIterator[PollingWorker | StreamingWorker]:
+    """Yields a worker for either protocol. Afterwards it stops the worker, cancels `background` and closes `wire`.
 
-    With `blocks`, a PollTask stream polls again only when its report is stored.
+    `do` and `stored` are as for StreamingWorker. With `blocks`, a PollTask stream polls again only when its report is
+    stored.
     """
-    if protocol is Protocol.KONIK:
-        return StreamingWorker(wire, background, do, stored, polls_per_node, task)
 
     async def call(report: ReportTaskRun, address: str) -> None:
         await wire.call(address, "ReportTask", report.SerializeToString())
@@ -171,4 +172,14 @@ def reporting_worker(
         reporting = background.spawn(call(do(task, address), address))
         return reporting if blocks else None
 
-    return PollingWorker(wire, handle, polls_per_node, task)
+    worker: PollingWorker | StreamingWorker
+    if protocol is Protocol.KONIK:
+        worker = StreamingWorker(wire, background, do, stored, polls_per_node, task)
+    else:
+        worker = PollingWorker(wire, handle, polls_per_node, task)
+    try:
+        yield worker
+    finally:
+        await worker.stop()
+        await background.cancel()
+        await wire.close()

@@ -4,8 +4,7 @@ import asyncio
 import itertools
 import secrets
 import time
-from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from statistics import median
 
@@ -13,7 +12,7 @@ from konik.bench.comparison.servers import Servers
 from konik.bench.load import STEPS, Background, RawClient
 from konik.bench.report import percentiles_ms
 from konik.bench.scenarios import latency, throughput
-from konik.bench.workers import Do, Protocol, WhenStored, reporting_worker
+from konik.bench.workers import PollingWorker, Protocol, StreamingWorker, reporting_worker
 from konik.bench.workloads import Workload
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, RequestError
@@ -129,7 +128,10 @@ async def under_load(
     wire, background = RawClient(caller=servers.caller), Background()
     load = throughput.Load(wire, background, servers.addresses, workload)
     windows: list[Window] = []
-    async with _working(servers, protocol, wire, background, load.do, load.stored, polling, workload.task):
+    async with reporting_worker(
+        protocol, wire, background, load.do, load.stored, polling.per_node, workload.task, blocks=polling.blocks
+    ) as worker:
+        await _start(worker, servers)
         for _ in range(in_flight):
             load.start_run()
             await background.until(asyncio.sleep(ramp_up_s / in_flight))
@@ -168,7 +170,10 @@ async def _one_at_a_time(
     """Runs workflows one after the other. `caller` waits for the result of each."""
     wire, background = RawClient(caller=servers.caller), Background()
     load, addresses, prefix = latency.Load(wire, workload), itertools.cycle(servers.addresses), secrets.token_hex(4)
-    async with _working(servers, protocol, wire, background, load.do, load.stored, polling, workload.task):
+    async with reporting_worker(
+        protocol, wire, background, load.do, load.stored, polling.per_node, workload.task, blocks=polling.blocks
+    ) as worker:
+        await _start(worker, servers)
         for number in range(latency.WARM_UP_RUNS + runs):
             if number == latency.WARM_UP_RUNS:
                 load.forget()
@@ -182,24 +187,6 @@ async def _one_at_a_time(
     return load
 
 
-@asynccontextmanager
-async def _working(
-    servers: Servers,
-    protocol: Protocol,
-    wire: RawClient,
-    background: Background,
-    do: Do,
-    stored: WhenStored,
-    polling: Polling,
-    task: str,
-) -> AsyncIterator[None]:
-    """Runs a worker. Afterwards it cancels `background` and closes `wire`."""
-    worker = reporting_worker(protocol, wire, background, do, stored, polling.per_node, task, blocks=polling.blocks)
-    try:
-        async with Client(servers.addresses, **servers.caller) as client:
-            await worker.start(client)
-        yield
-    finally:
-        await worker.stop()
-        await background.cancel()
-        await wire.close()
+async def _start(worker: PollingWorker | StreamingWorker, servers: Servers) -> None:
+    async with Client(servers.addresses, **servers.caller) as client:
+        await worker.start(client)

@@ -108,14 +108,11 @@ async def saturated(cluster: Cluster, protocol: Protocol, in_flight: int, show: 
     await Workload().register(cluster.client)
     wire, background = RawClient(), Background()
     load = StaggeredLoad(wire, background, [member.address for member in (await cluster.status()).members], in_flight)
-    worker = reporting_worker(protocol, wire, background, load.do, load.stored, -(-in_flight // 2), Workload().task)
-    try:
+    async with reporting_worker(
+        protocol, wire, background, load.do, load.stored, -(-in_flight // 2), Workload().task
+    ) as worker:
         await worker.start(cluster.client)
         await load.wait_until(lambda: load.in_flight >= in_flight, lambda: show(f"warming up, {load.in_flight} runs"))
         yield load
         load.stop_starting()
         await load.wait_until(lambda: not load.in_flight, lambda: show(f"finishing {load.in_flight} runs"))
-    finally:
-        await worker.stop()
-        await background.cancel()
-        await wire.close()

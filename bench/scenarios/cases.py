@@ -221,8 +221,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     await cluster.client.put_wf_spec(case.workflow)
     wire, background = RawClient(), Background()
     load = Load(case, wire, [member.address for member in (await cluster.status()).members])
-    worker = reporting_worker(settings.protocol, wire, background, load.do, load.stored, settings.polls)
-    try:
+    async with reporting_worker(settings.protocol, wire, background, load.do, load.stored, settings.polls) as worker:
         await worker.start(cluster.client)
         bar = progress.add_task(settings.case, total=settings.rounds, now="")
         prefix = secrets.token_hex(4)
@@ -241,7 +240,3 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             file_system=cluster.file_system,
             **node_figures(before, await cluster.figures()),
         )
-    finally:
-        await worker.stop()
-        await background.cancel()
-        await wire.close()

@@ -155,8 +155,9 @@ async def complete(
     """Runs `runs` workflows concurrently, and periodically reports how many have completed."""
     wire, background = RawClient(timeout_s=CALL_MAX_S), Background()
     load = Load(wire, background, client.servers.addresses, workload, runs)
-    worker = reporting_worker(Protocol.KONIK, wire, background, load.do, load.stored, 2 * in_flight, workload.task)
-    try:
+    async with reporting_worker(
+        Protocol.KONIK, wire, background, load.do, load.stored, 2 * in_flight, workload.task
+    ) as worker:
         await asyncio.gather(*map(wire.connect, client.servers.addresses))  # Under valgrind, a handshake can time out.
         await worker.start(client)
         for _ in range(in_flight):
@@ -164,7 +165,3 @@ async def complete(
         while load.workflows < runs:
             await background.until(asyncio.sleep(POLL_INTERVAL_S))
             on_progress(load.workflows)
-    finally:
-        await worker.stop()
-        await background.cancel()
-        await wire.close()

@@ -96,8 +96,9 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     await workload.register(cluster.client)
     wire, background = RawClient(), Background()
     load = Load(wire, workload)
-    worker = reporting_worker(settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task)
-    try:
+    async with reporting_worker(
+        settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task
+    ) as worker:
         await worker.start(cluster.client)
         bar = progress.add_task("latency", total=settings.runs, now="")
         addresses, prefix = itertools.cycle(worker.hosts), secrets.token_hex(4)
@@ -108,10 +109,6 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             await background.until(load.run(f"{prefix}-{number}", next(addresses)))
             progress.update(bar, completed=number - WARM_UP_RUNS + 1)
         return await _report(cluster, settings, load, before)
-    finally:
-        await worker.stop()
-        await background.cancel()
-        await wire.close()
 
 
 async def _report(cluster: Cluster, settings: Settings, load: Load, before: Mapping[str, NodeStatus]) -> Report:

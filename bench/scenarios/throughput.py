@@ -123,16 +123,13 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     wire, background = RawClient(), Background()
     addresses = [member.address for member in (await cluster.status()).members]
     load = Load(wire, background, addresses, workload)
-    worker = reporting_worker(settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task)
-    try:
+    async with reporting_worker(
+        settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task
+    ) as worker:
         await worker.start(cluster.client)
         for _ in range(settings.in_flight):
             load.start_run()
         return await _window(cluster, settings, progress, load, background)
-    finally:
-        await worker.stop()
-        await background.cancel()
-        await wire.close()
 
 
 async def _window(
