@@ -11,15 +11,11 @@ import time
 from dataclasses import dataclass
 from typing import Final
 
-from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.bench.audit import audit
 from konik.bench.cluster import Cluster
-from konik.bench.load import RawClient, define
 from konik.bench.scaling.processes import leaders_by_node, settled
 from konik.bench.scaling.saturation import Show
 from konik.bench.scenarios import failover
-from konik.bench.workers import PollingWorker
-from konik.sdk.builder import Workflow
 
 RATE: Final = 20.0
 """Low enough for two cores to serve it with four partitions. A saturated machine would measure its own queues."""
@@ -44,19 +40,14 @@ class Outcome:
 
 async def measure(cluster: Cluster, partitions: int, kills: int, show: Show) -> Outcome:
     """Kills the node with the most leaders `kills` times, and then reads every run back."""
-    await cluster.client.put_external_event_def(PutExternalEventDefRequest(name=failover.EVENT))
-    await define(cluster.client, Workflow(failover.WORKFLOW, failover.step_event_step))
     addresses = {member.node: member.address for member in (await cluster.status()).members}
-    wire = RawClient()
-    load = failover.Load(wire, failover.Settings(kills, RATE, CALLERS, graceful=False), list(addresses.values()))
-    worker = PollingWorker(wire, load.work, STREAMS)
-    try:
-        await worker.start(cluster.client)
+    settings = failover.Settings(kills, RATE, CALLERS, graceful=False, streams=STREAMS)
+    async with failover.prepared(cluster.client, settings, list(addresses.values())) as load:
         pauses: list[float] = []
         for number in range(kills):
             show(f"kill {number + 1} of {kills}")
             await settled(cluster, partitions)
-            await asyncio.gather(*map(wire.connect, addresses.values()))
+            await asyncio.gather(*map(load.connect, addresses.values()))
             pauses.append(await _round(cluster, partitions, addresses, load))
         show("reading every run back")
         await settled(cluster, partitions)
@@ -65,10 +56,6 @@ async def measure(cluster: Cluster, partitions: int, kills: int, show: Show) -> 
         verdict = audit(journal, await failover.read_back(cluster.client, journal))
         failed = len(journal.unknown) + len(journal.refused)
         return Outcome(pauses, journal.acknowledged, len(verdict.lost), len(verdict.duplicated), failed)
-    finally:
-        await worker.stop()
-        await load.cancel()
-        await wire.close()
 
 
 async def _round(cluster: Cluster, partitions: int, addresses: dict[str, str], load: failover.Load) -> float:

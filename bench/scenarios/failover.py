@@ -13,7 +13,7 @@ import secrets
 import signal
 import time
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass
 
 import grpc
@@ -231,15 +231,27 @@ class Load:
         self.journal.reports[attempt] = output
 
 
-async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
-    """Runs the benchmark. Raises ClusterNotWhole if a killed node does not come back."""
-    await cluster.client.put_external_event_def(PutExternalEventDefRequest(name=EVENT))
-    await define(cluster.client, Workflow(WORKFLOW, step_event_step))
-    wire, members = RawClient(), (await cluster.whole()).members
-    load = Load(wire, settings, [member.address for member in members])
+@contextlib.asynccontextmanager
+async def prepared(client: Client, settings: Settings, nodes: Sequence[str]) -> AsyncIterator[Load]:
+    """Registers the workflow, and runs the worker during the block. The block must start the callers."""
+    await client.put_external_event_def(PutExternalEventDefRequest(name=EVENT))
+    await define(client, Workflow(WORKFLOW, step_event_step))
+    wire = RawClient()
+    load = Load(wire, settings, nodes)
     worker = PollingWorker(wire, load.work, settings.streams)
     try:
-        await worker.start(cluster.client)
+        await worker.start(client)
+        yield load
+    finally:
+        await worker.stop()
+        await load.cancel()
+        await wire.close()
+
+
+async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
+    """Runs the benchmark. Raises ClusterNotWhole if a killed node does not come back."""
+    nodes = [member.address for member in (await cluster.whole()).members]
+    async with prepared(cluster.client, settings, nodes) as load:
         before = await cluster.figures()
         load.start()
         bar = progress.add_task("fail-over", total=settings.kills, now="")
@@ -253,10 +265,6 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         progress.update(bar, now="reading everything back")
         held = await read_back(cluster.client, load.journal)
         return await _report(cluster, settings, load.journal, held, gaps, before)
-    finally:
-        await worker.stop()
-        await load.cancel()
-        await wire.close()
 
 
 async def _round(cluster: Cluster, settings: Settings, load: Load) -> float:

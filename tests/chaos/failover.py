@@ -14,12 +14,9 @@ from dataclasses import dataclass
 from random import Random
 from statistics import median
 
-from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.bench.audit import Verdict, audit, gap
-from konik.bench.load import RawClient, define
 from konik.bench.scenarios import failover as steady
-from konik.bench.workers import PollingWorker
-from konik.sdk import Client, Workflow
+from konik.sdk import Client
 from tests.chaos import report
 from tests.chaos.command_line import arguments, run_on_machines
 from tests.chaos.faults import Fault, IsolateLeader, KillLeader, PauseLeader, PowerOffLeader, StopLeader
@@ -89,24 +86,13 @@ async def _measure(machines: Machines, times: int) -> tuple[list[str], bool]:
 async def _lose_leaders(machines: Machines, kind: type[Fault], times: int) -> tuple[list[float], Verdict, list[str]]:
     """Returns the longest gap of each fault, the audit of all commands, and the refused calls."""
     addresses = [node.client for node in machines.cluster.nodes]
-    async with Client(addresses) as client:
-        await client.put_external_event_def(PutExternalEventDefRequest(name=steady.EVENT))
-        await define(client, Workflow(steady.WORKFLOW, steady.step_event_step))
-        wire = RawClient()
-        load = steady.Load(wire, CALLERS, addresses)
-        worker = PollingWorker(wire, load.work, CALLERS.streams)
-        try:
-            await worker.start(client)
-            load.start()
-            gaps = [await _lose_leader(machines, kind, load, number) for number in range(times)]
-            await load.stop()
-            await load.complete(client)
-            verdict = audit(load.journal, await steady.read_back(client, load.journal))
-            return gaps, verdict, load.journal.refused
-        finally:
-            await worker.stop()
-            await load.cancel()
-            await wire.close()
+    async with Client(addresses) as client, steady.prepared(client, CALLERS, addresses) as load:
+        load.start()
+        gaps = [await _lose_leader(machines, kind, load, number) for number in range(times)]
+        await load.stop()
+        await load.complete(client)
+        verdict = audit(load.journal, await steady.read_back(client, load.journal))
+        return gaps, verdict, load.journal.refused
 
 
 async def _lose_leader(machines: Machines, kind: type[Fault], load: steady.Load, number: int) -> float:

@@ -9,16 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.api.pb.queries_pb2 import Count, CountNodeRunRequest, SearchWfRunRequest, WfRunIdList
 from konik.api.pb.splits_pb2 import Split
 from konik.bench.audit import audit
-from konik.bench.load import RawClient, define
 from konik.bench.scenarios import failover
-from konik.bench.workers import PollingWorker
 from konik.cluster.config.address import Address
 from konik.cluster.partitions import layout
-from konik.sdk import Client, Workflow
+from konik.sdk import Client
 from konik.sdk.admin.partitions import follow_split, latest_split, start_split
 from tests.polling import eventually
 from tests.processes.fork_server import run_konik
@@ -44,13 +41,7 @@ def konik_split(address: str, partition: int) -> subprocess.CompletedProcess[str
 async def under_load(cluster: Cluster) -> AsyncIterator[tuple[Client, failover.Load]]:
     """Afterwards, checks that no call has failed, and that each run has completed and is found and counted once."""
     async with Client(cluster.addresses, timeout_s=SECONDS_MAX) as client:
-        await client.put_external_event_def(PutExternalEventDefRequest(name=failover.EVENT))
-        await define(client, Workflow(failover.WORKFLOW, failover.step_event_step))
-        wire = RawClient()
-        load = failover.Load(wire, LOAD, cluster.addresses)
-        worker = PollingWorker(wire, load.work, LOAD.streams)
-        try:
-            await worker.start(client)
+        async with failover.prepared(client, LOAD, cluster.addresses) as load:
             load.start()
             await load.watch(2.0)
             yield client, load
@@ -59,10 +50,6 @@ async def under_load(cluster: Cluster) -> AsyncIterator[tuple[Client, failover.L
             await load.complete(client)
             journal = load.journal
             verdict = audit(journal, await failover.read_back(client, journal))
-        finally:
-            await worker.stop()
-            await load.cancel()
-            await wire.close()
         assert not (journal.unknown or journal.refused or verdict.lost or verdict.duplicated)
         assert sorted(await found_by_search(client)) == sorted(journal.runs)
         counted = await client.call("CountNodeRun", CountNodeRunRequest(), Count)
