@@ -13,14 +13,13 @@ import secrets
 import signal
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 
 import grpc
 import grpc.aio
 from rich.progress import Progress
 
-from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutExternalEventRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId
@@ -263,8 +262,23 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         await load.stop()
         await load.complete(cluster.client)
         progress.update(bar, now="reading everything back")
-        held = await read_back(cluster.client, load.journal)
-        return await _report(cluster, settings, load.journal, held, gaps, before)
+        verdict = audit(load.journal, await read_back(cluster.client, load.journal))
+        return Report(
+            "failover",
+            vars(settings) | {"task_timeout_s": TASK_TIMEOUT_S, "task_retries": TASK_RETRIES},
+            gaps_s=gaps,
+            lost=len(verdict.lost),
+            duplicated=len(verdict.duplicated),
+            unknown=len(load.journal.unknown),
+            acknowledged=load.journal.acknowledged,
+            lost_commands=verdict.lost,
+            duplicates=verdict.duplicated,
+            unknown_commands=load.journal.unknown,
+            refused_commands=load.journal.refused,
+            superseded=verdict.superseded,
+            file_system=cluster.file_system,
+            **node_figures(before, await cluster.figures()),
+        )
 
 
 async def _round(cluster: Cluster, settings: Settings, load: Load) -> float:
@@ -318,30 +332,3 @@ async def _held(client: Client, run: str, status: "LHStatus | None") -> Held:
     events = await client.call("ListExternalEvents", ListExternalEventsRequest(wf_run_id=id), ExternalEventList)
     nodes = await client.call("ListNodeRuns", ListNodeRunsRequest(wf_run_id=id), NodeRunList)
     return Held(status, list(tasks.results), list(events.results), list(nodes.results))
-
-
-async def _report(
-    cluster: Cluster,
-    settings: Settings,
-    journal: Observations,
-    held: Mapping[str, Held],
-    gaps: list[float],
-    before: Mapping[str, NodeStatus],
-) -> Report:
-    verdict = audit(journal, held)
-    return Report(
-        "failover",
-        vars(settings) | {"task_timeout_s": TASK_TIMEOUT_S, "task_retries": TASK_RETRIES},
-        gaps_s=gaps,
-        lost=len(verdict.lost),
-        duplicated=len(verdict.duplicated),
-        unknown=len(journal.unknown),
-        acknowledged=journal.acknowledged,
-        lost_commands=verdict.lost,
-        duplicates=verdict.duplicated,
-        unknown_commands=journal.unknown,
-        refused_commands=journal.refused,
-        superseded=verdict.superseded,
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
-    )

@@ -9,12 +9,10 @@ import itertools
 import secrets
 import time
 from collections import Counter
-from collections.abc import Mapping
 from dataclasses import dataclass
 
 from rich.progress import Progress
 
-from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.bench.cluster import Cluster
@@ -108,17 +106,13 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
                 before = await cluster.figures()
             await background.until(load.run(f"{prefix}-{number}", next(addresses)))
             progress.update(bar, completed=number - WARM_UP_RUNS + 1)
-        return await _report(cluster, settings, load, before)
-
-
-async def _report(cluster: Cluster, settings: Settings, load: Load, before: Mapping[str, NodeStatus]) -> Report:
-    names = {member.address: member.node for member in (await cluster.status()).members}
-    return Report(
-        "latency",
-        vars(settings) | settings.workload.settings,
-        next_task_ms=percentiles_ms(load.next_task_s),
-        next_tasks_by_node={names.get(address, address): count for address, count in load.delivered_by.items()},
-        acknowledged=settings.runs * STEPS,
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
-    )
+        names = {member.address: member.node for member in (await cluster.status()).members}
+        return Report(
+            "latency",
+            vars(settings) | settings.workload.settings,
+            next_task_ms=percentiles_ms(load.next_task_s),
+            next_tasks_by_node={names.get(address, address): count for address, count in load.delivered_by.items()},
+            acknowledged=settings.runs * STEPS,
+            file_system=cluster.file_system,
+            **node_figures(before, await cluster.figures()),
+        )
