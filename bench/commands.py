@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, TypeVar
 
@@ -188,12 +189,7 @@ def scaling(
     """
     counts = sorted(set(partitions or (1, 2, 4, 8)))
     settings = scaling_bench.Settings(counts, protocol, in_flight, seconds, share, runs, kills)
-
-    async def measured(console: Console) -> Results:
-        with progress(console) as bars:
-            return await scaling_bench.measure(data_dir, _GlobalOptions.tls, settings, bars)
-
-    if _report(measured, json).has_lost_commands:
+    if _run_own(partial(scaling_bench.measure, data_dir, _GlobalOptions.tls, settings), json).has_lost_commands:
         raise typer.Exit(1)
 
 
@@ -332,12 +328,7 @@ def deploy(
     It starts its own cluster for each number of runs.
     """
     settings = deploy_bench.Settings(runs or [100, 100_000], nodes, deploys)
-
-    async def measured(console: Console) -> Report:
-        with progress(console) as bars:
-            return await deploy_bench.measure(data_dir, _GlobalOptions.tls, settings, bars)
-
-    _report(measured, json)
+    _run_own(partial(deploy_bench.measure, data_dir, _GlobalOptions.tls, settings), json)
 
 
 @app.command()
@@ -362,12 +353,7 @@ def migration(
     if backup is not None and not backup.parent.is_dir():  # Otherwise it would fail after the preparation.
         raise typer.BadParameter(f"the directory of {backup} does not exist", param_hint="--backup")
     settings = migration_bench.Settings(runs, nodes, rate, seconds)
-
-    async def measured(console: Console) -> Report:
-        with progress(console) as bars:
-            return await migration_bench.measure(data_dir, _GlobalOptions.tls, backup, settings, bars)
-
-    _report(measured, json)
+    _run_own(partial(migration_bench.measure, data_dir, _GlobalOptions.tls, backup, settings), json)
 
 
 @app.command()
@@ -400,12 +386,7 @@ def instructions(
     It starts its own node under valgrind, which must be installed and makes the node about forty times slower.
     """
     settings = instructions_bench.Settings(runs, Workload(workflow, lines))
-
-    async def measured(console: Console) -> Report:
-        with progress(console) as bars:
-            return await instructions_bench.measure(data_dir, _GlobalOptions.tls, settings, bars)
-
-    _report(measured, json)
+    _run_own(partial(instructions_bench.measure, data_dir, _GlobalOptions.tls, settings), json)
 
 
 @app.command()
@@ -441,6 +422,16 @@ def _run(
     """Measures a running cluster, or one that is started for the benchmark."""
     source = attached(servers) if servers else started(nodes, data_dir, _GlobalOptions.tls)
     return _report(lambda console: _measured(measure, source, console), json)
+
+
+def _run_own(measure: Callable[[Progress], Awaitable[Shown]], json: Path | None) -> Shown:
+    """Runs a benchmark that starts its own clusters."""
+
+    async def measured(console: Console) -> Shown:
+        with progress(console) as bars:
+            return await measure(bars)
+
+    return _report(measured, json)
 
 
 async def _measured(
