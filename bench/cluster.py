@@ -11,7 +11,7 @@ import tempfile
 from collections.abc import AsyncIterator, Awaitable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import uvloop
 
@@ -193,6 +193,18 @@ async def _restore(backup: Path, nodes: int, port: int, directory: Path) -> None
         _, errors = await process.communicate()
         if process.returncode:
             raise ClusterNotWhole(errors.decode().strip())
+
+
+@asynccontextmanager
+async def child_process(*command: str | Path, **options: Any) -> AsyncIterator[asyncio.subprocess.Process]:
+    """Runs a program during the block, and kills it afterwards unless it has exited."""
+    process = await asyncio.create_subprocess_exec(*command, **options)
+    try:
+        yield process
+    finally:
+        if process.returncode is None:
+            process.kill()
+        await process.wait()
 
 
 def own_packages_only() -> dict[str, str]:

@@ -17,7 +17,7 @@ import psutil
 from rich.progress import Progress
 
 from konik.bench import machine
-from konik.bench.cluster import own_packages_only, started
+from konik.bench.cluster import child_process, own_packages_only, started
 from konik.bench.comparison import job_lives, partition_instructions, sampling, sizes, worker_cpu
 from konik.bench.comparison.partition_instructions import FEW, MANY
 from konik.bench.comparison.sampling import Sample, Window
@@ -281,27 +281,22 @@ async def _general_path(settings: Settings, subject: Subject) -> dict[str, float
     with instructions.counting() as counts:
         command = *counts.command, "--quiet", _python(subject, settings), program
         environment = own_packages_only() | {"PYTHONHASHSEED": "0"}
-        process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=environment)
-        lines = list[str]()
+        async with child_process(*command, stdin=PIPE, stdout=PIPE, env=environment) as process:
+            lines = list[str]()
 
-        async def advance(reply: bytes = b"\n") -> None:
-            assert process.stdin is not None and process.stdout is not None
-            process.stdin.write(reply)
-            lines.append((await process.stdout.readline()).decode().strip())
-            if not lines[-1] and await process.wait():
-                raise KonikError(f"{program} has failed with the {subject}")
+            async def advance(reply: bytes = b"\n") -> None:
+                assert process.stdin is not None and process.stdout is not None
+                process.stdin.write(reply)
+                lines.append((await process.stdout.readline()).decode().strip())
+                if not lines[-1] and await process.wait():
+                    raise KonikError(f"{program} has failed with the {subject}")
 
-        try:
             await advance(reply=b"")
             await counts.start([process.pid])
             while case := lines[-1]:
                 millions = await counts.millions([process.pid], advance())
                 found[case] = millions / int(lines[-1])
                 await advance()
-        finally:
-            if process.returncode is None:
-                process.kill()
-                await process.wait()
     return found
 
 

@@ -9,15 +9,14 @@ import itertools
 import secrets
 import sys
 import time
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 import grpc.aio
 from rich.progress import Progress
 
-from konik.bench.cluster import Cluster
+from konik.bench.cluster import Cluster, child_process
 from konik.bench.load import Background, RawClient, define, run_request
 from konik.bench.report import Report, node_figures, percentiles_ms
 from konik.sdk.builder import ThreadBuilder, Workflow
@@ -85,20 +84,6 @@ class Callers:
         self._answered.append(time.monotonic() - started)
 
 
-@asynccontextmanager
-async def crowd(workers: int, nodes: list[str]) -> AsyncIterator[asyncio.subprocess.Process]:
-    """Starts the workers' process. The workers may not have connected yet when it yields."""
-    process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-m", "konik.bench.flood", "idle", str(workers), *nodes), stdout=asyncio.subprocess.PIPE
-    )
-    try:
-        yield process
-    finally:
-        if process.returncode is None:
-            process.kill()
-        await process.wait()
-
-
 async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
     """Runs the benchmark. Raises WorkersExited."""
     await define(cluster.client, Workflow(WORKFLOW, ends_at_once))
@@ -111,7 +96,8 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     try:
         answers["alone"] = await callers.watch(settings.seconds)
         progress.update(bar, completed=1, now="workers connect")
-        async with crowd(settings.workers, nodes) as workers:
+        command = sys.executable, "-m", "konik.bench.flood", "idle", str(settings.workers), *nodes
+        async with child_process(*command, stdout=asyncio.subprocess.PIPE) as workers:
             assert workers.stdout is not None
             ready = asyncio.create_task(workers.stdout.readline())
             answers["while workers come"] = await callers.watch(settings.seconds)

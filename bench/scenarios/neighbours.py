@@ -19,7 +19,7 @@ from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.ids_pb2 import TenantId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.security_pb2 import PutQuotaRequest, PutTenantRequest, Quota, Tenant
-from konik.bench.cluster import Cluster
+from konik.bench.cluster import Cluster, child_process
 from konik.bench.flood import Kind
 from konik.bench.load import RawClient, define, identity
 from konik.bench.programs import burn
@@ -59,22 +59,17 @@ class Settings:
 @asynccontextmanager
 async def flooded(kind: Kind, callers: int, nodes: list[str]) -> AsyncIterator[asyncio.Task[None]]:
     """Floods these nodes for the duration of the block. Yields a task that finishes when the onset is over."""
-    process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-m", "konik.bench.flood", kind, str(callers), TENANT, WORKFLOW, *nodes),
-        stdout=asyncio.subprocess.PIPE,
-    )
-    assert process.stdout is not None
-    onset = asyncio.create_task(_onset(process.stdout))
-    try:
-        yield onset
-        await onset
-        if process.returncode is not None:
-            raise KonikError(f"the flood of {kind} has ended too soon, with exit code {process.returncode}")
-    finally:
-        onset.cancel()
-        if process.returncode is None:
-            process.kill()
-        await process.wait()
+    command = sys.executable, "-m", "konik.bench.flood", kind, str(callers), TENANT, WORKFLOW, *nodes
+    async with child_process(*command, stdout=asyncio.subprocess.PIPE) as process:
+        assert process.stdout is not None
+        onset = asyncio.create_task(_onset(process.stdout))
+        try:
+            yield onset
+            await onset
+            if process.returncode is not None:
+                raise KonikError(f"the flood of {kind} has ended too soon, with exit code {process.returncode}")
+        finally:
+            onset.cancel()
 
 
 async def _onset(output: asyncio.StreamReader) -> None:

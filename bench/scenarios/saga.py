@@ -16,7 +16,7 @@ from datetime import timedelta
 from rich.progress import Progress, TaskID
 
 from konik.bench import machine
-from konik.bench.cluster import Cluster, own_packages_only
+from konik.bench.cluster import Cluster, child_process, own_packages_only
 from konik.bench.load import identity
 from konik.bench.report import Report, node_figures, percentiles_ms
 from konik.bench.workloads import Line, Order, order
@@ -123,8 +123,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         cluster.client, progress, progress.add_task("saga", total=WARM_UP_RUNS + settings.runs, now="")
     )
     command = (sys.executable, "-m", __name__, *cluster.client.servers.addresses)
-    worker = await asyncio.create_subprocess_exec(*command, env=own_packages_only())
-    try:
+    async with child_process(*command, env=own_packages_only()) as worker:
         await customers.buy(WARM_UP_RUNS, settings.in_flight)
         before = await cluster.figures()
 
@@ -135,10 +134,6 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         started = spent_s()
         await customers.buy(settings.runs, settings.in_flight)
         passed_s, servers_s, worker_s, client_s = (now - then for now, then in zip(spent_s(), started, strict=True))
-    finally:
-        if worker.returncode is None:
-            worker.kill()
-        await worker.wait()
     tasks = customers.tasks
     return Report(
         "saga",
