@@ -1,9 +1,9 @@
 """Converts results to gRPC responses: a status, a message, and a retry delay if retrying can help."""
 
 import asyncio
-from collections.abc import Awaitable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from time import perf_counter
-from typing import Any, Final, NoReturn
+from typing import Any, Final, NoReturn, TypeVar
 
 import grpc
 import structlog
@@ -34,8 +34,23 @@ FIELDS_BYTES_MAX: Final = 3_400
 OMISSION: Final = " [...] "
 
 RpcContext = grpc.aio.ServicerContext[Any, Any]
+R = TypeVar("R")
 
 log = structlog.get_logger()
+
+
+def handler(
+    method: str, run: Callable[[R, RpcContext], Awaitable[Result]]
+) -> Callable[[R, RpcContext], Awaitable[bytes]]:
+    """Returns a gRPC handler that observes `run`, and ends the call with its refusal or returns its result's body."""
+
+    async def serve(request: R, context: RpcContext) -> bytes:
+        result = await observed(method, run(request, context))
+        if result.code is not Code.OK:
+            await abort(context, result)
+        return result.body
+
+    return serve
 
 
 async def observed(method: str, work: Awaitable[Result]) -> Result:

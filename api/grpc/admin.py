@@ -20,7 +20,7 @@ from konik.api.pb.continuous_backup_pb2 import (
     ResumeClusterRequest,
 )
 from konik.api.pb.recovery_pb2 import RecoverPartitionRequest
-from konik.api.responses import RpcContext, abort, observed, write
+from konik.api.responses import RpcContext, handler, observed, write
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
 from konik.statemachine.entry import Result, ok, refused
@@ -56,7 +56,7 @@ ASKED: Final = "an operator has asked"
 
 
 AnswerBytes = Callable[[bytes, RpcContext], Awaitable[bytes]]
-Describe = Callable[[RpcContext], Awaitable[Result]]
+Describe = Callable[[bytes, RpcContext], Awaitable[Result]]
 Request = TypeVar("Request", bound=Message)
 
 STALL_SECONDS_MAX = 60.0
@@ -71,8 +71,8 @@ class AdminService:
     def __init__(self, administration: Administration, serving: Router, listener: Listener) -> None:
         self._administration, self._serving, self._listener = administration, serving, listener
         self.methods: Mapping[str, AnswerBytes] = {
-            STATUS_PATH: partial(self._read, "Status", self._describe),
-            HEALTH_PATH: partial(self._read, "Health", self._check),
+            STATUS_PATH: handler("Status", self._describe),
+            HEALTH_PATH: handler("Health", self._check),
             TRANSFER_PATH: self._operator_method(cluster_pb2.TransferLeadershipRequest, administration.transfer),
             ADD_MEMBER_PATH: self._operator_method(cluster_pb2.AddMemberRequest, administration.add_member),
             REMOVE_MEMBER_PATH: self._operator_method(cluster_pb2.RemoveMemberRequest, administration.remove_member),
@@ -87,6 +87,12 @@ class AdminService:
             SPLIT_PATH: self._operator_method(splits_pb2.SplitPartitionRequest, administration.split),
             GET_SPLIT_PATH: self._operator_method(splits_pb2.GetSplitRequest, administration.get_split),
         }
+        self.streams = {
+            BACKUP_PATH: handler("Backup", self._send_backup),
+            READ_SEGMENT_PATH: handler("ReadSegment", self._send_segment),
+            AUDIT_PATH: handler("Audit", self._send_audit),
+        }
+        """The methods that answer with a stream, by path."""
         self.follows = {
             STATUS_PATH: partial(self._follow, "Status", self._describe, STATUS_SECONDS),
             HEALTH_PATH: partial(self._follow, "Health", self._check, HEALTH_SECONDS),
@@ -95,26 +101,16 @@ class AdminService:
         self._segment_readers: set[str] = set()
         """The operators who have read segments. They call every few seconds, so only the first call is logged."""
 
-    async def backup(self, request: bytes, context: RpcContext) -> None:
-        """Streams a backup to the caller."""
-        result = await observed("Backup", self._send_backup(request, context))
-        if result.code is not Code.OK:
-            await abort(context, result)
-
     async def _send_backup(self, request: bytes, context: RpcContext) -> Result:
+        """Streams a backup to the caller."""
         operator = await require_operator(context, self._listener, self._serving)
         log.info(ASKED, principal=operator, method="Backup")
         return await _send_backup(
             self._administration.backup(admission.read(cluster_pb2.BackupRequest, request)), context
         )
 
-    async def read_segment(self, request: bytes, context: RpcContext) -> None:
-        """Streams a segment of a continuous backup to the caller."""
-        result = await observed("ReadSegment", self._send_segment(request, context))
-        if result.code is not Code.OK:
-            await abort(context, result)
-
     async def _send_segment(self, request: bytes, context: RpcContext) -> Result:
+        """Streams a segment of a continuous backup to the caller."""
         operator = await require_operator(context, self._listener, self._serving)
         if operator not in self._segment_readers:
             self._segment_readers.add(operator)
@@ -122,13 +118,8 @@ class AdminService:
         wanted = admission.read(ReadSegmentRequest, request)
         return await _send_backup(self._administration.read_segment(wanted), context)
 
-    async def audit(self, request: bytes, context: RpcContext) -> None:
-        """Streams audit records to the caller."""
-        result = await observed("Audit", self._send_audit(request, context))
-        if result.code is not Code.OK:
-            await abort(context, result)
-
     async def _send_audit(self, request: bytes, context: RpcContext) -> Result:
+        """Streams audit records to the caller."""
         await require_operator(context, self._listener, self._serving)
         wanted = admission.read(cluster_pb2.AuditRequest, request)
         async with aclosing(self._administration.audit(wanted)) as parts:
@@ -136,31 +127,24 @@ class AdminService:
                 await write(context, part)
         return ok()
 
-    async def _read(self, name: str, describe: Describe, request: bytes, context: RpcContext) -> bytes:
-        """Any authenticated caller may read the status and the health."""
-        del request
-        result = await observed(name, describe(context))
-        if result.code is not Code.OK:
-            await abort(context, result)
-        return result.body
-
     async def _follow(
         self, name: str, describe: Describe, seconds: float, request: bytes, context: RpcContext
     ) -> AsyncGenerator[Result]:
         """Yields the answer periodically until the node stops."""
-        del request
         while not self._serving.draining:
-            result = await observed(name, describe(context))
+            result = await observed(name, describe(request, context))
             yield result
             if result.code is not Code.OK:
                 return
             await asyncio.sleep(seconds)
 
-    async def _check(self, context: RpcContext) -> Result:
+    async def _check(self, _: bytes, context: RpcContext) -> Result:
+        """Any authenticated caller may read the health."""
         await self._listener.identify(context)
         return ok((await self._administration.health.check()).SerializeToString())
 
-    async def _describe(self, context: RpcContext) -> Result:
+    async def _describe(self, _: bytes, context: RpcContext) -> Result:
+        """Any authenticated caller may read the status."""
         await self._listener.identify(context)
         status = await self._administration.status()
         for member in status.members:
@@ -184,13 +168,7 @@ class AdminService:
                 log.info(ASKED, principal=operator, method=name, request=MessageToDict(request))
             return await action(request)
 
-        async def call(raw: bytes, context: RpcContext) -> bytes:
-            result = await observed(name, authorised(raw, context))
-            if result.code is not Code.OK:
-                await abort(context, result)
-            return result.body
-
-        return call
+        return handler(name, authorised)
 
 
 def _is_poll(request: Message) -> bool:

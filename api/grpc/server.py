@@ -5,6 +5,7 @@ Responses pass through as bytes. Only RegisterTaskWorker's is parsed, to rewrite
 
 import asyncio
 from collections.abc import Callable, Sequence
+from functools import partial
 
 import grpc
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
@@ -13,7 +14,7 @@ from konik.api.auth.callers import Listener
 from konik.api.auth.token_gate import TokenInterceptor
 from konik.api.grpc import poll_stream, read_stream, start_batches, unary, wait_batches, work_stream
 from konik.api.grpc.acceptor import eager_server
-from konik.api.grpc.admin import AUDIT_PATH, BACKUP_PATH, READ_SEGMENT_PATH, AdminService
+from konik.api.grpc.admin import AdminService
 from konik.api.grpc.announcements import Trailers
 from konik.api.grpc.methods import RPCS, WIRE_SERVICE, Rpc
 from konik.api.grpc.poll_stream import PollHandler
@@ -21,7 +22,7 @@ from konik.api.grpc.pulses import PulseHandler
 from konik.api.grpc.reflection import enable_reflection, wire_path
 from konik.api.grpc.unary import Registration, Report, Unary
 from konik.api.grpc.work_stream import WorkHandler
-from konik.api.responses import RpcContext
+from konik.api.responses import RpcContext, handler
 from konik.api.runtime import CONNECTIONS_MAX
 from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
@@ -90,17 +91,20 @@ def handlers(serving: Router, admin: AdminService, listener: Listener) -> Handle
     found[f"/{WIRE_SERVICE}/{poll_stream.METHOD}"] = grpc.stream_stream_rpc_method_handler(
         PollHandler(serving, listener).serve
     )
-    found[work_stream.PATH] = grpc.stream_stream_rpc_method_handler(WorkHandler(serving, listener).serve)
-    found[read_stream.PATH] = grpc.unary_stream_rpc_method_handler(read_stream.ReadHandler(serving, listener).serve)
+    found[work_stream.PATH] = grpc.stream_stream_rpc_method_handler(
+        handler(work_stream.METHOD, WorkHandler(serving, listener).serve)
+    )
     found[start_batches.RPC.path] = grpc.unary_unary_rpc_method_handler(
         start_batches.StartBatches(serving, listener).serve
     )
-    found[wait_batches.PATH] = grpc.unary_stream_rpc_method_handler(wait_batches.WaitBatches(serving, listener).serve)
     for path, method in admin.methods.items():
         found[path] = grpc.unary_unary_rpc_method_handler(method)
-    found[BACKUP_PATH] = grpc.unary_stream_rpc_method_handler(admin.backup)
-    found[READ_SEGMENT_PATH] = grpc.unary_stream_rpc_method_handler(admin.read_segment)
-    found[AUDIT_PATH] = grpc.unary_stream_rpc_method_handler(admin.audit)
+    streams = {
+        read_stream.PATH: handler(read_stream.METHOD, partial(read_stream.send, serving, listener)),
+        wait_batches.PATH: handler(wait_batches.METHOD, partial(wait_batches.send, serving, listener)),
+    }
+    for path, stream in (streams | admin.streams).items():
+        found[path] = grpc.unary_stream_rpc_method_handler(stream)
     return found
 
 

@@ -22,7 +22,7 @@ from konik.api.pb.enums_pb2 import TASK_PENDING
 from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun
 from konik.api.pb.worker_pb2 import DESCRIPTOR, HeldAttempt, HeldAttempts, WorkRequest, WorkResponse
-from konik.api.responses import RpcContext, abort, observed
+from konik.api.responses import RpcContext
 from konik.api.telemetry.metrics import CALLS
 from konik.cluster.callers.workers import SharedWorker, shared_worker
 from konik.cluster.gateway import mailboxes
@@ -67,13 +67,8 @@ class WorkHandler:
         self._streams: _Streams = {}
         self._lag = _LagWatch(serving)
 
-    async def serve(self, requests: AsyncIterator[bytes], context: RpcContext) -> None:
+    async def serve(self, requests: AsyncIterator[bytes], context: RpcContext) -> Result:
         """Serves one stream until it ends."""
-        result = await observed(METHOD, self._admitted(requests, context))
-        if result.code is not Code.OK:
-            await abort(context, result)
-
-    async def _admitted(self, requests: AsyncIterator[bytes], context: RpcContext) -> Result:
         by = await caller(context, self._listener)
         for method in (POLL, REPORT):
             refusal = await admit(self._serving, method, by)
