@@ -23,7 +23,7 @@ from konik.cluster.config import Config
 from konik.cluster.config.address import Address
 from konik.cluster.config.resources import Memory, TenantShares
 from konik.cluster.consensus.driver import Driver, core_from_disk
-from konik.cluster.consensus.network import COMPRESSED_SNAPSHOTS_SINCE, PROTOCOL_VERSION, Hello, Peer
+from konik.cluster.consensus.network import COMPRESSED_SNAPSHOTS_SINCE, PROTOCOL_VERSION, Hello, Network, Peer
 from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.maintenance.member_view import SILENT_SECONDS_MAX
@@ -204,22 +204,30 @@ class Replica:
             self._fatal,
             accepts_compression=self._accepts_compression,
         )
+
+        def driver_over(network: Network) -> Driver:
+            return Driver(
+                core,
+                self.journal,
+                network,
+                self.copies,
+                clock=self._clock,
+                scheduler=self._scheduler,
+                chance=random.random,
+                on_committed=services.applier.feed,
+                on_read=services.on_read,
+                on_change=services.on_change,
+                on_installed=self._on_snapshot_installed,
+                on_peer_message=services.on_peer_message,
+                fatal=self._fatal,
+            )
+
         self.syncobj = SyncObjAdapter(
-            core,
+            driver_over,
             self.journal,
             self.transport,
-            self.copies,
-            clock=self._clock,
-            scheduler=self._scheduler,
-            chance=random.random,
             applied=lambda: services.applier.applied,
-            on_committed=services.applier.feed,
-            on_read=services.on_read,
-            on_change=services.on_change,
-            on_installed=self._on_snapshot_installed,
-            on_peer_message=services.on_peer_message,
             on_connection=self._on_connection,
-            fatal=self._fatal,
             settings=settings,
         )
         return self.syncobj.driver

@@ -5,20 +5,16 @@ and the call for a leadership transfer. None of its protocol code or threads run
 status is copied from the core.
 """
 
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf
 from pysyncobj.node import Node
 
-from konik.cluster.clock import Clock, Scheduler
-from konik.cluster.consensus.disk import Snapshots
 from konik.cluster.consensus.driver import Driver
-from konik.cluster.consensus.network import Frame, PeerFrame
+from konik.cluster.consensus.network import Frame, Network
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.peers.transport import TcpTransport
-from konik.cluster.raft.core import Core
-from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import Settings
 from konik.cluster.raft.roles import Role
 from konik.cluster.syncobj import PRIVATE, check_library, disable_methods, disable_pickle, private
@@ -34,25 +30,15 @@ class SyncObjAdapter(SyncObj):  # type: ignore[misc]  # pysyncobj has no types
 
     def __init__(
         self,
-        core: Core,
+        make_driver: Callable[[Network], Driver],
         journal: LmdbJournal,
         transport: TcpTransport,
-        snapshots: Snapshots,
         *,
-        clock: Clock,
-        scheduler: Scheduler,
-        chance: Callable[[], float],
-        on_committed: Callable[[Sequence[Entry]], None],
-        on_read: Callable[[Hashable, int | None], None],
-        on_change: Callable[[], None],
-        on_installed: Callable[[int, int], None],
-        on_peer_message: Callable[[str, PeerFrame], None],
         on_connection: Callable[[str, bool], None],
-        fatal: Callable[[BaseException], None],
         applied: Callable[[], int] | None = None,
         settings: Settings = DEFAULT_SETTINGS,
     ) -> None:
-        """Takes the parameters of `Driver`, and three more.
+        """`make_driver(network)` creates the driver over `journal`, and this adapter is its network.
 
         `on_connection(peer, up)` is called when a connection is established or lost. `applied` returns the index that
         the state has reached, by default the last one that the core has delivered. `settings` are displayed as
@@ -60,22 +46,8 @@ class SyncObjAdapter(SyncObj):  # type: ignore[misc]  # pysyncobj has no types
 
         Raises RuntimeError if an unsupported release of pysyncobj is installed.
         """
-        self.driver = driver = Driver(
-            core,
-            journal,
-            self,
-            snapshots,
-            clock=clock,
-            scheduler=scheduler,
-            chance=chance,
-            on_committed=on_committed,
-            on_read=on_read,
-            on_change=on_change,
-            on_installed=on_installed,
-            on_peer_message=on_peer_message,
-            fatal=fatal,
-        )
-        self.core = core
+        self.driver = driver = make_driver(self)
+        self.core = core = driver.core
         self.start, self.stop = driver.start, driver.stop
         self.propose, self.read, self.transfer, self.cut = driver.propose, driver.read, driver.transfer, driver.cut
         self._applied = applied or (lambda: core.applied)

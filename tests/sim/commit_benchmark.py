@@ -19,8 +19,8 @@ import uvloop
 
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config.address import Address
-from konik.cluster.consensus.driver import core_from_disk
-from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello
+from konik.cluster.consensus.driver import Driver, core_from_disk
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, Network
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import LmdbJournal, bootstrap
 from konik.cluster.peers.transport import TcpTransport
@@ -68,22 +68,25 @@ class CountingReplica:
         core = core_from_disk(
             name, FOUNDER, self.journal.founders, Settings(), self.journal, (0, 0), clock.monotonic(), random.random()
         )
-        self.replica = SyncObjAdapter(
-            core,
-            self.journal,
-            self.transport,
-            None,  # type: ignore[arg-type]  # This benchmark needs no snapshots.
-            clock=clock,
-            scheduler=LoopScheduler(loop, clock),
-            chance=random.random,
-            on_committed=self.apply,
-            on_read=lambda token, index: None,
-            on_change=lambda: None,
-            on_installed=lambda index, term: None,
-            on_peer_message=lambda peer, frame: None,
-            on_connection=lambda peer, up: None,
-            fatal=die,
-        )
+
+        def make_driver(network: Network) -> Driver:
+            return Driver(
+                core,
+                self.journal,
+                network,
+                None,  # type: ignore[arg-type]  # This benchmark needs no snapshots.
+                clock=clock,
+                scheduler=LoopScheduler(loop, clock),
+                chance=random.random,
+                on_committed=self.apply,
+                on_read=lambda token, index: None,
+                on_change=lambda: None,
+                on_installed=lambda index, term: None,
+                on_peer_message=lambda peer, frame: None,
+                fatal=die,
+            )
+
+        self.replica = SyncObjAdapter(make_driver, self.journal, self.transport, on_connection=lambda peer, up: None)
         self.loop = loop
         self.queue: list[tuple[bytes, asyncio.Future[int]]] = []
         self.calls: dict[int, list[asyncio.Future[int]]] = {}

@@ -22,8 +22,8 @@ from pysyncobj.journal import MemoryJournal
 from konik.cluster import syncobj as frames
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.config.address import Address
-from konik.cluster.consensus.driver import core_from_disk
-from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello
+from konik.cluster.consensus.driver import Driver, core_from_disk
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, Network
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import LmdbJournal, bootstrap
 from konik.cluster.peers.transport import TcpTransport
@@ -68,21 +68,29 @@ class Member:
         self.heard: list[Any] = []
         self.connections: list[tuple[str, bool]] = []
         self.moved = asyncio.Event()
+
+        def make_driver(network: Network) -> Driver:
+            return Driver(
+                core,
+                self.journal,
+                network,
+                NoCopies(),  # type: ignore[arg-type]
+                clock=clock,
+                scheduler=LoopScheduler(loop, clock),
+                chance=lambda: {"a": 0.1, "b": 0.5, "c": 0.9}[name],
+                on_committed=self.apply,
+                on_read=lambda token, index: self.move(),
+                on_change=self.move,
+                on_installed=lambda index, term: None,
+                on_peer_message=lambda peer, frame: self.heard.append((peer, frame)) or self.move(),
+                fatal=self.errors.put,
+            )
+
         self.replica = SyncObjAdapter(
-            core,
+            make_driver,
             self.journal,
             self.transport,
-            NoCopies(),  # type: ignore[arg-type]
-            clock=clock,
-            scheduler=LoopScheduler(loop, clock),
-            chance=lambda: {"a": 0.1, "b": 0.5, "c": 0.9}[name],
-            on_committed=self.apply,
-            on_read=lambda token, index: self.move(),
-            on_change=self.move,
-            on_installed=lambda index, term: None,
-            on_peer_message=lambda peer, frame: self.heard.append((peer, frame)) or self.move(),
             on_connection=lambda peer, up: self.connections.append((peer, up)),
-            fatal=self.errors.put,
             settings=QUICK,
         )
 
