@@ -171,6 +171,34 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
 """The tables that are the same in every partition, by their key byte. Each refers only to those before it."""
 
 
+def _by_name(table: bytes) -> Callable[[str, str], bytes]:
+    """Returns the key function of a table whose keys consist of a tenant and a name, or start with them."""
+
+    def key(tenant: str, name: str) -> bytes:
+        return table + keys.text(tenant) + keys.text(name)
+
+    return key
+
+
+task_def_key = keys.cached(1024)(_by_name(keys.TASK_DEF))
+external_event_def_key = keys.cached(1024)(_by_name(keys.EXTERNAL_EVENT_DEF))
+workflow_event_def_key = _by_name(keys.WORKFLOW_EVENT_DEF)
+user_task_def_prefix = _by_name(keys.USER_TASK_DEF)
+"""All versions of one UserTaskDef, the latest first."""
+struct_def_prefix = _by_name(keys.STRUCT_DEF)
+"""All versions of one StructDef, the latest first."""
+wf_spec_prefix = _by_name(keys.WF_SPEC)
+"""All versions of one WfSpec, the latest first."""
+task_worker_group_key = _by_name(keys.TASK_WORKER_GROUP)
+task_workers_prefix = _by_name(keys.TASK_WORKER)
+"""All workers that have registered for one TaskDef."""
+plain_task_key = _by_name(keys.PLAIN_TASK)
+served_versions_key = keys.cached(1024)(_by_name(keys.SERVED_VERSIONS))
+switch_rule_key = keys.cached(1024)(_by_name(keys.SWITCH_RULE))
+limit_def_key = keys.cached(1024)(_by_name(keys.LIMIT_DEF))
+limit_keys_prefix = _by_name(keys.LIMIT_KEY)
+
+
 def tenant_key(tenant: str) -> bytes:
     return keys.TENANT + keys.text(tenant)
 
@@ -188,43 +216,14 @@ def subscriptions_key(tenant: str) -> bytes:
     return keys.SUBSCRIPTIONS + keys.text(tenant)
 
 
-@keys.cached(1024)
-def task_def_key(tenant: str, name: str) -> bytes:
-    return keys.TASK_DEF + keys.text(tenant) + keys.text(name)
-
-
-@keys.cached(1024)
-def external_event_def_key(tenant: str, name: str) -> bytes:
-    return keys.EXTERNAL_EVENT_DEF + keys.text(tenant) + keys.text(name)
-
-
-def workflow_event_def_key(tenant: str, name: str) -> bytes:
-    return keys.WORKFLOW_EVENT_DEF + keys.text(tenant) + keys.text(name)
-
-
-def user_task_def_prefix(tenant: str, name: str) -> bytes:
-    """All versions of one UserTaskDef, the latest first."""
-    return keys.USER_TASK_DEF + keys.text(tenant) + keys.text(name)
-
-
 def user_task_def_key(tenant: str, user_task_def_id: UserTaskDefId) -> bytes:
     """The version must not be negative."""
     return user_task_def_prefix(tenant, user_task_def_id.name) + keys.descending(user_task_def_id.version)
 
 
-def struct_def_prefix(tenant: str, name: str) -> bytes:
-    """All versions of one StructDef, the latest first."""
-    return keys.STRUCT_DEF + keys.text(tenant) + keys.text(name)
-
-
 def struct_def_key(tenant: str, struct_def_id: StructDefId) -> bytes:
     """The version must not be negative."""
     return struct_def_prefix(tenant, struct_def_id.name) + keys.descending(struct_def_id.version)
-
-
-def wf_spec_prefix(tenant: str, name: str) -> bytes:
-    """All versions of one WfSpec, the latest first."""
-    return keys.WF_SPEC + keys.text(tenant) + keys.text(name)
 
 
 def wf_spec_key(tenant: str, wf_spec_id: WfSpecId) -> bytes:
@@ -247,30 +246,12 @@ def live_wf_spec_key(deleted: bytes) -> bytes:
     return keys.WF_SPEC + deleted.removeprefix(keys.DELETED_WF_SPEC)
 
 
-def task_worker_group_key(tenant: str, task_def: str) -> bytes:
-    return keys.TASK_WORKER_GROUP + keys.text(tenant) + keys.text(task_def)
-
-
-def task_workers_prefix(tenant: str, task_def: str) -> bytes:
-    """All workers that have registered for one TaskDef."""
-    return keys.TASK_WORKER + keys.text(tenant) + keys.text(task_def)
-
-
 def task_worker_key(tenant: str, task_def: str, worker_id: str) -> bytes:
     return task_workers_prefix(tenant, task_def) + keys.text(worker_id)
 
 
 def migration_plan_key(tenant: str, id: WorkflowMigrationPlanId) -> bytes:
     return keys.MIGRATION_PLAN + keys.text(tenant) + keys.text(id.name)
-
-
-def plain_task_key(tenant: str, task: str) -> bytes:
-    return keys.PLAIN_TASK + keys.text(tenant) + keys.text(task)
-
-
-@keys.cached(1024)
-def served_versions_key(tenant: str, task: str) -> bytes:
-    return keys.SERVED_VERSIONS + keys.text(tenant) + keys.text(task)
 
 
 @keys.cached(64)
@@ -282,11 +263,6 @@ def switch_plan_key(tenant: str, name: str, *versions: WfSpecId) -> bytes:
     """`versions` are the new one and the old one. With fewer, this is a prefix."""
     numbers = (keys.number(each.major_version) + keys.number(each.revision) for each in versions)
     return keys.SWITCH_PLAN + keys.text(tenant) + keys.text(name) + b"".join(numbers)
-
-
-@keys.cached(1024)
-def switch_rule_key(tenant: str, name: str) -> bytes:
-    return keys.SWITCH_RULE + keys.text(tenant) + keys.text(name)
 
 
 def scheduled_wf_run_key(tenant: str, id: ScheduledWfRunId) -> bytes:
@@ -416,15 +392,6 @@ def correlation_waiters_prefix(tenant: str, event_def: str, key: str) -> bytes:
 @keys.cached(1024)
 def _correlation(table: bytes, tenant: str, event_def: str, key: str) -> bytes:
     return table + keys.text(tenant) + keys.text(event_def) + keys.text(key)
-
-
-@keys.cached(1024)
-def limit_def_key(tenant: str, name: str) -> bytes:
-    return keys.LIMIT_DEF + keys.text(tenant) + keys.text(name)
-
-
-def limit_keys_prefix(tenant: str, name: str) -> bytes:
-    return keys.LIMIT_KEY + keys.text(tenant) + keys.text(name)
 
 
 def limit_key(tenant: str, id: LimitId) -> bytes:
