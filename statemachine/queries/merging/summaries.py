@@ -1,7 +1,9 @@
 """Merges the answers that summarise many objects, such as counts, task queues, limits and incidents."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import islice
+
+from google.protobuf.message import Message
 
 from konik.api.pb.bulk_migration_pb2 import MigrationPreview, MigrationReport, PreviewMigrationRequest
 from konik.api.pb.changes_pb2 import SubscriptionList
@@ -27,14 +29,19 @@ from konik.statemachine.storage.encoding import milliseconds
 COUNT = Merge(lambda shares: Count(value=sum(Count.FromString(share.response).value for share in shares.each)))
 
 
+def _add_page(reader: ShareReader, rows: Iterable[tuple[bytes, Message]], bookmark: bytes | None, limit: int) -> None:
+    """Adds the rows by their sort keys. `limit` is the most rows of the merged page."""
+    reader.share.limit = limit
+    for key, row in rows:
+        reader.add(key, row.SerializeToString())
+    if bookmark is not None:
+        reader.share.bookmark = bookmark
+
+
 def _collect_steps(reader: ShareReader, request: CountStepsRequest) -> None:
     """Adds one row for each WfRun, so that the merged page can end at any of them."""
     counted, bookmark = steps.count_each(reader, request)
-    reader.share.limit = PAGE_RESULTS_MAX
-    for key, counts in counted:
-        reader.add(key, StepCountList(results=counts).SerializeToString())
-    if bookmark is not None:
-        reader.share.bookmark = bookmark
+    _add_page(reader, ((key, StepCountList(results=counts)) for key, counts in counted), bookmark, PAGE_RESULTS_MAX)
 
 
 def _combine_steps(shares: Shares) -> StepCountList:
@@ -48,12 +55,8 @@ STEPS = Merge(_combine_steps, _collect_steps)
 def _collect_visits(reader: ShareReader, request: GetStepTimesRequest) -> None:
     """Adds one row for each sampled WfRun, by rank. Each partition then counts in proportion to its runs."""
     share, (totals, by_rank, bound) = reader.share, step_times.sample(reader, request)
-    share.response, share.limit = totals.SerializeToString(), RUNS_TIMED_MAX
-    share.clock_ms = reader.now_ms + reader.lag_ms
-    for rank, visits in by_rank.items():
-        reader.add(rank, visits.SerializeToString())
-    if bound is not None:
-        share.bookmark = bound
+    share.response, share.clock_ms = totals.SerializeToString(), reader.now_ms + reader.lag_ms
+    _add_page(reader, by_rank.items(), bound, RUNS_TIMED_MAX)
 
 
 def _combine_visits(shares: Shares) -> StepTimes:
@@ -71,11 +74,7 @@ def _collect_verdicts(reader: ShareReader, request: PreviewMigrationRequest) -> 
         reader.share.response = migration_previews.preview_migration(reader, request).SerializeToString()
         return
     judged, bookmark = migration_previews.judge_each(reader, request)
-    reader.share.limit = PAGE_RESULTS_MAX
-    for key, line in judged:
-        reader.add(key, line.SerializeToString())
-    if bookmark is not None:
-        reader.share.bookmark = bookmark
+    _add_page(reader, judged, bookmark, PAGE_RESULTS_MAX)
 
 
 def _combine_verdicts(shares: Shares) -> MigrationPreview:
@@ -90,11 +89,7 @@ MIGRATION = Merge(_combine_verdicts, _collect_verdicts)
 
 def _collect_task_times(reader: ShareReader, request: TaskDefId) -> None:
     sample, bookmark = overview.sample_task_times(reader, request)
-    reader.share.limit = TASK_RUNS_TIMED_MAX
-    for key, time in sample:
-        reader.add(key, time.SerializeToString())
-    if bookmark is not None:
-        reader.share.bookmark = bookmark
+    _add_page(reader, sample, bookmark, TASK_RUNS_TIMED_MAX)
 
 
 def _combine_task_times(shares: Shares) -> TaskTimes:
