@@ -34,6 +34,7 @@ from konik.cluster.raft.invariant import BrokenInvariant
 from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Member, Membership, is_membership, unpack
 from konik.cluster.raft.messages import Entry
+from konik.cluster.recovery.replay import whole_sum
 from konik.cluster.store.errors import StoreError, UnsupportedLibrary
 from konik.cluster.store.image import DATA_FILE, MAP_BYTES, MEMBERS, Checkpoint, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
@@ -77,13 +78,9 @@ def replay(state: Path, tail: Iterable[Entry], finish: Callable[[Store, Machine]
                 for output in machine.apply(entry.index, entries.unpack(entry.data)):
                     accepted += [effect for effect in output.effects if isinstance(effect, Accepted)]
         finish(store, machine)
-        fold = store.begin_checksum()
-        for _ in fold:
-            pass
-        assert fold.sum is not None
         return Replayed(
             store.live.pairs,
-            fold.sum,
+            whole_sum(store.begin_checksum()),
             accepted,
             routing.own_number(store),
             routing.current(store),
@@ -260,8 +257,7 @@ def _read_state(state: Path, identity: Identity, new: Config) -> tuple[Checkpoin
     """Verifies every record, and returns the state's checkpoint, its time, and `may_have_table`."""
     if not (state / DATA_FILE).is_file():
         raise StoreError(f"{state} holds no state: this node has never run, or its state was lost")
-    image = Image(state, MAP_BYTES)
-    try:
+    with closing(Image(state, MAP_BYTES)) as image:
         found = image.checkpoint()
         if found is None:
             raise StoreError(f"{state} holds no checkpoint")
@@ -276,8 +272,6 @@ def _read_state(state: Path, identity: Identity, new: Config) -> tuple[Checkpoin
             raise StoreError(f"{state} has a wrong checksum")
         version.check(version.active(store), THIS.known, "the state")
         return found, meta.now_ms(store), routing.current(store) is not routing.SINGLE or plans.in_progress(store)
-    finally:
-        image.close()
 
 
 @contextmanager

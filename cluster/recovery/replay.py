@@ -126,12 +126,12 @@ class _State:
         self._machine.replaced()
 
     def checksum(self) -> int:
-        return _sum(self._store.begin_checksum())
+        return whole_sum(self._store.begin_checksum())
 
     def write(self) -> None:
         """Takes a checkpoint. The map costs only address space, so it gets enough for a copy of every page."""
         store, changes = self._store, self._store.live
-        checkpoint = replace(store.checkpoint, index=self.index, term=self._term, hash=_sum(store.freeze()))
+        checkpoint = replace(store.checkpoint, index=self.index, term=self._term, hash=whole_sum(store.freeze()))
         store.image.reserve(
             store.image.usage().used_bytes + 2 * changes.bytes + (len(changes) + 64) * store.image.page_bytes
         )
@@ -139,7 +139,8 @@ class _State:
         store.settle(checkpoint)
 
 
-def _sum(fold: Fold) -> int:
+def whole_sum(fold: Fold) -> int:
+    """Runs the fold to its end without a pause, and returns the state checksum."""
     for _ in fold:
         pass
     assert fold.sum is not None

@@ -233,8 +233,5 @@ def _placed(old: Routing, config: Config) -> Routing:
 
 
 def _checkpoint_in(state: Path) -> Checkpoint | None:
-    image = Image(state, MAP_BYTES)
-    try:
+    with closing(Image(state, MAP_BYTES)) as image:
         return image.checkpoint()
-    finally:
-        image.close()
