@@ -28,11 +28,12 @@ from konik.api.pb.workflow_event_pb2 import WorkflowEvent
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_BYTES_MAX, PAGE_ENTRIES_MIN, PAGE_RESULTS_DEFAULT
+from konik.statemachine.queries.outcomes import require_run
 from konik.statemachine.queries.shared.lookups import get, require_natural
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import created, everything, fill, is_empty
 from konik.statemachine.registry import query
-from konik.statemachine.rejection import failed_precondition, invalid, not_found, not_yet
+from konik.statemachine.rejection import failed_precondition, invalid, not_yet
 from konik.statemachine.runs.events import drops
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
@@ -41,7 +42,6 @@ from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
     EXTERNAL_EVENT_DEFS,
     EXTERNAL_EVENTS,
-    WF_RUNS,
     WORKFLOW_EVENTS,
     correlated_event_key,
     external_event_def_key,
@@ -181,9 +181,7 @@ def _thrown(reader: Reader, run: bytes) -> Iterator[str]:
 def await_workflow_events(reader: Reader, request: AwaitWorkflowEventsRequest) -> WorkflowEventBatch:
     """Returns the events after the cursor. If there are none and the WfRun has not finished, the caller waits."""
     run, name = keys.wf_run(reader.tenant, request.wf_run_id), request.event_def_id.name
-    wf_run = reader.load(WF_RUNS, run + keys.PART_WF_RUN)
-    if wf_run is None or not wf_run.thread_runs:
-        raise not_found(f"Couldn't find WfRun {keys.wf_run_text(request.wf_run_id)}")
+    wf_run = require_run(reader, request.wf_run_id)
     prefix = run + keys.PART_WORKFLOW_EVENT + keys.text(name)
     if reader.txn.get(workflow_event_def_key(reader.tenant, name)) is None and is_empty(reader, prefix):
         raise invalid(f"there is no workflow event {name!r}; deploy a workflow that throws it")
