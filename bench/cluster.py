@@ -19,6 +19,7 @@ from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.api.pb.security_pb2 import Principal
 from konik.bench import machine
 from konik.bench.load import identity
+from konik.bench.report import node_figures
 from konik.sdk.admin.administrators import administrator
 from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.client.async_client import Client
@@ -70,6 +71,10 @@ class Cluster:
         if len(found.reachable) < len(found.members):
             raise ClusterNotWhole("a node cannot be reached; see `konik status`")
         return {answer.node: answer for answer in found.reachable}
+
+    async def report_fields(self, before: Mapping[str, NodeStatus]) -> dict[str, Any]:
+        """Returns what a `Report` says about the cluster. `before` has the `figures` from the start of the load."""
+        return {"file_system": self.file_system, **node_figures(before, await self.figures())}
 
 
 async def whole(client: Client, timeout_s: float) -> ClusterStatus:

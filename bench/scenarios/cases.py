@@ -29,7 +29,7 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.bench.cluster import Cluster
 from konik.bench.load import TASK, Background, RawClient, define, run_request, success
-from konik.bench.report import Report, node_figures, percentiles_ms
+from konik.bench.report import Report, percentiles_ms
 from konik.bench.workers import Protocol, reporting_worker
 from konik.sdk.builder import ThreadBuilder, WfRunVariable, Workflow
 
@@ -237,6 +237,5 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             round_ms=percentiles_ms(load.taken_s),
             tasks_per_s=case.attempts * settings.rounds / sum(load.taken_s),
             acknowledged=case.attempts * settings.rounds,
-            file_system=cluster.file_system,
-            **node_figures(before, await cluster.figures()),
+            **await cluster.report_fields(before),
         )

@@ -18,7 +18,7 @@ from konik.api.pb.enums_pb2 import COMPLETED
 from konik.bench import machine
 from konik.bench.cluster import Cluster
 from konik.bench.load import STEPS
-from konik.bench.report import Report, node_figures
+from konik.bench.report import Report
 from konik.bench.workloads import Order, order
 from konik.sdk import workflow
 from konik.sdk.client.async_client import Client
@@ -64,8 +64,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         vars(settings),
         server_cpu_ms_per_task_by_subscription={name: median(each) for name, each in found.items()},
         subscription_cpu_ratio=median(subscribed / baseline for subscribed, baseline in pairs),
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
+        **await cluster.report_fields(before),
     )
 
 

@@ -18,7 +18,7 @@ from rich.progress import Progress
 
 from konik.bench.cluster import Cluster, child_process
 from konik.bench.load import Background, RawClient, define, run_request
-from konik.bench.report import Report, node_figures, percentiles_ms
+from konik.bench.report import Report, percentiles_ms
 from konik.sdk.builder import ThreadBuilder, Workflow
 from konik.sdk.errors import KonikError
 
@@ -116,8 +116,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             vars(settings),
             answers_ms=answers,
             refused_commands=callers.refused,
-            file_system=cluster.file_system,
-            **node_figures(before, await cluster.figures()),
+            **await cluster.report_fields(before),
         )
     finally:
         await wire.close()

@@ -36,7 +36,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.bench.audit import Attempt, Held, Observations, audit, gap
 from konik.bench.cluster import Cluster
 from konik.bench.load import TASK, Background, RawClient, define, run_of, run_request, success
-from konik.bench.report import Report, node_figures
+from konik.bench.report import Report
 from konik.bench.workers import PollingWorker
 from konik.sdk.builder import ThreadBuilder, Workflow
 from konik.sdk.client.async_client import Client
@@ -276,8 +276,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             unknown_commands=load.journal.unknown,
             refused_commands=load.journal.refused,
             superseded=verdict.superseded,
-            file_system=cluster.file_system,
-            **node_figures(before, await cluster.figures()),
+            **await cluster.report_fields(before),
         )
 
 

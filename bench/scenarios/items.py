@@ -9,7 +9,7 @@ from rich.progress import Progress
 from konik.bench import programs
 from konik.bench.cluster import Cluster
 from konik.bench.machine import cpu_s
-from konik.bench.report import Report, node_figures
+from konik.bench.report import Report
 from konik.sdk.errors import KonikError
 from konik.sdk.worker.worker import Worker
 
@@ -47,8 +47,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         "items",
         vars(settings),
         server_cpu_ms_by_items=cpu_ms,
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
+        **await cluster.report_fields(before),
     )
 
 

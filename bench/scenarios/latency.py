@@ -21,7 +21,7 @@ from konik.bench.load import (
     Background,
     RawClient,
 )
-from konik.bench.report import Report, node_figures, percentiles_ms
+from konik.bench.report import Report, percentiles_ms
 from konik.bench.workers import Protocol, reporting_worker
 from konik.bench.workloads import Workload, execute, step_of
 from konik.sdk import Run
@@ -113,6 +113,5 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             next_task_ms=percentiles_ms(load.next_task_s),
             next_tasks_by_node={names.get(address, address): count for address, count in load.delivered_by.items()},
             acknowledged=settings.runs * STEPS,
-            file_system=cluster.file_system,
-            **node_figures(before, await cluster.figures()),
+            **await cluster.report_fields(before),
         )

@@ -18,7 +18,7 @@ from rich.progress import Progress
 from konik.bench import machine
 from konik.bench.cluster import Cluster
 from konik.bench.load import STEPS
-from konik.bench.report import Report, node_figures
+from konik.bench.report import Report
 from konik.bench.workloads import Order, order
 from konik.sdk import WorkflowFunction, workflow
 from konik.sdk.client.async_client import Client
@@ -136,8 +136,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         vars(settings),
         server_cpu_ms_per_task_by_limit={name: median(each) for name, each in found.items()},
         rate_reached_percent=100 * reached,
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
+        **await cluster.report_fields(before),
     )
 
 

@@ -20,7 +20,7 @@ from konik.bench import programs
 from konik.bench.cluster import Cluster, started
 from konik.bench.load import RawClient, define, identity
 from konik.bench.machine import MemorySamples, cpu_s, memory_bytes
-from konik.bench.report import Report, node_figures
+from konik.bench.report import Report
 from konik.bench.scenarios.departure import WORKFLOW, Callers, ends_at_once
 from konik.sdk.admin.backup import take_backup
 from konik.sdk.builder import Workflow
@@ -130,8 +130,7 @@ async def _migrate(cluster: Cluster, settings: Settings, progress: Progress) -> 
         measured_s=measured_s,
         memory_max_mib={node: held / 2**20 for node, held in memory.most().items()},
         memory_growth_percent={node: 100 * share for node, share in memory.growth().items()},
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
+        **await cluster.report_fields(before),
     )
 
 

@@ -23,7 +23,7 @@ from konik.bench.cluster import Cluster, child_process
 from konik.bench.flood import Kind
 from konik.bench.load import RawClient, define, identity
 from konik.bench.programs import burn
-from konik.bench.report import Report, node_figures
+from konik.bench.report import Report
 from konik.bench.scenarios.departure import WORKFLOW, Callers, ends_at_once
 from konik.sdk.builder import Workflow
 from konik.sdk.client.async_client import Client
@@ -121,8 +121,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             vars(settings),
             answers_ms={name: _medians(rounds) for name, rounds in found.items()},
             refused_commands=callers.refused,
-            file_system=cluster.file_system,
-            **node_figures(before, await cluster.figures()),
+            **await cluster.report_fields(before),
         )
     finally:
         await wire.close()

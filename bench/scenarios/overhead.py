@@ -13,7 +13,7 @@ from rich.progress import Progress
 
 from konik.bench.cluster import Cluster
 from konik.bench.load import STEPS, WORKFLOW, define, ten_steps
-from konik.bench.report import Report, node_figures
+from konik.bench.report import Report
 from konik.bench.users import PROGRAMS
 from konik.sdk.builder import Workflow
 from konik.sdk.errors import KonikError
@@ -51,8 +51,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         vars(settings) | {"steps_per_workflow": STEPS},
         client_cpu_ms_per_task={program: median(seconds) / tasks * 1000 for program, seconds in taken.items()},
         acknowledged=tasks * settings.rounds * len(PROGRAMS),
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
+        **await cluster.report_fields(before),
     )
 
 

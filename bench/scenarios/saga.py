@@ -18,7 +18,7 @@ from rich.progress import Progress, TaskID
 from konik.bench import machine
 from konik.bench.cluster import Cluster, child_process, own_packages_only
 from konik.bench.load import identity
-from konik.bench.report import Report, node_figures, percentiles_ms
+from konik.bench.report import Report, percentiles_ms
 from konik.bench.workloads import Line, Order, order
 from konik.sdk import workflow
 from konik.sdk.client.async_client import Client
@@ -145,8 +145,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         round_ms=percentiles_ms(customers.run_s),
         acknowledged=tasks,
         measured_s=passed_s,
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
+        **await cluster.report_fields(before),
     )
 
 

@@ -37,7 +37,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.bench.cluster import Cluster
 from konik.bench.load import RawClient, define
 from konik.bench.machine import MemorySamples, memory_bytes
-from konik.bench.report import Report, node_figures, percentiles_ms
+from konik.bench.report import Report, percentiles_ms
 from konik.bench.scenarios import departure
 from konik.bench.scenarios.throughput import moment
 from konik.sdk.builder import ThreadBuilder, Workflow
@@ -252,7 +252,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         answers["RunWf beside searches"], pages = await asyncio.gather(
             callers.watch(settings.seconds), _search(wire, nodes, searches, settings)
         )
-        figures = node_figures(before, await cluster.figures())
+        figures = await cluster.report_fields(before)
         if not sampling.cancel():  # Stop sampling before a node is killed.
             sampling.result()  # Sampling failed, so the samples are incomplete.
         return Report(
@@ -271,7 +271,6 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             memory_growth_percent={node: 100 * share for node, share in memory.growth().items()},
             restart_s=await _restart(cluster) if settings.restart else None,
             refused_commands=callers.refused,
-            file_system=cluster.file_system,
             **figures,
         )
     finally:

@@ -16,7 +16,7 @@ from rich.progress import Progress
 
 from konik.bench import machine
 from konik.bench.cluster import Cluster
-from konik.bench.report import Report, node_figures, percentiles_ms
+from konik.bench.report import Report, percentiles_ms
 from konik.sdk import workflow
 from konik.sdk.client.async_client import Client
 from konik.sdk.language.streams import Stream
@@ -103,8 +103,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
             how: {name: median(each) for name, each in cost.items()} for how, cost in costs.items()
         },
         answers_ms={name: percentiles_ms(each) for name, each in delays.items()},
-        file_system=cluster.file_system,
-        **node_figures(before, await cluster.figures()),
+        **await cluster.report_fields(before),
     )
 
 
