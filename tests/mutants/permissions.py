@@ -57,8 +57,8 @@ MUTANTS = (
     Mutant(
         "VIEW admits no poll",
         "konik.statemachine.execution.calls",
-        "        if registered.kind is Kind.QUERY:\n            alternatives",
-        "        if registered.kind is not Kind.COMMAND:\n            alternatives",
+        "        if registered.kind is MethodKind.QUERY:\n            alternatives",
+        "        if registered.kind is not MethodKind.COMMAND:\n            alternatives",
         "security/test_people.py::test_a_viewer_is_admitted_to_each_query_that_reads_and_to_no_command_or_stream",
     ),
     Mutant(
@@ -84,7 +84,7 @@ MUTANTS = (
     ),
     Mutant(
         "an excluded name is refused in any letter case",
-        "konik.statemachine.indexing.index_keys",
+        "konik.api.programs.steps.forms",
         "name.strip().lower()",
         "name.strip()",
         OPTION_TESTS + "test_the_starter_is_excluded_and_the_answer_has_its_user_caller_and_time",
