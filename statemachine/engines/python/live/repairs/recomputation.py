@@ -20,19 +20,6 @@ from konik.statemachine.storage.tables import TASK_RUNS, task_run_part
 from konik.statemachine.values.value import without_unset
 
 
-class _WatchedHost(RunHost):
-    is_volatile = False
-    """A program has read the clock or drawn a random value."""
-
-    def now_ms(self) -> int:
-        self.is_volatile = True
-        return super().now_ms()
-
-    def seed(self, draw: int) -> bytes:
-        self.is_volatile = True
-        return super().seed(draw)
-
-
 class Recomputation:
     def __init__(self, run: Run, plan: Plan, thread_spec: str, step: str, changed: Iterable[str]) -> None:
         self._run, self._module, flow = run, plan.programs.module, plan.programs.dataflow_of(thread_spec)
@@ -87,7 +74,7 @@ class Recomputation:
 
     def _matches(self, thread: int, call: NodeRun) -> bool | None:
         """Compares the arguments that depend on the variables with the call's. None if only volatile ones differ."""
-        run, host = self._run, _WatchedHost(self._run)
+        run, host = self._run, RunHost(self._run)
         earlier = run.context.load(TASK_RUNS, run.prefix + task_run_part(call.task.task_run_id.task_guid))
         assert earlier is not None, "a call has no TaskRun"
         trial, dependent, volatile = ProbingSession(self._module, host), set(self.names), set[str]()
