@@ -4,10 +4,6 @@ A thread has a list of halt reasons. The first reason makes it HALTING. It becom
 children have stopped, which takes time if a task is running. It is RUNNING again when every reason is resolved.
 """
 
-from collections.abc import Callable
-
-from google.protobuf.message import Message
-
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, HALTING, RUNNING
 from konik.api.pb.wf_run_pb2 import INTERRUPT, ManualHalt, ParentHalted, ThreadHaltReason, ThreadRun
 from konik.statemachine.metrics import counters
@@ -84,7 +80,8 @@ def try_resume(run: Run, thread: ThreadRun) -> bool:
     """Drops the resolved halt reasons, and resumes the thread if none is left. Returns whether anything changed."""
     resolved = [reason for reason in thread.halt_reasons if is_resolved(run, thread, reason)]
     for reason in resolved:
-        _ON_RESOLVED.get(reason.WhichOneof("reason") or "", _nothing)(run, thread)
+        if reason.HasField("handling_failure"):
+            _on_failure_handled(run, thread)
         thread.halt_reasons.remove(reason)
     if thread.halt_reasons:
         return bool(resolved)
@@ -98,19 +95,21 @@ def try_resume(run: Run, thread: ThreadRun) -> bool:
 
 
 def is_resolved(run: Run, thread: ThreadRun, reason: ThreadHaltReason) -> bool:
-    kind = reason.WhichOneof("reason")
-    if kind is None:
-        raise AssertionError(f"thread {thread.number} is halted without a reason")
-    return _IS_RESOLVED[kind](run, thread, getattr(reason, kind))
-
-
-def _never(run: Run, thread: ThreadRun, detail: Message) -> bool:
-    del run, thread, detail
+    match reason.WhichOneof("reason"):
+        case "parent_halted":
+            return _parent_allows_resume(run, thread)
+        case "interrupted":
+            return run.thread(reason.interrupted.interrupt_thread_id).status == COMPLETED
+        case "handling_failure":
+            return run.thread(reason.handling_failure.handler_thread_id).status in TERMINAL
+        case None:
+            raise AssertionError(f"thread {thread.number} is halted without a reason")
+    # `pending_interrupt` and `pending_failure` become `interrupted` and `handling_failure` when the handler starts.
+    # ResumeWfRun removes `manual_halt`, and `halted_by_parent` is permanent.
     return False
 
 
-def _parent_allows_resume(run: Run, thread: ThreadRun, detail: Message) -> bool:
-    del detail
+def _parent_allows_resume(run: Run, thread: ThreadRun) -> bool:
     parent = run.parent(thread)
     if parent is None:
         raise AssertionError("the entrypoint has no parent that could be halted")
@@ -133,33 +132,6 @@ def _handlers(thread: ThreadRun) -> set[int]:
     return numbers
 
 
-def _failure_handler_ended(run: Run, thread: ThreadRun, detail: Message) -> bool:
-    del thread
-    number: int = detail.handler_thread_id  # type: ignore[attr-defined]  # the table below pairs it with its message
-    return run.thread(number).status in TERMINAL
-
-
-def _interrupt_handler_completed(run: Run, thread: ThreadRun, detail: Message) -> bool:
-    del thread
-    number: int = detail.interrupt_thread_id  # type: ignore[attr-defined]  # the table below pairs it with its message
-    return run.thread(number).status == COMPLETED
-
-
-_IS_RESOLVED: dict[str, Callable[[Run, ThreadRun, Message], bool]] = {
-    "parent_halted": _parent_allows_resume,
-    "interrupted": _interrupt_handler_completed,
-    "pending_interrupt": _never,  # becomes `interrupted` when the handler starts
-    "pending_failure": _never,  # becomes `handling_failure` when the handler starts
-    "handling_failure": _failure_handler_ended,
-    "manual_halt": _never,  # removed by ResumeWfRun
-    "halted_by_parent": _never,
-}
-
-
-def _nothing(run: Run, thread: ThreadRun) -> None:
-    del run, thread
-
-
 def _on_failure_handled(run: Run, thread: ThreadRun) -> None:
     """Marks the failure as handled, and also the failed children that caused it, so that EXIT ignores them."""
     node_run = run.node_run(thread)
@@ -167,9 +139,6 @@ def _on_failure_handled(run: Run, thread: ThreadRun) -> None:
     run.save_node_run(node_run)
     waited_for = (run.thread(entry.thread_run_number) for entry in node_run.wait_for_threads.threads)
     thread.handled_failed_children.extend(child.number for child in waited_for if child.status in FAILED)
-
-
-_ON_RESOLVED: dict[str, Callable[[Run, ThreadRun], None]] = {"handling_failure": _on_failure_handled}
 
 
 def stop(run: Run, thread: ThreadRun) -> None:
