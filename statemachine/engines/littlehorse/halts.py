@@ -118,18 +118,14 @@ def _parent_allows_resume(run: Run, thread: ThreadRun) -> bool:
     if parent.status in (RUNNING, COMPLETED):
         return True
     kinds = {reason.WhichOneof("reason") for reason in parent.halt_reasons}
-    return kinds <= _HANDLER_REASONS and thread.number in _handlers(parent)
+    return kinds <= _HANDLER_REASONS and thread.number in map(handler_of, parent.halt_reasons)
 
 
-def _handlers(thread: ThreadRun) -> set[int]:
-    """Returns the numbers of the handler threads that `thread` waits for."""
-    numbers = set()
-    for reason in thread.halt_reasons:
-        if reason.HasField("handling_failure"):
-            numbers.add(reason.handling_failure.handler_thread_id)
-        elif reason.HasField("interrupted"):
-            numbers.add(reason.interrupted.interrupt_thread_id)
-    return numbers
+def handler_of(reason: ThreadHaltReason) -> int | None:
+    """Returns the number of the handler thread that the reason waits for, if it has one."""
+    if reason.HasField("handling_failure"):
+        return reason.handling_failure.handler_thread_id
+    return reason.interrupted.interrupt_thread_id if reason.HasField("interrupted") else None
 
 
 def _on_failure_handled(run: Run, thread: ThreadRun) -> None:

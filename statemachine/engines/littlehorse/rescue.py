@@ -4,7 +4,7 @@ from konik.api.pb.enums_pb2 import ERROR, RUNNING
 from konik.api.pb.wf_run_pb2 import ThreadHaltReason, ThreadRun
 from konik.api.programs.steps.traits import traits_of
 from konik.statemachine import version
-from konik.statemachine.engines.littlehorse import advance
+from konik.statemachine.engines.littlehorse import advance, halts
 from konik.statemachine.plan.compiled import LITTLEHORSE
 from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.runs import run_actions, wf_runs
@@ -94,14 +94,7 @@ def _drop_stale_halt_reasons(run: Run, thread: ThreadRun) -> None:
 
 
 def _names_an_ended_handler(run: Run, reason: ThreadHaltReason) -> bool:
-    match reason.WhichOneof("reason"):
-        case "handling_failure":
-            number = reason.handling_failure.handler_thread_id
-        case "interrupted":
-            number = reason.interrupted.interrupt_thread_id
-        case _:
-            return False
-    return run.thread(number).status in TERMINAL
+    return (number := halts.handler_of(reason)) is not None and run.thread(number).status in TERMINAL
 
 
 def _revive_parent_thread(run: Run, thread: ThreadRun) -> None:
