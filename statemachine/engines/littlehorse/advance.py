@@ -241,7 +241,7 @@ def _complete(at: At) -> bool:
     at.run.save_node_run(at.node_run)
     node_type.ended(at)
     if at.plan.kind == Kind.EXIT:
-        threads.complete(at.run, at.thread)
+        threads.end(at.run, at.thread, COMPLETED)
         return True
     output = node_type.output(at)
     if at.plan.keeps_output and output is not None:

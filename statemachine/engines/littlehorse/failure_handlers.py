@@ -89,7 +89,8 @@ def fail_thread(run: Run, thread: ThreadRun, failure: NodeFailure) -> None:
     reason = ThreadHaltReason(parent_halted=ParentHalted(parent_thread_id=thread.number))
     for child in run.children(thread):
         halts.halt(run, child, reason)
-    threads.fail(run, thread, failure.status, failure.message)
+    thread.error_message = failure.message
+    threads.end(run, thread, failure.status)
     parent = run.parent(thread)
     if parent is None or parent.status in TERMINAL:
         return

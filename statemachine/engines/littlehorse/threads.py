@@ -91,21 +91,22 @@ def queue(run: Run, thread: ThreadRun, inputs: Mapping[str, VariableValue]) -> N
     run.wf_run.thread_run_queue.append(thread.number)
 
 
-def next_queued(run: Run) -> InactiveThreadRun | None:
-    """Dequeues the first thread whose parent is running, if a slot is free."""
+def start_queued(run: Run) -> bool:
+    """Starts the first queued thread whose parent is running, if a slot is free. Returns whether it has."""
     if not run.wf_run.thread_run_queue or not has_slot(run):
-        return None
+        return False
     queued = frozenset(run.wf_run.thread_run_queue)
     families = (
         queued.intersection(thread.child_thread_ids) for thread in run.threads.values() if _is_running_parent(thread)
     )
     number = min((min(family) for family in families if family), default=None)
     if number is None:
-        return None
+        return False
     found = run.inactive(number)
     run.wf_run.thread_run_queue.remove(number)
     run.context.remove(INACTIVE_THREAD_RUNS, run.prefix + inactive_thread_run_part(number))
-    return found
+    launch(run, found.thread_run, dict(found.queued.input_vars))
+    return True
 
 
 def _is_running_parent(parent: ThreadRun) -> bool:
@@ -173,23 +174,7 @@ def require_capacity(run: Run, count: int) -> None:
         )
 
 
-def start_queued(run: Run) -> bool:
-    """Starts the next queued thread if a slot is free. Returns whether it has."""
-    if (queued := next_queued(run)) is not None:
-        launch(run, queued.thread_run, dict(queued.queued.input_vars))
-    return queued is not None
-
-
-def complete(run: Run, thread: ThreadRun) -> None:
-    _end(run, thread, COMPLETED)
-
-
-def fail(run: Run, thread: ThreadRun, status: LHStatus, message: str) -> None:
-    thread.error_message = message
-    _end(run, thread, status)
-
-
-def _end(run: Run, thread: ThreadRun, status: LHStatus) -> None:
+def end(run: Run, thread: ThreadRun, status: LHStatus) -> None:
     run.affects_others = True
     thread.status = status
     set_timestamp(thread.end_time, run.now_ms)
