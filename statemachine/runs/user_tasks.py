@@ -1,6 +1,6 @@
 """UserTaskRuns: their assignee, their events, their cancellation, and their timed actions."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from copy import deepcopy
 
 from konik.api.pb.enums_pb2 import INT, RUNNING
@@ -219,13 +219,14 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
     if subject.action >= len(at.plan.node.user_task.actions):  # The timer was overdue when the run migrated.
         return
     action = at.plan.node.user_task.actions[subject.action]
-    _ACTIONS[action.WhichOneof("action") or ""](at, task, action, subject.epoch)
-
-
-def _remind(at: At, task: UserTaskRun, action: UTActionTrigger, epoch: int) -> None:
-    del epoch
-    if not action.is_notification:  # A migration can put one in the place of an overdue reminder.
-        _start_task(at, task, action.task.task)
+    match action.WhichOneof("action"):
+        case "task" if not action.is_notification:  # A migration can put one in the place of an overdue reminder.
+            _start_task(at, task, action.task.task)
+        case "reassign":
+            _reassign(at, task, action, subject.epoch)
+        case "cancel":
+            cancel(context, task)
+            wf_runs.wake_thread(context, at.node_run.id)
 
 
 def _start_task(at: At, task: UserTaskRun, call: TaskNode, *, is_notification: bool = False) -> None:
@@ -261,16 +262,3 @@ def _reassign(at: At, task: UserTaskRun, action: UTActionTrigger, epoch: int) ->
         return
     if user_id is not None or user_group is not None:
         assign(at, task, user_id, user_group)
-
-
-def _cancel(at: At, task: UserTaskRun, action: UTActionTrigger, epoch: int) -> None:
-    del action, epoch
-    cancel(at.run.context, task)
-    wf_runs.wake_thread(at.run.context, at.node_run.id)
-
-
-_ACTIONS: dict[str, Callable[[At, UserTaskRun, UTActionTrigger, int], None]] = {
-    "task": _remind,
-    "reassign": _reassign,
-    "cancel": _cancel,
-}
