@@ -55,20 +55,6 @@ def at_node(context: Context, id: NodeRunId) -> At | None:
     return At(run, thread, node_run, run.node_plan(node_run))
 
 
-def _nothing(at: At) -> None:
-    del at
-
-
-def _no_output(at: At) -> VariableValue | None:
-    del at
-    return None
-
-
-def _always(at: At) -> bool:
-    del at
-    return True
-
-
 @dataclass(frozen=True, slots=True)
 class NodeType:
     """The callbacks of one type of node. `arrive` and `proceed` may raise NodeFailure.
@@ -82,11 +68,11 @@ class NodeType:
     """
 
     kind: Kind
-    arrive: Callable[[At], None] = _nothing
-    proceed: Callable[[At], bool] = _always
-    output: Callable[[At], VariableValue | None] = _no_output
-    can_halt: Callable[[At], bool] = _always
-    ended: Callable[[At], None] = _nothing
+    arrive: Callable[[At], None] = lambda at: None
+    proceed: Callable[[At], bool] = lambda at: True
+    output: Callable[[At], VariableValue | None] = lambda at: None
+    can_halt: Callable[[At], bool] = lambda at: True
+    ended: Callable[[At], None] = lambda at: None
     always_waits: bool = False
 
 
