@@ -28,7 +28,7 @@ class NodeRules:
     """
 
     check: Callable[[Node, "ThreadScope"], None]
-    output: Callable[[Node, "ThreadScope"], StaticType]
+    output: Callable[[Node, "ThreadScope"], StaticType] = lambda node, scope: VOID
     normalise: Callable[[Node, Definitions], None] = lambda node, definitions: None
 
 
@@ -87,6 +87,11 @@ class ThreadScope:
         output = self.rules(node).output(node, self)
         self._resolving.pop()
         return output
+
+
+def always(output: StaticType) -> Callable[[Node, ThreadScope], StaticType]:
+    """Returns the `NodeRules.output` of a node type whose output always has this type."""
+    return lambda node, scope: output
 
 
 def declared_output(returned: ReturnType) -> StaticType:

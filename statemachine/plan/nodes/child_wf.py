@@ -8,11 +8,12 @@ from konik.api.pb.enums_pb2 import STR, WF_RUN_ID
 from konik.api.pb.wf_spec_pb2 import Node, RunChildWfNode
 from konik.statemachine.plan.definitions import Definitions, child_version
 from konik.statemachine.plan.nodes.threads import check_inputs
-from konik.statemachine.plan.scope import NodeRules, ThreadScope
+from konik.statemachine.plan.scope import NodeRules, ThreadScope, always
 from konik.statemachine.rejection import invalid
 from konik.statemachine.values import types
 from konik.statemachine.values.static import inference
-from konik.statemachine.values.static.inference import UNKNOWN, Known, StaticType
+from konik.statemachine.values.static.inference import UNKNOWN
+from konik.statemachine.values.static.static_type import known
 
 
 def _pin_version(node: Node, definitions: Definitions) -> None:
@@ -63,14 +64,6 @@ def _check_wait(node: Node, scope: ThreadScope) -> None:
         raise invalid("child_wf_run_id must be a WF_RUN_ID")
 
 
-def _child_id(node: Node, scope: ThreadScope) -> StaticType:
-    return Known(types.primitive(WF_RUN_ID))
-
-
-def _unknown(node: Node, scope: ThreadScope) -> StaticType:
-    """The output type is unknown, because the child can be a later version by the time it runs."""
-    return UNKNOWN
-
-
-RUN = NodeRules(_check_run, _child_id, _pin_version)
-WAIT = NodeRules(_check_wait, _unknown)
+RUN = NodeRules(_check_run, always(known(WF_RUN_ID)), _pin_version)
+# The output type is unknown, because the child can be a later version by the time it runs.
+WAIT = NodeRules(_check_wait, always(UNKNOWN))

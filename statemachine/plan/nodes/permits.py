@@ -6,7 +6,6 @@ from konik.api.pb.expressions_pb2 import PermitRequest
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine import limits
 from konik.statemachine.limits.names import require_name
-from konik.statemachine.plan.nodes.plain import no_output
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
 from konik.statemachine.rejection import invalid
 
@@ -32,4 +31,4 @@ def _check(node: Node, scope: ThreadScope) -> None:
     check_requests(node.acquire.permits)
 
 
-ACQUIRE = NodeRules(_check, no_output)
+ACQUIRE = NodeRules(_check)

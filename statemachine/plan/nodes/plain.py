@@ -5,18 +5,14 @@ from konik.statemachine.limits.names import TECHNICAL_FAILURES, is_name
 from konik.statemachine.plan.scope import NodeRules, ThreadScope
 from konik.statemachine.rejection import invalid
 from konik.statemachine.values.static import inference
-from konik.statemachine.values.static.inference import VOID, StaticType
+from konik.statemachine.values.static.inference import StaticType
 
 
 def _accept(node: Node, scope: ThreadScope) -> None:
     """Accepts the node as it is."""
 
 
-def no_output(node: Node, scope: ThreadScope) -> StaticType:
-    return VOID
-
-
-NOP = NodeRules(_accept, no_output)
+NOP = NodeRules(_accept)
 
 
 def _check_exit(node: Node, scope: ThreadScope) -> None:

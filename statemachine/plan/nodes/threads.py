@@ -7,13 +7,11 @@ from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, FailureHandlerDef, Node, ThreadSpec, WaitForThreadsStrategy
 from konik.statemachine.limits.names import INPUT, TECHNICAL_FAILURES, is_name
-from konik.statemachine.plan.nodes.plain import no_output
-from konik.statemachine.plan.scope import NodeRules, ThreadScope
+from konik.statemachine.plan.scope import NodeRules, ThreadScope, always
 from konik.statemachine.rejection import invalid
 from konik.statemachine.values import types, work
 from konik.statemachine.values.static import inference
-from konik.statemachine.values.static.inference import Known, StaticType
-from konik.statemachine.values.static.static_type import bare_text
+from konik.statemachine.values.static.static_type import bare_text, known
 
 
 def _check_one(node: Node, scope: ThreadScope) -> None:
@@ -36,16 +34,8 @@ def _thread(name: str, scope: ThreadScope) -> ThreadSpec:
     return scope.spec.thread_specs[name]
 
 
-def _number(node: Node, scope: ThreadScope) -> StaticType:
-    return Known(types.primitive(INT))
-
-
-def _numbers(node: Node, scope: ThreadScope) -> StaticType:
-    return Known(types.primitive(JSON_ARR))
-
-
-ONE = NodeRules(_check_one, _number)
-MANY = NodeRules(_check_many, _numbers)
+ONE = NodeRules(_check_one, always(known(INT)))
+MANY = NodeRules(_check_many, always(known(JSON_ARR)))
 
 
 def _check_wait(node: Node, scope: ThreadScope) -> None:
@@ -73,7 +63,7 @@ _JSON = types.primitive(JSON_ARR)
 _ARRAY = types.array_of(_NUMBER)
 
 
-WAIT = NodeRules(_check_wait, no_output)
+WAIT = NodeRules(_check_wait)
 
 
 def check_inputs(

@@ -7,11 +7,10 @@ from konik.api.programs.steps.fields import ARGUMENT, with_role
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.nodes.task import apply_default_timeout, check_limits
-from konik.statemachine.plan.scope import NodeRules, ThreadScope
+from konik.statemachine.plan.scope import NodeRules, ThreadScope, always
 from konik.statemachine.rejection import invalid
-from konik.statemachine.values import types
 from konik.statemachine.values.static import inference
-from konik.statemachine.values.static.inference import Known, StaticType
+from konik.statemachine.values.static.static_type import known
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import is_null, kind_name
 
@@ -81,8 +80,4 @@ def _check_person(assignment: VariableAssignment, what: str, scope: ThreadScope)
         raise invalid(f"{what} can't be empty")
 
 
-def _results(node: Node, scope: ThreadScope) -> StaticType:
-    return Known(types.primitive(JSON_OBJ))
-
-
-RULES = NodeRules(check, _results, _normalise)
+RULES = NodeRules(check, always(known(JSON_OBJ)), _normalise)

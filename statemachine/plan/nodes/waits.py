@@ -4,7 +4,6 @@ from konik.api.pb.enums_pb2 import INT, STR, TIMESTAMP, VariableType
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs.steps.kinds import Kind
-from konik.statemachine.plan.nodes.plain import no_output
 from konik.statemachine.plan.scope import NodeRules, ThreadScope, declared_output
 from konik.statemachine.rejection import invalid
 from konik.statemachine.values import types
@@ -76,8 +75,8 @@ def _check_condition(node: Node, scope: ThreadScope) -> None:
 
 RULES = {
     Kind.EXTERNAL_EVENT: NodeRules(_check_event, _event_output),
-    Kind.THROW_EVENT: NodeRules(_check_throw, no_output),
-    Kind.SEND_EVENT: NodeRules(_check_send, no_output),
-    Kind.SLEEP: NodeRules(_check_sleep, no_output),
-    Kind.WAIT_FOR_CONDITION: NodeRules(_check_condition, no_output),
+    Kind.THROW_EVENT: NodeRules(_check_throw),
+    Kind.SEND_EVENT: NodeRules(_check_send),
+    Kind.SLEEP: NodeRules(_check_sleep),
+    Kind.WAIT_FOR_CONDITION: NodeRules(_check_condition),
 }
