@@ -16,7 +16,7 @@ from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, Node, ThreadSpec, WfSpec
 from konik.api.programs.steps.kinds import Kind, kind_of
 from konik.api.programs.steps.traits import TRAITS
 from konik.statemachine import limits, version
-from konik.statemachine.plan.checks.threads import check_each_event_has_one_use
+from konik.statemachine.plan.checks.threads import check_each_event_has_one_use, check_references, require_thread
 from konik.statemachine.plan.definitions import Definitions
 from konik.statemachine.plan.nodes import RULES
 from konik.statemachine.plan.nodes.permits import check_blocks
@@ -87,14 +87,7 @@ def _check_interrupts(scope: ThreadScope) -> None:
     for interrupt in scope.thread.interrupt_defs:
         if scope.name != scope.spec.entrypoint_thread_name:
             raise invalid("Only the entrypoint thread can have interrupts")
-        if scope.definitions.external_event_def(interrupt.external_event_def_id.name) is None:
-            raise invalid(f"Refers to missing ExternalEventDef {interrupt.external_event_def_id.name}")
-        _require_thread(interrupt.handler_spec_name, scope.spec)
-
-
-def _require_thread(name: str, spec: WfSpec) -> None:
-    if name not in spec.thread_specs:
-        raise invalid(f"Refers to missing ThreadSpec: {name}")
+        check_references(interrupt, scope)
 
 
 def _check_node(name: str, node: Node, scope: ThreadScope, programs: Programs) -> None:
@@ -206,7 +199,7 @@ def _check_group(node: Node, spec: WfSpec) -> None:
     if start.group.is_task_group and (start.group.first or start.group.HasField("limit")):
         raise invalid("A task group starts all its threads and waits for them, so it has neither first nor a limit")
     for name in (start.thread_spec_name, *start.group.branches):
-        _require_thread(name, spec)
+        require_thread(name, spec)
 
 
 def _check_step(node: Node, scope: ThreadScope) -> None:

@@ -121,19 +121,23 @@ def _check_condition(edge: Edge, scope: ThreadScope) -> None:
 def check_interrupts(scope: ThreadScope) -> None:
     """Raises INVALID_ARGUMENT for an interrupt of the thread that could never be handled."""
     for interrupt in scope.thread.interrupt_defs:
-        name = interrupt.external_event_def_id.name
-        if scope.definitions.external_event_def(name) is None:
-            raise invalid(f"Refers to missing ExternalEventDef {name}")
-        _check_handler(interrupt, scope.spec)
+        check_references(interrupt, scope)
+        handler = interrupt.handler_spec_name
+        declared = [variable.var_def.name for variable in scope.spec.thread_specs[handler].variable_defs]
+        if declared not in ([], [INPUT]):
+            raise invalid(f"The interrupt handler {handler} may declare one variable, {INPUT}, and no other")
 
 
-def _check_handler(interrupt: InterruptDef, spec: WfSpec) -> None:
-    handler = interrupt.handler_spec_name
-    if handler not in spec.thread_specs:
-        raise invalid(f"Refers to missing ThreadSpec: {handler}")
-    declared = [variable.var_def.name for variable in spec.thread_specs[handler].variable_defs]
-    if declared not in ([], [INPUT]):
-        raise invalid(f"The interrupt handler {handler} may declare one variable, {INPUT}, and no other")
+def check_references(interrupt: InterruptDef, scope: ThreadScope) -> None:
+    name = interrupt.external_event_def_id.name
+    if scope.definitions.external_event_def(name) is None:
+        raise invalid(f"Refers to missing ExternalEventDef {name}")
+    require_thread(interrupt.handler_spec_name, scope.spec)
+
+
+def require_thread(name: str, spec: WfSpec) -> None:
+    if name not in spec.thread_specs:
+        raise invalid(f"Refers to missing ThreadSpec: {name}")
 
 
 def check_each_event_has_one_use(spec: WfSpec) -> None:
