@@ -277,11 +277,7 @@ def keep_output(run: Run, thread: ThreadRun, node_name: str, output: VariableVal
 def _recall_output(run: Run, thread: ThreadRun, node_name: str) -> VariableValue | None:
     """Returns the output of the node's latest completed run, or None."""
     raw = run.context.txn.get(_output_key(run, thread, node_name))
-    if raw is None:
-        return None
-    output = VariableValue()
-    output.ParseFromString(raw)
-    return output
+    return None if raw is None else VariableValue.FromString(raw)
 
 
 def _output_key(run: Run, thread: ThreadRun, node_name: str) -> bytes:
