@@ -79,6 +79,12 @@ def latest_key(reader: Reader, name: str, major: int | None = None, revision: in
     return None if prefix is None else _first_key(reader, prefix)
 
 
+def latest_plan(reader: Reader, name: str, major: int | None = None, revision: int | None = None) -> Plan | None:
+    """Like `latest_key`, but returns the compiled version."""
+    key = latest_key(reader, name, major, revision)
+    return None if key is None else reader.plan(key)
+
+
 def fingerprint_key(reader: Reader, name: str, fingerprint: str) -> bytes | None:
     """Returns the key of the latest version that has this fingerprint, or None."""
     prefix = indexes.wf_specs_of_fingerprint(reader.tenant, name, fingerprint)
@@ -142,7 +148,6 @@ def _first_key(reader: Reader, prefix: bytes) -> bytes | None:
 
 def is_latest(reader: Reader, id: WfSpecId, fingerprint: str) -> bool:
     """Returns whether this is the latest version. A fingerprint tells it from other code with the same numbers."""
-    key = latest_key(reader, id.name)
-    plan = None if key is None else reader.plan(key)
+    plan = latest_plan(reader, id.name)
     # A job that version 3 has started has stored no fingerprint.
     return plan is not None and plan.spec.id == id and fingerprint in ("", plan.spec.fingerprint)

@@ -26,7 +26,7 @@ from konik.api.programs.exchanges import UNKNOWN, Key
 from konik.api.programs.notes import BLANK
 from konik.api.programs.tree import Json
 from konik.statemachine.context import Reader
-from konik.statemachine.definitions import latest_key
+from konik.statemachine.definitions import latest_plan
 from konik.statemachine.limits.names import TASK_OPTIONS, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec.checks import pointer
@@ -76,7 +76,7 @@ def _versions(reader: Reader, name: str, inputs: list[str]) -> tuple[Plan, Plan]
     if is_task_name(name):
         blank = RunWfRequest(wf_spec_name=name, variables=dict.fromkeys(inputs, VariableValue()))
         return standalone.callers_version(reader, name, inputs, ""), standalone.start_of(reader, blank)[0]
-    if (key := latest_key(reader, name)) is None or (plan := reader.plan(key)) is None:
+    if (plan := latest_plan(reader, name)) is None:
         raise not_found(f"there is no workflow {name}. Deploy it first")
     return plan, plan
 

@@ -12,7 +12,7 @@ from konik.api.pb.schedules_pb2 import Firing, ScheduleState
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine import version
 from konik.statemachine.context import Reader
-from konik.statemachine.definitions import latest_key
+from konik.statemachine.definitions import latest_plan
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_RESULTS_MAX
 from konik.statemachine.queries.shared.lookups import get
@@ -98,8 +98,7 @@ def masked_inputs(reader: Reader, schedule: ScheduledWfRun) -> set[str]:
 def _masked(reader: Reader, schedule: ScheduledWfRun) -> ScheduledWfRun:
     plan = reader.plan(wf_spec_key(reader.tenant, schedule.wf_spec_id))
     hide_inputs(schedule.variables, {} if plan is None else plan.entrypoint.variables)
-    key = latest_key(reader, schedule.wf_spec_id.name)
-    for each in (plan, None if key is None else reader.plan(key)):  # Its runs may use the latest version.
+    for each in (plan, latest_plan(reader, schedule.wf_spec_id.name)):  # Its runs may use the latest version.
         if each is not None:
             hide_declared(schedule.variables, each.entrypoint.variables, reader)
     return visible(schedule)

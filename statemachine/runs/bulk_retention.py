@@ -2,7 +2,7 @@
 
 from konik.api.pb.retention_pb2 import Retention
 from konik.statemachine.context import Reader
-from konik.statemachine.definitions import latest_key
+from konik.statemachine.definitions import latest_plan
 from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.runs import retention_rules
 from konik.statemachine.runs.tasks import job_versions
@@ -16,7 +16,7 @@ def current(reader: Reader, name: str) -> Retention:
     if is_task_name(name):
         plan = next(iter(job_versions.served(reader, name.removeprefix(TASK_PREFIX))), None)
     else:
-        plan = None if (key := latest_key(reader, name)) is None else reader.plan(key)
+        plan = latest_plan(reader, name)
     return retention_rules.choose(reader, name, Retention() if plan is None else plan.retention)
 
 

@@ -12,7 +12,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
-from konik.statemachine.definitions import latest_key
+from konik.statemachine.definitions import latest_plan
 from konik.statemachine.indexing import indexes
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import failed_precondition, not_found
@@ -25,11 +25,8 @@ UNFINISHED: Final = (STARTING, RUNNING, HALTING, HALTED)
 
 def target(reader: Reader, id: WfSpecId) -> Plan:
     """Returns the version to migrate to. Raises NOT_FOUND, or FAILED_PRECONDITION if it has no module."""
-    key, name = (
-        latest_key(reader, id.name, id.major_version, id.revision),
-        f"{id.name} {id.major_version}.{id.revision}",
-    )
-    plan = None if key is None else reader.plan(key)
+    name = f"{id.name} {id.major_version}.{id.revision}"
+    plan = latest_plan(reader, id.name, id.major_version, id.revision)
     if plan is None:
         raise not_found(f"Couldn't find WfSpec {name}")
     if not plan.semantics.can_be_retraced:
@@ -39,8 +36,7 @@ def target(reader: Reader, id: WfSpecId) -> Plan:
 
 def latest(reader: Reader, name: str) -> WfSpec:
     """Returns the latest version, or an empty WfSpec if there is none."""
-    key = latest_key(reader, name)
-    plan = None if key is None else reader.plan(key)
+    plan = latest_plan(reader, name)
     return WfSpec() if plan is None else plan.spec
 
 

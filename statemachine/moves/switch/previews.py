@@ -14,7 +14,7 @@ from konik.api.pb.wf_run_pb2 import PendingSwitch, WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
-from konik.statemachine.definitions import StoredDefinitions, latest_key, version_ids
+from konik.statemachine.definitions import StoredDefinitions, latest_plan, version_ids
 from konik.statemachine.indexing import indexes
 from konik.statemachine.moves.analysis.rounds.carry import LoopComparison
 from konik.statemachine.moves.analysis.rounds.periods import Family
@@ -106,7 +106,7 @@ def _children(
                 stored, active = StoredDefinitions(reader), version.active(reader.txn)
                 found[name] = candidates.compiled(request, WfSpecId(name=name), stored, active)
                 pending.append(request)
-            elif (key := latest_key(reader, name, *numbers)) and (plan := reader.plan(key)):
+            elif plan := latest_plan(reader, name, *numbers):
                 if plan.semantics.can_be_retraced:
                     found[name] = plan
                     pending.append(plan.spec)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from konik.api.pb.node_run_pb2 import LogLine
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.context import Context
-from konik.statemachine.definitions import latest_key
+from konik.statemachine.definitions import latest_plan
 from konik.statemachine.engines.python.live.sessions import inputs
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs.node_type import WARNING, At
@@ -24,8 +24,7 @@ class Choice(NamedTuple):
 
 def choose(at: At, known: Plan, given: Mapping[str, VariableValue]) -> Choice:
     context, id = at.run.context, known.spec.id
-    key = latest_key(context, id.name)
-    current = None if key is None else context.plan(key)
+    current = latest_plan(context, id.name)
     if current is None or current.spec.id == id:
         return Choice(known, [])
     if (obstacle := _obstacle(context, known, current, given)) is None:
