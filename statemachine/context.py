@@ -249,6 +249,12 @@ class Reader:
         self.loaded_bytes += len(raw)
         return table.parse(raw)
 
+    def load_existing(self, table: Table[M], key: bytes) -> M:
+        """Like `load`, for an object that an invariant guarantees, such as that of an index entry."""
+        found = self.load(table, key)
+        assert found is not None, f"the state refers to a {table.message.DESCRIPTOR.name} that is not stored"
+        return found
+
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         """Yields the stored pairs with start <= key < stop, in key order."""
         return self.txn.scan(start, stop)

@@ -81,6 +81,4 @@ def _windows(reader: Reader, wf_spec: str) -> Iterator[MetricWindow]:
 
 def _indexed_window(reader: Reader, id: MetricWindowId) -> MetricWindow:
     key = metric_window_key(subject.of_window(reader.tenant, id).key, milliseconds(id.window_start))
-    window = reader.load(METRIC_WINDOWS, key)
-    assert window is not None, "an index entry without its metric window"
-    return window
+    return reader.load_existing(METRIC_WINDOWS, key)

@@ -54,9 +54,7 @@ def list_runs(reader: Reader, request: SearchWfRunRequest) -> RunList:
     request.limit = min(limit_of(request), RUNS_LISTED_MAX)
 
     def show(id: WfRunId) -> RunSummary:
-        wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, id))
-        assert wf_run is not None, "a search has found a WfRun that is not there"
-        return summary(reader, wf_run)
+        return summary(reader, reader.load_existing(WF_RUNS, wf_run_key(reader.tenant, id)))
 
     return find(reader, request, RunList(), show)
 
@@ -113,8 +111,7 @@ def sample_task_times(reader: Reader, id: TaskDefId) -> tuple[list[tuple[bytes, 
     for examined, (key, raw) in enumerate(reader.scan_back(prefix, keys.after(prefix))):
         if examined == TASK_RUNS_TIMED_MAX or reader.loaded_bytes > PAGE_BYTES_MAX:
             return sample, key
-        task_run = reader.load(TASK_RUNS, task_run_key(reader.tenant, TaskRunId.FromString(raw)))
-        assert task_run is not None, "an index entry without its TaskRun"
+        task_run = reader.load_existing(TASK_RUNS, task_run_key(reader.tenant, TaskRunId.FromString(raw)))
         attempt = task_run.attempts[-1]
         if all(map(attempt.HasField, ("schedule_time", "start_time", "end_time"))):
             taken_ms = milliseconds(attempt.start_time)

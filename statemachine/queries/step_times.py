@@ -58,8 +58,7 @@ def sample(reader: Reader, request: GetStepTimesRequest) -> Sample:
     for rank, id in ranked:
         if len(by_rank) == limits.RUNS_TIMED_MAX or visits.is_exhausted:
             return Sample(totals, by_rank, rank)
-        wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
-        assert wf_run is not None, "an index entry without its WfRun"
+        wf_run = reader.load_existing(WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
         by_rank[rank] = visits.of(wf_run)
     return Sample(totals, by_rank, samples.BOUNDS.get(level))
 

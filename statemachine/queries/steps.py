@@ -50,8 +50,7 @@ def count_each(reader: Reader, request: CountStepsRequest) -> tuple[list[tuple[b
         # A page counts a minimum of WfRuns however late it is, so that paging makes progress.
         if len(counted) == limits.PAGE_RESULTS_MAX or reader.loaded_bytes > limits.PAGE_BYTES_MAX or is_late:
             return counted, key
-        wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
-        assert wf_run is not None, "an index entry without its WfRun"
+        wf_run = reader.load_existing(WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
         # The versions of a standalone task share their index. A run with another name is a member's.
         is_of_version = wf_run.wf_spec_id == spec or wf_run.wf_spec_id.name != spec.name
         counted.append((key, _count(reader, wf_run, described) if is_of_version else []))

@@ -299,8 +299,7 @@ def _pick(
         if id is None or not all(each.matches(reader, id) for each in filters):
             return None
         if request is not None:
-            wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, id))
-            assert wf_run is not None, "an index entry without its WfRun"
+            wf_run = reader.load_existing(WF_RUNS, wf_run_key(reader.tenant, id))
             if not _matches(reader, wf_run, request):
                 return None
         return id.SerializeToString()

@@ -55,8 +55,7 @@ def wf_runs(
         return ((key.removeprefix(prefix), id) for key, id in scan(prefix + start, prefix + stop))
 
     for position, id in heapq.merge(*map(entries, _statuses(migrate)), reverse=last_first):
-        wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
-        assert wf_run is not None, "an index entry without its WfRun"
+        wf_run = reader.load_existing(WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
         yield position, wf_run
 
 

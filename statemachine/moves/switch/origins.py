@@ -91,8 +91,7 @@ def first_inputs(run: Run) -> dict[str, KeptValue]:
     """Returns the first values of the run's inputs, except those that an earlier release has overwritten."""
     found = {}
     for name in sorted(run.plan.programs.module.definitions.inputs):
-        variable = run.context.load(VARIABLES, run.prefix + variable_part(0, name))
-        assert variable is not None, "an input has no Variable"
+        variable = run.context.load_existing(VARIABLES, run.prefix + variable_part(0, name))
         is_unread = RunHost(run).get(cells.name_key(0, name)) is None
         first = None if is_unread else kept_input(run, name)
         if first is not None or is_unread or not _may_have_lost(run, name):

@@ -115,7 +115,4 @@ def _event_key(context: Context, id: CorrelatedEventId, queue: EventQueue) -> by
 
 
 def hidden_event(context: Context, id: CorrelatedEventId, queue: EventQueue) -> CorrelatedEvent:
-    event = context.load(QUEUED_EVENTS, _event_key(context, id, queue))
-    if event is None:
-        raise AssertionError(f"a broadcast of {id.external_event_def_id.name} lacks its event")
-    return event
+    return context.load_existing(QUEUED_EVENTS, _event_key(context, id, queue))

@@ -93,10 +93,7 @@ class Unclaimed(NamedTuple):
     guid: str
 
     def load(self, run: Run) -> ExternalEvent:
-        event = run.context.load(EXTERNAL_EVENTS, run.prefix + external_event_part(self.name, self.guid))
-        if event is None:
-            raise AssertionError(f"the unclaimed event {self.guid} is not stored")
-        return event
+        return run.context.load_existing(EXTERNAL_EVENTS, run.prefix + external_event_part(self.name, self.guid))
 
 
 def time_of(arrival: bytes) -> int:
@@ -130,8 +127,7 @@ def unclaimed_of(run: Run, count_max: int) -> list[ExternalEvent]:
     found = []
     for place, guid in list(islice(run.context.scan(lists, keys.after(lists)), count_max)):
         name = place[len(lists) : keys.end_of_text(place, len(lists))]
-        event = run.context.load(EXTERNAL_EVENTS, events + name + keys.text(guid.decode()))
-        assert event is not None, "an unclaimed event is not stored"
+        event = run.context.load_existing(EXTERNAL_EVENTS, events + name + keys.text(guid.decode()))
         found.append((place[-_SEQUENCE_BYTES:], event))
     return [event for _, event in sorted(found, key=itemgetter(0))]
 

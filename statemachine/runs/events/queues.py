@@ -81,10 +81,7 @@ def _found_or_new(context: Context, id: CorrelatedEventId) -> EventQueue:
 
 
 def _event(context: Context, id: CorrelatedEventId, queue: EventQueue, number: int) -> CorrelatedEvent:
-    event = context.load(*_place(context, id, queue, number))
-    if event is None:
-        raise AssertionError(f"a queue of {id.external_event_def_id.name} lacks its event {number}")
-    return event
+    return context.load_existing(*_place(context, id, queue, number))
 
 
 def _place(

@@ -46,8 +46,7 @@ def _on_batch_due(context: Context, filling: IncidentFilling, created_ms: int) -
 
 
 def _review(context: Context, id: WfRunId, began_ms: int) -> None:
-    wf_run = context.load(WF_RUNS, wf_run_key(context.tenant, id))
-    assert wf_run is not None, "an index entry without its WfRun"
+    wf_run = context.load_existing(WF_RUNS, wf_run_key(context.tenant, id))
     # A WfRun that failed later has been reviewed, and an operator may have taken it out of its incident since.
     if wf_run.status in FAILED and milliseconds(wf_run.end_time) <= began_ms:
         context.send(wf_runs.REVIEW_INCIDENT, id)

@@ -93,8 +93,7 @@ def leave(context: Context, wf_run: bytes, cause: bytes) -> None:
         return
     context.txn.delete(wf_run + keys.PART_INCIDENT_CAUSE + cause)
     key = membership_key(wf_run, id)
-    membership = context.load(INCIDENT_MEMBERSHIPS, key)
-    assert membership is not None, "a cause without its membership"
+    membership = context.load_existing(INCIDENT_MEMBERSHIPS, key)
     membership.causes -= 1
     if membership.causes:
         context.save(INCIDENT_MEMBERSHIPS, key, membership)
@@ -107,8 +106,7 @@ def withdraw(context: Context, key: bytes, membership: IncidentMembership) -> No
     """Takes a WfRun out of an incident. The caller removes the membership, whose key is `key`."""
     del key
     context.txn.delete(membership.entry)
-    incident = context.load(INCIDENTS, membership.incident)
-    assert incident is not None, "a membership without its incident"
+    incident = context.load_existing(INCIDENTS, membership.incident)
     incident.wf_runs -= 1
     incident.rescuable -= membership.rescuable
     if incident.wf_runs:

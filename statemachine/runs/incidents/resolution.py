@@ -67,7 +67,8 @@ def _on_action(context: Context, action: IncidentAction) -> None:
 
 
 def _act(run: Run, action: IncidentAction, joined: IncidentMembership) -> None:
-    context, request, incident = run.context, action.request, _incident(run.context, joined)
+    context, request = run.context, action.request
+    incident = context.load_existing(INCIDENTS, joined.incident)
     is_abort = request.action == ResolveIncidentRequest.ABORT
     detail = "compensations" if incident.step.is_failed_compensation else ""
     run_actions.record(run, _kind(run, request, incident), action.origin, detail)
@@ -111,12 +112,6 @@ def _conclude(context: Context, outcome: IncidentOutcome) -> None:
     if not outcome.skipped and version.JOB_QUEUES.is_active(context.txn):
         progress.mark_handled(context, outcome.wf_run_id, outcome.job)  # It can stay in the incident.
     context.send(progress.OUTCOME, outcome)
-
-
-def _incident(context: Context, joined: IncidentMembership) -> Incident:
-    incident = context.load(INCIDENTS, joined.incident)
-    assert incident is not None, "a membership without its incident"
-    return incident
 
 
 def _retry_now(run: Run, incident: str) -> None:

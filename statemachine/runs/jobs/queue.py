@@ -102,8 +102,7 @@ def _on_restart(context: Context, request: Empty) -> None:
     for place, _ in list(_rows(context, keys.BULK_QUEUE + keys.text(context.tenant))):
         context.remove(BULK_QUEUE, place)
     for id in list(_running(context)):
-        job = context.load(BULK_JOBS, key := bulk_job_key(context.tenant, id))
-        assert job is not None, "an index entry without its job"
+        job = context.load_existing(BULK_JOBS, key := bulk_job_key(context.tenant, id))
         for share in job.subprocesses:
             share.status = BULK_JOB_RUNNING
         if job.HasField("incident_resolution"):  # It must not wait for outcomes that were lost.

@@ -77,12 +77,8 @@ def _evaluated(at: At) -> list[str | None]:
 
 
 def _task(at: At) -> UserTaskRun:
-    task = at.run.context.load(
-        USER_TASK_RUNS, user_task_run_key(at.run.context.tenant, at.node_run.user_task.user_task_run_id)
-    )
-    if task is None:
-        raise AssertionError(f"the USER_TASK NodeRun {at.node_run.id.position} has no UserTaskRun")
-    return task
+    context, id = at.run.context, at.node_run.user_task.user_task_run_id
+    return context.load_existing(USER_TASK_RUNS, user_task_run_key(context.tenant, id))
 
 
 def _proceed(at: At) -> bool:

@@ -36,9 +36,7 @@ def entries(reader: Reader, group: CallGroup, begin: bytes = b"") -> Iterator[tu
 
 
 def task_run_of(reader: Reader, id: TaskRunId) -> TaskRun:
-    task_run = reader.load(TASK_RUNS, task_run_key(reader.tenant, id))
-    assert task_run is not None, "a listed call without its TaskRun"
-    return task_run
+    return reader.load_existing(TASK_RUNS, task_run_key(reader.tenant, id))
 
 
 def oldest(reader: Reader, group: CallGroup) -> TaskRunId:

@@ -40,8 +40,7 @@ def _on_withdraw(context: Context, after: TaskRunId) -> None:
     found = context.txn.scan(queued + keys.rare_text(after.task_guid) + b"\0", keys.after(queued))
     for count, (pointer, _) in enumerate(list(islice(found, limits.HELD_PER_TRANSACTION_MAX)), 1):
         key = run.prefix + keys.PART_TASK_RUN + pointer.removeprefix(queued)
-        task_run = context.load(TASK_RUNS, key)
-        assert task_run is not None, "a queued attempt without its TaskRun"
+        task_run = context.load_existing(TASK_RUNS, key)
         context.spend(work.PER_OBJECT + task_run.ByteSize() // work.STORED_BYTES_PER_UNIT)
         task = Task(context, key, task_run)
         if parking.is_terminated(run):

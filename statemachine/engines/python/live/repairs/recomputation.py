@@ -75,8 +75,7 @@ class Recomputation:
     def _matches(self, thread: int, call: NodeRun) -> bool | None:
         """Compares the arguments that depend on the variables with the call's. None if only volatile ones differ."""
         run, host = self._run, RunHost(self._run)
-        earlier = run.context.load(TASK_RUNS, run.prefix + task_run_part(call.task.task_run_id.task_guid))
-        assert earlier is not None, "a call has no TaskRun"
+        earlier = run.context.load_existing(TASK_RUNS, run.prefix + task_run_part(call.task.task_run_id.task_guid))
         trial, dependent, volatile = ProbingSession(self._module, host), set(self.names), set[str]()
         is_known = True
         try:

@@ -103,8 +103,7 @@ def _throw(at: At) -> None:
     THROW_EVENT_NODE.arrive(at)
     context = at.run.context
     key = workflow_event_key(context.tenant, at.node_run.throw_event.workflow_event_id)
-    event = context.load(WORKFLOW_EVENTS, key)
-    assert event is not None, "the event was just created"
+    event = context.load_existing(WORKFLOW_EVENTS, key)
     if at.run.masks(at.plan.node.throw_event.content):
         event.content.CopyFrom(MASK)
         context.save(WORKFLOW_EVENTS, key, event)
