@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, NoReturn, Protocol, TypeVar, final
 from google.protobuf.message import Message
 from msgspec import Struct
 
-from konik.api.pb.ids_pb2 import StructDefId
+from konik.api.pb.ids_pb2 import StructDefId, WfSpecId
 from konik.api.pb.security_pb2 import ACLAction, ACLResource
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.statemachine import limits, meta, version
@@ -36,6 +36,7 @@ from konik.statemachine.storage.tables import (
     deleted_wf_spec_key,
     struct_def_key,
     struct_def_prefix,
+    wf_spec_key,
 )
 from konik.statemachine.storage.transaction import Readable, Transaction, View
 from konik.statemachine.topology import routing
@@ -276,6 +277,12 @@ class Reader:
         if raw is None:
             raw = self.txn.get(deleted_wf_spec_key(key))
         return None if raw is None else self.plans.put(key, Plan(WF_SPECS.parse(raw), version.active(self.txn)))
+
+    def existing_plan(self, id: WfSpecId) -> Plan:
+        """Like `plan`, for a version that a stored object refers to, and thereby keeps stored."""
+        plan = self.plan(wf_spec_key(self.tenant, id))
+        assert plan is not None, f"the WfSpec {id.name} {id.major_version}.{id.revision} is gone"
+        return plan
 
     def definition(self, table: Table[M], key: bytes) -> M | None:
         """Returns the definition under `key`, or None. It is shared, so do not change it."""

@@ -24,7 +24,7 @@ from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs import migration_reports
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import WF_RUNS, wf_run_key, wf_spec_key, wf_spec_prefix
+from konik.statemachine.storage.tables import WF_RUNS, wf_run_key, wf_spec_prefix
 
 Line = MigrationReport.Line
 
@@ -87,8 +87,7 @@ def added_up(wf_runs: Iterable[Line], bookmark: bytes | None) -> MigrationPrevie
 
 def _judge(reader: Reader, wf_run: WfRun, plan: Plan, migrate: RepairAction.Migrate) -> Verdict | None:
     """Retraces one slice. Returns None if the WfRun needs more."""
-    own = reader.plan(wf_spec_key(reader.tenant, wf_run.wf_spec_id))
-    assert own is not None, "the WfSpec of a WfRun is gone"
+    own = reader.existing_plan(wf_run.wf_spec_id)
     reader.work = 0  # Each WfRun has the limit of the transaction that would migrate it.
     result = engine_of(own).preview(reader, wf_run.id, plan, migrate)
     return result.verdict if result.is_done else None

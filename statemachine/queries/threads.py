@@ -30,8 +30,7 @@ def get_inactive_thread_run(reader: Reader, request: InactiveThreadRunId) -> Ina
     require_natural(request.thread_run_number)
     key = keys.wf_run(reader.tenant, request.wf_run_id) + inactive_thread_run_part(request.thread_run_number)
     found = get(reader, INACTIVE_THREAD_RUNS, key)
-    plan = reader.plan(wf_spec_key(reader.tenant, found.thread_run.wf_spec_id))
-    assert plan is not None, "the WfSpec of a WfRun is gone"
+    plan = reader.existing_plan(found.thread_run.wf_spec_id)
     hide_inputs(found.queued.input_vars, plan.threads[found.thread_run.thread_spec_name].variables)
     return visible(found)
 

@@ -21,7 +21,6 @@ from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs.node_type import WARNING, At
 from konik.statemachine.runs.wf_runs import Run, destination
-from konik.statemachine.storage.tables import wf_spec_key
 
 
 class Target(NamedTuple):
@@ -119,9 +118,7 @@ def _plan_of(run: Run) -> WorkflowMigrationPlan:
 
 
 def _new_version(run: Run) -> Plan:
-    found = run.context.plan(wf_spec_key(run.context.tenant, destination(_plan_of(run))))
-    assert found is not None, "a run does not follow a plan whose destination is gone"
-    return found
+    return run.context.existing_plan(destination(_plan_of(run)))
 
 
 def _targets(run: Run) -> dict[str, str]:

@@ -19,7 +19,7 @@ from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.storage import cells
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, first_input_part, variable_part, wf_spec_key
+from konik.statemachine.storage.tables import KEPT_VALUES, VARIABLES, first_input_part, variable_part
 
 HEAP: Final = keys.PART_CARRIED + keys.PART_HEAP
 
@@ -53,8 +53,7 @@ def _copy_plan(run: Run, origin: SwitchOrigin, old: Plan, new: Plan) -> None:
 def on_moved(run: Run) -> None:
     """Call it when retracing has given the run another version, to which its switch now leads."""
     if run.wf_run.HasField("switched_from"):
-        old = run.context.plan(wf_spec_key(run.context.tenant, run.wf_run.switched_from))
-        assert old is not None, "a run was retraced from a version that is gone"
+        old = run.context.existing_plan(run.wf_run.switched_from)
         _copy_plan(run, origin := stored(run), old, run.plan)
         run.context.txn.put(run.prefix + keys.PART_CARRIED, origin.SerializeToString(deterministic=True))
 

@@ -24,7 +24,6 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.runs import migration_reports
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import wf_spec_key
 from konik.statemachine.version.released.rounds import comparison as released
 
 _EARLIER_VERSIONS_MAX: Final = 3
@@ -55,7 +54,7 @@ def _switches(
 ) -> Iterator[VersionSwitch]:
     source, new = request.candidate if request.HasField("candidate") else plan.spec, None
     for id, count in counts:
-        if not rules.has_same_code(old := _plan(reader, id), plan):
+        if not rules.has_same_code(old := reader.existing_plan(id), plan):
             new = new or Family(plan, _children(reader, source, request.child_candidates))
             found, compared = _report(reader, Family(old, _children(reader, old.spec)), new, request.migrate.accept)
             found.wf_runs, found.has_more = min(count, limits.WF_RUNS_COUNTED_MAX), count > limits.WF_RUNS_COUNTED_MAX
@@ -84,7 +83,7 @@ def _before(reader: Reader, id: WfSpecId) -> Iterator[Plan]:
     """Yields the latest versions from which runs can have switched to this one, the oldest first."""
     earlier = (each for each in version_ids(reader, id.name) if rules.is_later(id, each))
     for each in reversed(list(islice(earlier, _EARLIER_VERSIONS_MAX))):
-        yield _plan(reader, each)
+        yield reader.existing_plan(each)
 
 
 def _children(
@@ -140,11 +139,11 @@ def show_pending(reader: Reader, wf_run: WfRun) -> None:
     """Makes `pending_switch` follow the present rule. The stored one has only the WfRun's latest refusal."""
     is_live = wf_run.status in migration_reports.UNFINISHED and bool(wf_run.thread_runs)
     has_rule = is_live and rules.find(reader, wf_run.wf_spec_id.name) is not None
-    rule = rules.covering(reader, _plan(reader, wf_run.wf_spec_id)) if has_rule else None
+    rule = rules.covering(reader, reader.existing_plan(wf_run.wf_spec_id)) if has_rule else None
     if rule is None:
         wf_run.ClearField("pending_switch")
         return
-    old, new = _plan(reader, wf_run.wf_spec_id), rules.target(reader, rule)
+    old, new = reader.existing_plan(wf_run.wf_spec_id), rules.target(reader, rule)
     compared = plans.followed(reader, old, new)
     report = reports.of_version(old, new, compared, rule.accept)
     is_short_child = wf_run.HasField("parent_trigger") and compared.has_no_loop
@@ -161,9 +160,3 @@ def show_pending(reader: Reader, wf_run: WfRun) -> None:
             each for each in wf_run.pending_switch.obstacles if not reports.is_accepted(each, rule.accept)
         )
     wf_run.pending_switch.CopyFrom(pending)
-
-
-def _plan(reader: Reader, id: WfSpecId) -> Plan:
-    plan = reader.plan(wf_spec_key(reader.tenant, id))
-    assert plan is not None, "the WfSpec of a WfRun is gone"
-    return plan

@@ -32,9 +32,7 @@ def covering(reader: Reader, plan: Plan) -> SwitchRule | None:
 
 
 def target(reader: Reader, rule: SwitchRule) -> Plan:
-    plan = reader.plan(wf_spec_key(reader.tenant, rule.wf_spec_id))
-    assert plan is not None, "a rule has outlived its version"
-    return plan
+    return reader.existing_plan(rule.wf_spec_id)
 
 
 def repeated_by(reader: Reader, plan: Plan) -> SwitchRule | None:

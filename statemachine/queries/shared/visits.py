@@ -16,7 +16,7 @@ from konik.statemachine.runs.incidents import steps
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.storage.tables import NODE_RUNS, node_run_part, wf_spec_key
+from konik.statemachine.storage.tables import NODE_RUNS, node_run_part
 
 
 class _GraphNode(NamedTuple):
@@ -94,8 +94,7 @@ class VisitReader:
         key = spec.major_version, spec.revision, thread, name, awaits_permits
         if (known := self._nodes.get(key)) is not None:
             return known
-        plan = self._reader.plan(wf_spec_key(self._reader.tenant, spec))
-        assert plan is not None, "the WfSpec of a NodeRun is gone"
+        plan = self._reader.existing_plan(spec)
         node = plan.threads[thread].nodes[name].node
         if node.external_event.gives_way and (batch := plan.batches[thread].get(name)) is not None:
             first = self._node(node_run, batch.first)

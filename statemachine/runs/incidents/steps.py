@@ -27,7 +27,6 @@ from konik.statemachine.storage.tables import (
     node_run_key,
     node_run_part,
     task_run_key,
-    wf_spec_key,
 )
 
 _LABELS: Final = {
@@ -226,9 +225,7 @@ def _class_and_message(reader: Reader, failure: Failure, task_run: TaskRun | Non
 
 
 def _thread_plan(reader: Reader, node_run: NodeRun) -> ThreadPlan:
-    plan = reader.plan(wf_spec_key(reader.tenant, node_run.wf_spec_id))
-    assert plan is not None, "the WfSpec of a NodeRun is gone"
-    return plan.threads[node_run.thread_spec_name]
+    return reader.existing_plan(node_run.wf_spec_id).threads[node_run.thread_spec_name]
 
 
 def describe_task(reader: Reader, task_run: TaskRun) -> Step:

@@ -189,8 +189,7 @@ def _drop_thread(run: Run, thread: ThreadRun) -> Iterator[None]:
 
 def _drop_names(run: Run, thread: ThreadRun) -> None:
     """The run may have migrated since the thread ended, so its names come from its own version."""
-    plan = run.context.plan(tables.wf_spec_key(run.context.tenant, thread.wf_spec_id))
-    assert plan is not None, "a version is stored for as long as it has NodeRuns"
+    plan = run.context.existing_plan(thread.wf_spec_id)
     names = plan.threads[thread.thread_spec_name]
     session = Session(run.plan.programs.module, RunHost(run))
     session.rename(thread.number, [*names.variables, *names.spec.temporaries, RAISED], {})
