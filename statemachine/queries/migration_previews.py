@@ -19,6 +19,7 @@ from konik.statemachine.moves.switch import previews as switch_previews
 from konik.statemachine.plan import candidates
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries.shared.lookups import get
+from konik.statemachine.queries.shared.pagination import check_bookmark
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import Rejection, failed_precondition, invalid, not_found
 from konik.statemachine.runs import migration_reports
@@ -56,10 +57,7 @@ def judge_each(reader: Reader, request: PreviewMigrationRequest) -> tuple[list[t
     """Returns the sort key of each WfRun of the page with a line for it alone, and the page's bookmark."""
     plan, migrate = _destination(reader, request)
     prefix = keys.text(migrate.wf_spec_id.name)
-    if request.bookmark and not request.bookmark.startswith(prefix):
-        raise invalid(
-            "this bookmark is not from an answer to the same search; leave it out to start from the beginning"
-        )
+    check_bookmark(request.bookmark, prefix)
     stop = request.bookmark.removeprefix(prefix) + b"\0" if request.bookmark else migration_reports.END
     judged = list[tuple[bytes, Line]]()
     for read, (position, wf_run) in enumerate(migration_reports.wf_runs(reader, migrate, b"", stop, last_first=True)):

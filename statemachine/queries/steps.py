@@ -17,9 +17,9 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
-from konik.statemachine.queries.shared.pagination import Pair, in_key
+from konik.statemachine.queries.shared.pagination import Pair, check_bookmark, in_key
 from konik.statemachine.registry import query
-from konik.statemachine.rejection import invalid, not_found
+from konik.statemachine.rejection import not_found
 from konik.statemachine.runs.incidents import patterns, steps
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL
 from konik.statemachine.security import carriers
@@ -83,10 +83,7 @@ def _entries(reader: Reader, spec: WfSpecId, bookmark: bytes) -> Iterator[Pair]:
         for name in names
         for each in _STATUSES
     )
-    if bookmark and not bookmark.startswith(tuple(prefixes)):
-        raise invalid(
-            "this bookmark is not from an answer to the same search; leave it out to start from the beginning"
-        )
+    check_bookmark(bookmark, *prefixes)
     for prefix in prefixes:
         if bookmark < keys.after(prefix):
             yield from reader.scan(max(prefix, bookmark), keys.after(prefix))

@@ -175,14 +175,19 @@ def fill(
     return page
 
 
+def check_bookmark(bookmark: bytes, *prefixes: bytes) -> None:
+    """Raises INVALID_ARGUMENT for a bookmark that has none of the search's prefixes."""
+    if bookmark and not bookmark.startswith(prefixes):
+        raise invalid(
+            "this bookmark is not from an answer to the same search; leave it out to start from the beginning"
+        )
+
+
 def _remaining(bookmark: bytes, wanted: Range, *, last_first: bool) -> tuple[bytes, bytes]:
     """Returns the bounds of the part of the range that earlier pages have not covered, including the bookmark."""
     if not bookmark:
         return wanted.start, wanted.stop
-    if not bookmark.startswith(wanted.prefix):
-        raise invalid(
-            "this bookmark is not from an answer to the same search; leave it out to start from the beginning"
-        )
+    check_bookmark(bookmark, wanted.prefix)
     if last_first:
         return wanted.start, min(bookmark + b"\0", wanted.stop)
     return max(bookmark, wanted.start), wanted.stop
