@@ -1,6 +1,7 @@
 """Reading WfRuns."""
 
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 
 from google.protobuf.message import Message
 
@@ -80,11 +81,11 @@ def find(reader: Reader, request: SearchWfRunRequest, page: Page, show: Show | N
     def add(wanted: Range, pick: Pick | None, scan: Scan | None = None, looks_up: bool = bool(filters)) -> Page:
         """Fills the page from a range. `looks_up` says that each candidate needs a lookup outside the range."""
         if request.call_state and is_narrow:
-            pick = _with_call(reader, pick, request)
+            pick = _then(pick, partial(_with_call, reader, request))
         is_index_only = pick is None and scan is None
         if request.roots_only or request.id_prefix:
-            pick = _by_id(pick, request)
-        shown = pick if show is None else _shown(pick, show)
+            pick = _then(pick, partial(_by_id, request))
+        shown = pick if show is None else _then(pick, lambda id: show(WfRunId.FromString(id)).SerializeToString())
         misses_max = PAGE_SKIPPED_IDS_MAX if is_index_only else PAGE_MISSES_MAX
         at_least = PAGE_LOOKUPS_MIN if looks_up else PAGE_ENTRIES_MIN
         return fill(reader, request, page, wanted, scan=scan, pick=shown, at_least=at_least, misses_max=misses_max)
@@ -152,37 +153,24 @@ def _caller_once() -> Callable[[bytes], WfRunId | None]:
     return caller
 
 
-def _with_call(reader: Reader, pick: Pick | None, request: SearchWfRunRequest) -> Pick:
-    def picked(raw: bytes) -> bytes | None:
-        if (id := pick(raw) if pick else raw) is None:
-            return None
-        wf_run = get(reader, WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
-        return id if request.call_state in calls.states_of(reader, wf_run) else None
-
-    return picked
+def _then(first: Pick | None, second: Pick) -> Pick:
+    """Returns a Pick that passes the result of `first`, a serialised WfRunId, to `second`."""
+    if first is None:
+        return second
+    return lambda raw: None if (id := first(raw)) is None else second(id)
 
 
-def _by_id(pick: Pick | None, request: SearchWfRunRequest) -> Pick:
-    """Adds the criteria that the id alone decides."""
-
-    def picked(raw: bytes) -> bytes | None:
-        found = pick(raw) if pick else raw
-        if found is None:
-            return None
-        id = WfRunId.FromString(found)
-        if request.roots_only and id.HasField("parent_wf_run_id"):
-            return None
-        return found if keys.wf_run_text(id).startswith(request.id_prefix) else None
-
-    return picked
+def _with_call(reader: Reader, request: SearchWfRunRequest, id: bytes) -> bytes | None:
+    wf_run = get(reader, WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
+    return id if request.call_state in calls.states_of(reader, wf_run) else None
 
 
-def _shown(pick: Pick | None, show: Show) -> Pick:
-    def picked(raw: bytes) -> bytes | None:
-        id = pick(raw) if pick else raw
-        return None if id is None else show(WfRunId.FromString(id)).SerializeToString()
-
-    return picked
+def _by_id(request: SearchWfRunRequest, raw: bytes) -> bytes | None:
+    """Applies the criteria that the id alone decides."""
+    id = WfRunId.FromString(raw)
+    if request.roots_only and id.HasField("parent_wf_run_id"):
+        return None
+    return raw if keys.wf_run_text(id).startswith(request.id_prefix) else None
 
 
 def _check(request: SearchWfRunRequest) -> None:
@@ -269,12 +257,7 @@ def _index_only(
     runs = created(_indexes(reader, request)[0], request) if any(map(request.HasField, _WF_RUN_FILTERS)) else None
     if others or runs:
         return everything(one.group), lambda id: id or None, joined(reader, one, others, runs)
-
-    def pick(raw: bytes) -> bytes | None:
-        id = _with_variable(raw)
-        return None if id is None else id.SerializeToString()
-
-    return everything(one.group), pick, None
+    return everything(one.group), _pick(reader, (), _with_variable), None
 
 
 def _with_variable(raw: bytes) -> WfRunId | None:
