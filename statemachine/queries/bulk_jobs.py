@@ -5,7 +5,7 @@ from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.queries.shared.lookups import get
-from konik.statemachine.queries.shared.pagination import everything, fill, in_key
+from konik.statemachine.queries.shared.pagination import everything, fill, ids_of, in_key
 from konik.statemachine.registry import query
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import BULK_JOBS, bulk_job_key
@@ -21,11 +21,7 @@ def search_bulk_job(reader: Reader, request: SearchBulkJobRequest) -> BulkJobIdL
     """Finds the jobs with a status, ordered by creation time, or all jobs, ordered by id."""
     if not request.HasField("status"):
         wanted = everything(keys.BULK_JOB + keys.text(reader.tenant))
-        return fill(reader, request, BulkJobIdList(), wanted, pick=_id)
+        return fill(reader, request, BulkJobIdList(), wanted, pick=ids_of(BULK_JOBS))
     if not in_key(request.status):
         return BulkJobIdList()
     return fill(reader, request, BulkJobIdList(), everything(indexes.bulk_jobs(reader.tenant, request.status)))
-
-
-def _id(raw: bytes) -> bytes:
-    return BULK_JOBS.parse(raw).id.SerializeToString()

@@ -13,7 +13,7 @@ from konik.api.pb.security_pb2 import ACL_PRINCIPAL, ACL_QUOTA, ACL_TENANT, READ
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.queries.shared.lookups import get
-from konik.statemachine.queries.shared.pagination import created, everything, fill, within
+from konik.statemachine.queries.shared.pagination import created, everything, fill, ids_of, within
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
@@ -28,11 +28,7 @@ def get_tenant(reader: Reader, request: TenantId) -> Tenant:
 @query("SearchTenant", SearchTenantRequest, (ACL_TENANT, READ))
 def search_tenant(reader: Reader, request: SearchTenantRequest) -> TenantIdList:
     """Lists tenants, ordered by id."""
-    return fill(reader, request, TenantIdList(), everything(keys.TENANT), pick=_tenant_id)
-
-
-def _tenant_id(raw: bytes) -> bytes:
-    return TENANTS.parse(raw).id.SerializeToString()
+    return fill(reader, request, TenantIdList(), everything(keys.TENANT), pick=ids_of(TENANTS))
 
 
 @query("GetPrincipal", PrincipalId, (ACL_PRINCIPAL, READ), "id")
@@ -78,8 +74,4 @@ def search_quota(reader: Reader, request: SearchQuotaRequest) -> QuotaIdList:
         prefix += keys.text(request.tenant_id)
     if request.HasField("principal"):
         prefix += keys.text(request.principal.id)
-    return fill(reader, request, QuotaIdList(), everything(prefix), pick=_quota_id)
-
-
-def _quota_id(raw: bytes) -> bytes:
-    return QUOTAS.parse(raw).id.SerializeToString()
+    return fill(reader, request, QuotaIdList(), everything(prefix), pick=ids_of(QUOTAS))

@@ -15,6 +15,7 @@ from konik.statemachine.limits import PAGE_BYTES_MAX, PAGE_MISSES_MAX, PAGE_RESU
 from konik.statemachine.rejection import invalid
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.tables import Table
 from konik.statemachine.version import index_backfill
 
 
@@ -59,6 +60,11 @@ class Range(NamedTuple):
 def everything(prefix: bytes) -> Range:
     """Returns the range of all keys that start with `prefix`."""
     return Range(prefix, prefix, keys.after(prefix))
+
+
+def ids_of(table: Table[Any]) -> Pick:
+    """Returns a Pick for the id of each stored object."""
+    return lambda raw: table.parse(raw).id.SerializeToString()
 
 
 def beginning_with(prefix: str, id_in: Callable[[bytes], Any]) -> Pick:
