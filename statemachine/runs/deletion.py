@@ -8,7 +8,6 @@ from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.node_run_pb2 import FailureHold, NodeRun
-from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
@@ -190,35 +189,24 @@ def remove_part(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
         elif part == keys.PART_SENT_GUID:
             guids.release(context, raw)
         return
-    clean_up = _CLEANUPS.get(table)
-    if clean_up is not None:
-        clean_up(context, key, table.parse(raw))
+    if table is TASK_RUNS:
+        attempts.forget(Task(context, key, TASK_RUNS.parse(raw)))
+    elif (clean_up := _CLEANUPS.get(table)) is not None:
+        clean_up(context, table.parse(raw))
     context.remove(table, key)
 
 
-def _stop_waiting(context: Context, key: bytes, node_run: NodeRun) -> None:
-    del key
+def _stop_waiting(context: Context, node_run: NodeRun) -> None:
     if node_run.status not in TERMINAL:
         correlation.stop_waiting(context, node_run)
     guids.on_node_run_deleted(context, node_run)
 
 
-def _forget_attempt(context: Context, key: bytes, task_run: TaskRun) -> None:
-    attempts.forget(Task(context, key, task_run))
-
-
-def _wake_waiter(context: Context, key: bytes, node_run_id: NodeRunId) -> None:
-    """Wakes a thread that waits for a variable which is being deleted."""
-    del key
-    wake_thread(context, node_run_id)
-
-
-_CLEANUPS: dict[Table[Any], Callable[[Context, bytes, Any], None]] = {
+_CLEANUPS: dict[Table[Any], Callable[[Context, Any], None]] = {
     BATCHED_EVENTS: open_batches.return_to_key,
     CLAIMS: claims.on_deleted,
     INCIDENT_MEMBERSHIPS: records.withdraw,
     NODE_RUNS: _stop_waiting,
-    TASK_RUNS: _forget_attempt,
-    VARIABLE_WAITERS: _wake_waiter,
+    VARIABLE_WAITERS: wake_thread,
 }
-"""For each table, the function that removes the references to a deleted object from outside its WfRun."""
+"""The functions that remove the references to a deleted object from outside its WfRun."""

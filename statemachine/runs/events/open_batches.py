@@ -49,7 +49,7 @@ def give_back(at: At) -> None:
     context, prefix = at.run.context, _prefix(at)
     for key, raw in list(context.txn.scan(prefix, keys.after(prefix))):
         context.txn.delete(key)
-        return_to_key(context, key, row := BatchedEvent.FromString(raw))
+        return_to_key(context, row := BatchedEvent.FromString(raw))
         if row.HasField("for_run"):
             event = row.for_run
             event.id.guid = context.new_id()  # The history keeps the event that was taken.
@@ -57,8 +57,7 @@ def give_back(at: At) -> None:
             dispatch.announce(context, event.id)
 
 
-def return_to_key(context: Context, key: bytes, row: BatchedEvent) -> None:
-    del key
+def return_to_key(context: Context, row: BatchedEvent) -> None:
     if not row.HasField("for_run"):
         context.send(queues.RETURN, row)
     if row.number == 0:

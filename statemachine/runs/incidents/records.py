@@ -98,13 +98,12 @@ def leave(context: Context, wf_run: bytes, cause: bytes) -> None:
     if membership.causes:
         context.save(INCIDENT_MEMBERSHIPS, key, membership)
     else:
-        withdraw(context, key, membership)
+        withdraw(context, membership)
         context.remove(INCIDENT_MEMBERSHIPS, key)
 
 
-def withdraw(context: Context, key: bytes, membership: IncidentMembership) -> None:
-    """Takes a WfRun out of an incident. The caller removes the membership, whose key is `key`."""
-    del key
+def withdraw(context: Context, membership: IncidentMembership) -> None:
+    """Takes a WfRun out of an incident. The caller removes the membership."""
     context.txn.delete(membership.entry)
     incident = context.load_existing(INCIDENTS, membership.incident)
     incident.wf_runs -= 1

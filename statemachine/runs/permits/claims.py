@@ -225,8 +225,7 @@ def set_started(context: Context, owner: Owner, has_started: bool = True) -> boo
     return True
 
 
-def on_deleted(context: Context, key: bytes, claim: Claim) -> None:
+def on_deleted(context: Context, claim: Claim) -> None:
     """Releases the permits of a claim that is deleted with its WfRun."""
-    del key
     for permit in (*claim.permits, *claim.placeholders):
         give_back(context, permit)
