@@ -53,13 +53,7 @@ def primitive(of: VariableType) -> TypeDefinition:
     return _PRIMITIVE[of]
 
 
-def _make(of: VariableType) -> TypeDefinition:
-    made = TypeDefinition()
-    made.primitive_type = of
-    return made
-
-
-_PRIMITIVE: Final[dict[VariableType, TypeDefinition]] = {of: _make(of) for of in PRIMITIVES}
+_PRIMITIVE: Final[dict[VariableType, TypeDefinition]] = {of: TypeDefinition(primitive_type=of) for of in PRIMITIVES}
 
 
 def normalise_type(given: TypeDefinition) -> TypeDefinition:
