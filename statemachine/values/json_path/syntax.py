@@ -82,6 +82,12 @@ class _Reader:
             self.position = found.end()
         return found
 
+    def require(self, pattern: re.Pattern[str]) -> re.Match[str]:
+        found = self.match(pattern)
+        if found is None:
+            raise self.unexpected()
+        return found
+
     def blanks(self) -> None:
         self.match(_BLANKS)
 
@@ -124,10 +130,7 @@ class _Reader:
             return steps.Everything()
         if self.text.startswith("[", self.position):
             return self._bracket()
-        name = self.match(names)
-        if name is None:
-            raise self.unexpected()
-        return steps.Name(name[0])
+        return steps.Name(self.require(names)[0])
 
     def _bracket(self) -> steps.PathStep:
         self.expect("[")
@@ -141,7 +144,7 @@ class _Reader:
         if self.accept("*"):
             return steps.Everything()
         if self.accept("?"):
-            return steps.Filter(self._filter())
+            return steps.Filter(self._parenthesised())
         slice_ = self.match(_SLICE)
         if slice_ is not None:
             return steps.Slice(*(None if bound is None else int(bound) for bound in slice_.groups()))
@@ -162,20 +165,15 @@ class _Reader:
         return found
 
     def _index(self) -> int:
-        found = self.match(_INDEX)
-        if found is None:
-            raise self.unexpected()
-        return int(found[0])
+        return int(self.require(_INDEX)[0])
 
     def _string(self) -> str:
-        found = self.match(_STRING)
-        if found is None:
-            raise self.unexpected()
+        found = self.require(_STRING)
         return re.sub(r"\\(.)", r"\1", found[1] if found[1] is not None else found[2], flags=re.DOTALL)
 
     # --- Filters
 
-    def _filter(self) -> steps.Condition:
+    def _parenthesised(self) -> steps.Condition:
         self.blanks()
         self.expect("(")
         condition = self._any()
@@ -211,12 +209,7 @@ class _Reader:
     def _negated_or_grouped(self) -> steps.Condition | None:
         if self.accept("!"):
             return steps.Not(self._condition())
-        if self.accept("("):
-            condition = self._any()
-            self.blanks()
-            self.expect(")")
-            return condition
-        return None
+        return self._parenthesised() if self.text.startswith("(", self.position) else None
 
     def _comparison(self) -> steps.Condition:
         left = self._operand()
@@ -255,9 +248,7 @@ class _Reader:
         word = self.match(_WORD)
         if word is not None:
             return _WORDS[word[0]]
-        number = self.match(_NUMBER)
-        if number is None:
-            raise self.unexpected()
+        number = self.require(_NUMBER)
         return float(number[0]) if number[1] or number[2] else int(number[0])
 
 
