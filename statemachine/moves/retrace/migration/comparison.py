@@ -44,6 +44,11 @@ class VersionComparison(Pass):
             elif finding.consent:
                 raise Untraceable("the new code differs from its past in too many ways")
 
+    def add_all(self, found: Iterable[Finding]) -> None:
+        """Adds each before it takes the next, because a generator may read the earlier findings."""
+        for finding in found:
+            self.add(finding)
+
     def on_record(self, record: PastStep) -> None:
         thread = record.thread
         own, new = self.own.cursor(thread), self.new.cursor(thread)
@@ -88,10 +93,9 @@ class VersionComparison(Pass):
         has_crashed = own.has_crashed and not had_crashed
         if (has_crashed or record.failure is not None) and not new.HasField("cut"):
             found = held_failures.compare(record, self.own, self.new, has_crashed=has_crashed)
-            for finding in found if version.WHOLE_REQUESTS.is_active(self.run.context.txn) else ():
-                self.add(finding)
-        for finding in child_holds.compare(record, self.own, self.new):
-            self.add(finding)
+            if version.WHOLE_REQUESTS.is_active(self.run.context.txn):
+                self.add_all(found)
+        self.add_all(child_holds.compare(record, self.own, self.new))
 
     def _catches_handler_failure(self, record: PastStep) -> bool:
         """Returns whether this record or a later one catches a handler's pending failure. A cut would lose that."""
@@ -136,18 +140,16 @@ class VersionComparison(Pass):
             if record.plan.kind == Kind.USER_TASK:
                 arguments.equate_reminders(self.own, self.new, record.thread.number)
             self._compare_shields(record, self.own.node(own), self.new.node(new))
-            for finding in failed_compensations.compare(record, self.own, self.new, self.progress):
-                self.add(finding)
+            self.add_all(failed_compensations.compare(record, self.own, self.new, self.progress))
             if open_steps.is_open(record):
-                for finding in open_steps.compare(record, self.own, self.new, self.progress.findings):
-                    self.add(finding)
+                self.add_all(open_steps.compare(record, self.own, self.new, self.progress.findings))
 
     def on_repair(self, repair: KeptRepair) -> None:
         super().on_repair(repair)
         if repair.name:
             late_code.on_set(self.new, repair.name)
-        for finding in readers.compare(self.own, self.new, repair.name) if repair.name and self.own.is_faithful else ():
-            self.add(finding)
+            if self.own.is_faithful:
+                self.add_all(readers.compare(self.own, self.new, repair.name))
         self._compare_conditions(self.new.cursors, self.own.host.ms)
 
     def on_end(self, thread: ThreadRun) -> None:
@@ -177,8 +179,7 @@ class VersionComparison(Pass):
         if _effects(own) != _effects(new) if is_whole else own != new:
             self.add(findings.timing(node))
             if is_whole and step.status not in TERMINAL:
-                for finding in open_steps.repeated_reminders(self.own, self.new, thread.number):
-                    self.add(finding)
+                self.add_all(open_steps.repeated_reminders(self.own, self.new, thread.number))
         elif step.status not in TERMINAL:
             self.add(findings.change("a timer changes", findings.place_of(node)))
 

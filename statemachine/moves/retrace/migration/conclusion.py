@@ -53,8 +53,7 @@ def conclude(compared: VersionComparison) -> bool:
     if failing := [last.thread.number for last in continuing if not _continue(compared, last)]:
         compared.progress.still_failing.extend(failing)
         return False
-    for finding in late.findings():
-        compared.add(finding)
+    compared.add_all(late.findings())
     if continuing and run.wf_run.status == ERROR:
         _check_revival(compared, lasts)
         _compare_cancelled_steps(compared, lasts)
@@ -66,17 +65,12 @@ def conclude(compared: VersionComparison) -> bool:
         _check_stopped_handlers(compared, lasts[0])
         _check_failed_threads(compared, lasts)
         _check_pending_errors(compared, lasts)
-        for finding in open_steps.moved_calls(compared.own, compared.new, compared.progress.findings):
-            compared.add(finding)
-        for finding in reordering.compare(compared.progress, compared.own, compared.new):
-            compared.add(finding)
-        for finding in open_steps.postponed_deadlines(compared.own, compared.new, lasts):
-            compared.add(finding)
-        for finding in open_steps.missed_events(compared.new, lasts):
-            compared.add(finding)
+        compared.add_all(open_steps.moved_calls(compared.own, compared.new, compared.progress.findings))
+        compared.add_all(reordering.compare(compared.progress, compared.own, compared.new))
+        compared.add_all(open_steps.postponed_deadlines(compared.own, compared.new, lasts))
+        compared.add_all(open_steps.missed_events(compared.new, lasts))
     skips.check_undos_ahead(compared.progress, compared.own, compared.new)
-    for finding in held_failures.compare_run_deadlines(compared.own, compared.new, compared.progress.findings):
-        compared.add(finding)
+    compared.add_all(held_failures.compare_run_deadlines(compared.own, compared.new, compared.progress.findings))
     for last, _ in held_failures.newly_caught(lasts, compared.own, compared.new):
         compared.add(findings.change("the new code catches the held failure", findings.place_of(last.plan)))
     _check_batches(compared, lasts)
@@ -199,8 +193,7 @@ def _compare_cancelled_steps(compared: VersionComparison, lasts: list[PastStep])
     for last in lasts:
         cursor = new.cursors[last.thread.number]
         if not cursor.HasField("cut") and not _is_left_behind(compared, last.thread):
-            for finding in cancelled_steps.compare(last, new):
-                compared.add(finding)
+            compared.add_all(cancelled_steps.compare(last, new))
 
 
 def _check_ending(compared: VersionComparison, lasts: list[PastStep]) -> None:

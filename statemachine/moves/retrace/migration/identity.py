@@ -76,8 +76,7 @@ class IdentityComparison(VersionComparison):
         if step.node_run.status == COMPLETED:
             self._compare_value(step.version, types, lambda: outcomes.output(step))
         elif step.failure is not None and step.plan.traits.has_result:
-            for finding in given_values.of_error(self.run, self.new.plan, step.failure.classes):
-                self.add(finding)
+            self.add_all(given_values.of_error(self.run, self.new.plan, step.failure.classes))
         elif step.is_last and (unread := outcomes.unread_output(step)) is not None:
             self._compare_value(step.version, types, lambda: unread)
 
@@ -93,8 +92,7 @@ class IdentityComparison(VersionComparison):
             self._compare_value(run.plan, types, partial(content, each.external_event_id))
 
     def _compare_value(self, writer: Plan, types: Iterable[object], load: Callable[[], VariableValue]) -> None:
-        for finding in (*self._fields.findings(writer, load), *self._members.findings(types, load)):
-            self.add(finding)
+        self.add_all((*self._fields.findings(writer, load), *self._members.findings(types, load)))
 
     def _output_types(self, thread_spec: str, step: str) -> Iterator[object]:
         return misreadings.output_types(self.own.plan, [(thread_spec, step)])
