@@ -1,6 +1,7 @@
 """`json.dumps` and `json.loads`."""
 
 import json
+from dataclasses import dataclass, field
 from typing import Final
 
 from konik.statemachine.programs.documents import nesting
@@ -32,23 +33,16 @@ _STRUCTURE_ERRORS: Final = frozenset(
 )
 
 
+@dataclass
 class _Writer:
-    def __init__(
-        self,
-        runtime: Runtime,
-        ascii_only: bool,
-        indent: str | None,
-        separators: list[str],
-        sort_keys: bool,
-        default: Value,
-    ) -> None:
-        self._runtime = runtime
-        self._ascii_only = ascii_only
-        self._indent = indent
-        self._comma, self._colon = separators
-        self._sort_keys = sort_keys
-        self._default = default
-        self.pieces: list[str] = []
+    _runtime: Runtime
+    _ascii_only: bool
+    _indent: str | None
+    _comma: str
+    _colon: str
+    _sort_keys: bool
+    _default: Value
+    pieces: list[str] = field(default_factory=list)
 
     def _emit(self, text: str) -> None:
         self._runtime.spend(3)
@@ -119,8 +113,8 @@ class _ModelWriter(_Writer):
 def model_json(runtime: Runtime, dump: Value, indent: int | None) -> str:
     """Returns the text that pydantic writes for the result of `model_dump(mode="json")`."""
     runtime.spend_text(max(indent or 0, 0))
-    margin, marks = (None, [",", ":"]) if indent is None else (" " * indent, [",", ": "])
-    writer = _ModelWriter(runtime, False, margin, marks, False, None)
+    margin, colon = (None, ":") if indent is None else (" " * indent, ": ")
+    writer = _ModelWriter(runtime, False, margin, ",", colon, False, None)
     writer.write(dump, (), 0)
     return charged(runtime, "".join(writer.pieces))
 
@@ -143,7 +137,7 @@ def _dumps(
     marks = [", " if indent is None else ",", ": "] if separators is None else items_of(runtime, separators)
     if len(marks) != 2 or not all(type(mark) is str for mark in marks):
         raise value_error("separators must be a pair of strings")
-    writer = _Writer(runtime, truth(ensure_ascii), indent, marks, truth(sort_keys), default)
+    writer = _Writer(runtime, truth(ensure_ascii), indent, marks[0], marks[1], truth(sort_keys), default)
     writer.write(value, (), 0)
     return charged(runtime, "".join(writer.pieces))
 

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable
+from dataclasses import dataclass
 from datetime import date, time
 from decimal import Decimal
 from typing import Final
@@ -117,22 +118,16 @@ _FIELD_PARTS: Final = re.compile(r"([^.\[!:]*+)((?:\.[^.\[!:]++|\[[^\]]++\])*+)(
 _ACCESS: Final = re.compile(r"\.([^.\[]+)|\[([^\]]+)\]")
 
 
+@dataclass
 class Template:
     """One call of `str.format`. `get_attribute` is passed in because attributes depend on this module."""
 
-    def __init__(
-        self,
-        runtime: Runtime,
-        arguments: tuple[Value, ...],
-        keywords: dict[str, Value],
-        get_attribute: Callable[[Runtime, Value, str], Value],
-    ) -> None:
-        self._runtime = runtime
-        self._arguments = arguments
-        self._keywords = keywords
-        self._get_attribute = get_attribute
-        self._automatic = 0
-        self._manual = False
+    _runtime: Runtime
+    _arguments: tuple[Value, ...]
+    _keywords: dict[str, Value]
+    _get_attribute: Callable[[Runtime, Value, str], Value]
+    _automatic: int = 0
+    _manual: bool = False
 
     def fill(self, template: str) -> str:
         self._runtime.spend(len(template) + 15 * (template.count("{") + template.count("}")))
