@@ -2,13 +2,11 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import suppress
-
-import grpc.aio
 
 from konik.api.pb.cluster_pb2 import Compaction, CompactRequest
+from konik.sdk.admin.node_calls import call_node
 from konik.sdk.client.async_client import Client
-from konik.sdk.transport.statuses import from_status
+from konik.sdk.errors import RequestError
 
 COMPACT = "/konik.v1.Cluster/Compact"
 CALL_S = 10.0
@@ -22,21 +20,18 @@ async def compact_replica(client: Client, address: str, partition: int) -> Async
     The last value is DONE or FAILED. Raises a `RequestError` if the node refuses or does not answer. If the
     task is cancelled, so is the compaction.
     """
-    method = client.channel(address).unary_unary(COMPACT, CompactRequest.SerializeToString, Compaction.FromString)
     request = CompactRequest(partition=partition, start=True)
     try:
         while True:
-            try:
-                progress = await method(request, timeout=CALL_S, metadata=await client.metadata())
-            except grpc.aio.AioRpcError as error:
-                raise from_status("Compact", error.code(), error.details() or "") from None
+            progress = await call_node(client, address, COMPACT, request, Compaction, CALL_S)
+            if isinstance(progress, RequestError):
+                raise progress
             yield progress
             if progress.phase in (Compaction.DONE, Compaction.FAILED):
                 return
             request.start = False
             await client.clock.sleep(ASK_EVERY_S)
     except asyncio.CancelledError:
-        with suppress(grpc.aio.AioRpcError):
-            request = CompactRequest(partition=partition, cancel=True)
-            await method(request, timeout=CANCEL_S, metadata=await client.metadata())
+        request = CompactRequest(partition=partition, cancel=True)
+        await call_node(client, address, COMPACT, request, Compaction, CANCEL_S)
         raise

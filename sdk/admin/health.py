@@ -4,13 +4,13 @@ import asyncio
 from collections.abc import Sequence
 
 import grpc
-import grpc.aio
 
 from konik.api.pb.cluster_pb2 import HealthReport, HealthRequest, NodeStatus, Problem
+from konik.sdk.admin.node_calls import call_node
 from konik.sdk.admin.status import ClusterStatus, NoStatus, cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import Unavailable, Unimplemented
-from konik.sdk.transport.statuses import from_status
+from konik.sdk.transport.failover import ELSEWHERE
 
 HEALTH = "/konik.v1.Cluster/Health"
 TIMEOUT_S = 60.0
@@ -19,8 +19,6 @@ TIMEOUT_S = 60.0
 PARTITION_UNAVAILABLE = "partition-unavailable"
 CLUSTER_UNREACHABLE = "cluster-unreachable"
 """The only kind of problem that no node can report."""
-
-_SILENT = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED)
 
 
 async def cluster_health(client: Client) -> HealthReport:
@@ -61,11 +59,9 @@ async def _widest_report(client: Client, addresses: Sequence[str]) -> HealthRepo
 
 async def _ask(client: Client, address: str) -> HealthReport | grpc.StatusCode:
     """Returns the node's report, or the status if another node may do better."""
-    method = client.channel(address).unary_unary(HEALTH, HealthRequest.SerializeToString, HealthReport.FromString)
-    try:
-        report: HealthReport = await method(HealthRequest(), timeout=TIMEOUT_S, metadata=await client.metadata())
-    except grpc.aio.AioRpcError as error:
-        if error.code() not in (*_SILENT, grpc.StatusCode.UNIMPLEMENTED):
-            raise from_status("Health", error.code(), error.details() or "") from None
-        return error.code()
-    return report
+    answer = await call_node(client, address, HEALTH, HealthRequest(), HealthReport, TIMEOUT_S)
+    if isinstance(answer, HealthReport):
+        return answer
+    if answer.code not in (*ELSEWHERE, grpc.StatusCode.UNIMPLEMENTED):
+        raise answer
+    return answer.code

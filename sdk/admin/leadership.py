@@ -2,14 +2,11 @@
 
 import asyncio
 
-import grpc
-import grpc.aio
-
 from konik.api.pb.cluster_pb2 import TransferLeadershipRequest, TransferLeadershipResponse
+from konik.sdk.admin.node_calls import call_node
 from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import KonikError
-from konik.sdk.transport.statuses import from_status
+from konik.sdk.errors import KonikError, RequestError
 
 TRANSFER = "/konik.v1.Cluster/TransferLeadership"
 TIMEOUT_S = 10.0
@@ -38,7 +35,10 @@ async def transfer_leadership(
         raise NotTransferred(f"{what} has no leader at the moment; check `konik status`")
     if before.leader == to:
         return before
-    await _request_transfer(client, route_to_leader(before), TransferLeadershipRequest(node=to, partition=partition))
+    leader, request = route_to_leader(before), TransferLeadershipRequest(node=to, partition=partition)
+    answer = await call_node(client, leader, TRANSFER, request, TransferLeadershipResponse, TIMEOUT_S)
+    if isinstance(answer, RequestError):
+        raise answer
     try:
         async with asyncio.timeout(timeout_s):
             while True:
@@ -65,13 +65,3 @@ def route_to_leader(found: ClusterStatus) -> str:
             f"here. Forward a port to {leader.node} and pass that with --server, or run the command next to the nodes"
         )
     return leader.route
-
-
-async def _request_transfer(client: Client, leader: str, request: TransferLeadershipRequest) -> None:
-    method = client.channel(leader).unary_unary(
-        TRANSFER, TransferLeadershipRequest.SerializeToString, TransferLeadershipResponse.FromString
-    )
-    try:
-        await method(request, timeout=TIMEOUT_S, metadata=await client.metadata())
-    except grpc.aio.AioRpcError as error:
-        raise from_status("TransferLeadership", error.code(), error.details() or "") from None

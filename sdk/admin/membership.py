@@ -5,15 +5,15 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 import grpc
-import grpc.aio
+from google.protobuf.message import Message
 
 from konik.api.pb.cluster_pb2 import AddMemberRequest, ChangeOfMembers, RemoveMemberRequest
 from konik.sdk.admin.leadership import route_to_leader, transfer_leadership
+from konik.sdk.admin.node_calls import call_node
 from konik.sdk.admin.partitions import REPLICAS_BEFORE_SETTING, plan_rebalance
 from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import FailedPrecondition, KonikError
-from konik.sdk.transport.statuses import from_status
 
 ADD = "/konik.v1.Cluster/AddMember"
 REMOVE = "/konik.v1.Cluster/RemoveMember"
@@ -37,7 +37,7 @@ async def add_member(
     The node replaces an earlier member of the same name. `progress` receives the reason for waiting. Raises NotChanged,
     with that reason, after `timeout_s`.
     """
-    request = AddMemberRequest(node=node).SerializeToString()
+    request = AddMemberRequest(node=node)
     what, waiting_for = f"add {node}", "it is catching up with the leader"
 
     async def ask(found: ClusterStatus) -> tuple[bool, str]:
@@ -66,7 +66,7 @@ async def remove_member(
 
     Raises NotChanged, with the reason, after `timeout_s`.
     """
-    request = RemoveMemberRequest(node=node).SerializeToString()
+    request = RemoveMemberRequest(node=node)
     what, waiting_for = f"remove {node}", "the change is not committed yet"
 
     async def ask(found: ClusterStatus) -> tuple[bool, str]:
@@ -114,13 +114,11 @@ async def _until(
         raise NotChanged(f"could not {what} within {timeout_s:.0f} s: {reason}") from None
 
 
-async def _ask(client: Client, found: ClusterStatus, method: str, request: bytes, waiting_for: str) -> tuple[bool, str]:
+async def _ask(client: Client, found: ClusterStatus, path: str, request: Message, waiting_for: str) -> tuple[bool, str]:
     """Sends the request to the leader. Returns whether the change is complete, and otherwise the reason."""
-    call = client.channel(route_to_leader(found)).unary_unary(method, None, ChangeOfMembers.FromString)
-    try:
-        answer: ChangeOfMembers = await call(request, timeout=CALL_S, metadata=await client.metadata())
-    except grpc.aio.AioRpcError as error:
-        if error.code() in (grpc.StatusCode.FAILED_PRECONDITION, grpc.StatusCode.UNAVAILABLE):
-            return False, error.details() or "the leader cannot be reached"
-        raise from_status(method.rpartition("/")[2], error.code(), error.details() or "") from None
-    return answer.done, waiting_for
+    answer = await call_node(client, route_to_leader(found), path, request, ChangeOfMembers, CALL_S)
+    if isinstance(answer, ChangeOfMembers):
+        return answer.done, waiting_for
+    if answer.code not in (grpc.StatusCode.FAILED_PRECONDITION, grpc.StatusCode.UNAVAILABLE):
+        raise answer
+    return False, answer.message or "the leader cannot be reached"

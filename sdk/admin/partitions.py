@@ -3,15 +3,14 @@
 from collections.abc import AsyncIterator
 
 import grpc
-import grpc.aio
 
 from konik.api.pb.cluster_pb2 import RebalancePlan, RebalanceRequest
 from konik.api.pb.splits_pb2 import GetSplitRequest, Split, SplitPartitionRequest
 from konik.sdk.admin.leadership import route_to_leader
+from konik.sdk.admin.node_calls import call_node
 from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import DeadlineExceeded, KonikError, Unavailable
-from konik.sdk.transport.statuses import from_status
 
 POLL_S = 0.25
 
@@ -101,13 +100,12 @@ async def _ask(client: Client, request: RebalanceRequest) -> tuple[RebalancePlan
     while True:
         status, reason = await cluster_status(client), "the cluster has no leader at the moment"
         if status.leader:
-            call = client.channel(route_to_leader(status)).unary_unary(REBALANCE, None, RebalancePlan.FromString)
-            try:
-                return await call(request.SerializeToString(), timeout=CALL_S, metadata=await client.metadata()), status
-            except grpc.aio.AioRpcError as error:
-                reason = error.details() or ""
-                if error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
-                    raise from_status("Rebalance", error.code(), reason) from None
+            answer = await call_node(client, route_to_leader(status), REBALANCE, request, RebalancePlan, CALL_S)
+            if isinstance(answer, RebalancePlan):
+                return answer, status
+            if answer.code not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
+                raise answer
+            reason = answer.message
         if client.clock.monotonic() >= until:
             raise Unavailable("Rebalance", grpc.StatusCode.UNAVAILABLE, reason)
         await client.clock.sleep(ASK_EVERY_S)

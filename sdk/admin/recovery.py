@@ -1,16 +1,14 @@
 """Plans and starts the recovery of one partition. Any node serves it, also while partition 0 has no leader."""
 
 import grpc
-import grpc.aio
 
 from konik.api.pb.recovery_pb2 import RecoverPartitionRequest, RecoveryPlan
+from konik.sdk.admin.node_calls import call_node
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
-from konik.sdk.transport.statuses import from_status
 
-METHOD = "RecoverPartition"
-PATH = f"/konik.v1.Cluster/{METHOD}"
+PATH = "/konik.v1.Cluster/RecoverPartition"
 CALL_S = 40.0
 ASK_EVERY_S = 0.5
 
@@ -46,17 +44,12 @@ async def _ask(client: Client, request: RecoverPartitionRequest) -> RecoveryPlan
     """Tries each server in turn. A repeated start does nothing, because the first has outdated its plan."""
     failure: KonikError | None = None
     for address in client.servers.order():
-        call = client.channel(address).unary_unary(PATH, None, RecoveryPlan.FromString)
-        try:
-            plan: RecoveryPlan = await call(
-                request.SerializeToString(), timeout=CALL_S, metadata=await client.metadata()
-            )
-        except grpc.aio.AioRpcError as error:
-            failure = from_status(METHOD, error.code(), error.details() or "")
-            if error.code() is not grpc.StatusCode.UNAVAILABLE:
-                break
-        else:
+        answer = await call_node(client, address, PATH, request, RecoveryPlan, CALL_S)
+        if isinstance(answer, RecoveryPlan):
             client.servers.answered(address)
-            return plan
+            return answer
+        if answer.code is not grpc.StatusCode.UNAVAILABLE:
+            raise answer
+        failure = answer
     assert failure is not None, "a client has at least one server"
     raise failure

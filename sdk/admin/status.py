@@ -25,13 +25,13 @@ from konik.api.pb.cluster_pb2 import (
 )
 from konik.api.pb.splits_pb2 import Split
 from konik.sdk.admin.answers import is_empty, is_same_cluster, latest, votes_in
+from konik.sdk.admin.node_calls import call_node
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import KonikError, Unavailable
+from konik.sdk.errors import KonikError, RequestError, Unavailable
 from konik.sdk.transport.channels import host_and_port, is_loopback
-from konik.sdk.transport.connection import certificate_problem
+from konik.sdk.transport.connection import DENIED, certificate_problem
 from konik.sdk.transport.diagnosis import no_answer
 from konik.sdk.transport.discovery import HEALTH_CHECK
-from konik.sdk.transport.statuses import from_status
 
 STATUS = "/konik.v1.Cluster/Status"
 TIMEOUT_S = 2.0
@@ -41,7 +41,7 @@ ROUNDS_MAX = 2
 
 _ROLES: "dict[Role, str]" = {LEADER: "leader", FOLLOWER: "follower", CANDIDATE: "candidate"}
 
-_Answers = Mapping[str, NodeStatus | grpc.aio.AioRpcError]
+_Answers = Mapping[str, NodeStatus | RequestError]
 """By address."""
 
 
@@ -200,13 +200,8 @@ async def node_status(client: Client, address: str, timeout_s: float = TIMEOUT_S
     return answer if isinstance(answer, NodeStatus) else None
 
 
-async def _call(client: Client, address: str, timeout_s: float) -> NodeStatus | grpc.aio.AioRpcError:
-    method = client.channel(address).unary_unary(STATUS, StatusRequest.SerializeToString, NodeStatus.FromString)
-    try:
-        answer: NodeStatus = await method(StatusRequest(), timeout=timeout_s, metadata=await client.metadata())
-    except grpc.aio.AioRpcError as error:
-        return error
-    return answer
+async def _call(client: Client, address: str, timeout_s: float) -> NodeStatus | RequestError:
+    return await call_node(client, address, STATUS, StatusRequest(), NodeStatus, timeout_s)
 
 
 async def cluster_status(client: Client, timeout_s: float = TIMEOUT_S) -> ClusterStatus:
@@ -270,11 +265,11 @@ def _ignored(asked: _Answers, heard: dict[str, NodeStatus], reference: NodeStatu
 
 async def _no_status(client: Client, asked: _Answers) -> KonikError:
     """Prefers a node's own reason to a diagnosis of the network."""
-    errors = {address: error for address, error in asked.items() if isinstance(error, grpc.aio.AioRpcError)}
+    errors = {address: error for address, error in asked.items() if isinstance(error, RequestError)}
     for error in errors.values():
-        if error.code() in (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED):
-            return from_status("Status", error.code(), error.details() or "")
-    refused = [address for address, error in errors.items() if error.code() is grpc.StatusCode.UNAVAILABLE]
+        if error.code in DENIED:
+            return error
+    refused = [address for address, error in errors.items() if error.code is grpc.StatusCode.UNAVAILABLE]
     if running := list(compress(refused, await asyncio.gather(*(_is_running(client, each) for each in refused)))):
         return NoStatus(running)
     why = await no_answer(list(asked), encrypted=client.is_encrypted, expired=certificate_problem(client))
