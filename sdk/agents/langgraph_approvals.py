@@ -4,8 +4,8 @@ LangChain's approval middleware has two forms of its own: one interrupt for all 
 """
 
 import functools
-from collections.abc import Callable, Collection, Generator
-from contextlib import contextmanager
+from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager
 from contextvars import ContextVar
 from typing import Any, Literal
 
@@ -15,6 +15,7 @@ from konik.sdk.agents.journal import to_json
 from konik.sdk.agents.langgraph_internals import ToolNode
 from konik.sdk.agents.supervision import current_loop
 from konik.sdk.agents.turns import ToolApproval, ToolCall, unknown_tool
+from konik.sdk.context_variables import setting
 
 Resume = Callable[[ToolApproval], object]
 Forms = dict[str, Literal["batched", "per_call"]]
@@ -69,14 +70,9 @@ def tools_of(graph: Any) -> set[str]:
     return {name for node in nodes if isinstance(node, ToolNode) for name in node.tools_by_name}
 
 
-@contextmanager
-def requiring(tools: Collection[str]) -> Generator[None]:
+def requiring(tools: Collection[str]) -> AbstractContextManager[None]:
     """Ends the agent if a ToolNode lacks one of these tools. `tools_of` cannot see a graph inside a tool."""
-    token = _required.set(tools)
-    try:
-        yield
-    finally:
-        _required.reset(token)
+    return setting(_required, tools)
 
 
 def _wrap_method() -> None:

@@ -45,6 +45,7 @@ from konik.sdk.agents.journal import (
 )
 from konik.sdk.agents.langgraph_internals import CONFIG_KEY_SCRATCHPAD, CONFIG_KEY_SEND, RESUME, interrupt_id
 from konik.sdk.agents.supervision import CONTROL_ERRORS, shielded
+from konik.sdk.context_variables import setting
 from konik.sdk.language.pieces import Recording, copied_to, replay, sent_to
 from konik.sdk.language.streams import Stream
 
@@ -113,12 +114,10 @@ class NodeCalls:
 
     @contextmanager
     def intercepted(self) -> Generator[None]:
-        token = _current.set(self)
         try:
-            with copied_to(self._on_piece):
+            with setting(_current, self), copied_to(self._on_piece):
                 yield
         finally:
-            _current.reset(token)
             self._is_over = True
 
     def _on_piece(self, name: str, piece: str | int) -> None:

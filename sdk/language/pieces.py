@@ -7,11 +7,12 @@ import json
 import threading
 from collections import Counter, deque
 from collections.abc import Callable, Generator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from typing import Any, Final, TypedDict
 
 from konik.api.pb.worker_pb2 import StreamChunk
+from konik.sdk.context_variables import setting
 
 Sink = Callable[[str, str | int], None]
 """Takes the name of a stream, and a piece or a number of dropped pieces. Any thread may call it.
@@ -50,14 +51,9 @@ def current_sink() -> Sink | None:
     return _sink.get()
 
 
-@contextmanager
-def sent_to(sink: Sink | None) -> Generator[None]:
+def sent_to(sink: Sink | None) -> AbstractContextManager[None]:
     """Makes this the receiver of the pieces that the block writes."""
-    token = _sink.set(sink)
-    try:
-        yield
-    finally:
-        _sink.reset(token)
+    return setting(_sink, sink)
 
 
 @contextmanager

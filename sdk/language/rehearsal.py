@@ -23,6 +23,7 @@ from typing import Any, Final, NamedTuple, NoReturn, TypeVar, cast, get_type_hin
 from uuid import uuid4
 
 from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language.error_attributes import public_attributes
 from konik.sdk.language.retries import RetryAfter, RetryPolicy
@@ -143,17 +144,8 @@ def rehearse(events: Mapping[str, list[Any]] | None = None, *, retries: bool = F
 
     has_loop = task_loop.running_loop() is not None
     started = Rehearsal({name: list(contents) for name, contents in (events or {}).items()}, retries=retries)
-    with _setting(_rehearsal, started), _setting(_is_in_task, False), _setting(_uses_task_loop, not has_loop):
+    with setting(_rehearsal, started), setting(_is_in_task, False), setting(_uses_task_loop, not has_loop):
         yield started
-
-
-@contextmanager
-def _setting(variable: ContextVar[Any], value: object) -> Generator[None]:
-    token = variable.set(value)
-    try:
-        yield
-    finally:
-        variable.reset(token)
 
 
 @contextmanager
@@ -161,7 +153,7 @@ def running_task(blocks: TaskBlocks | None = None) -> Generator[None]:
     """Marks the code of a task, in which the primitives of workflows raise."""
     _running_tasks[token := object()] = blocks
     try:
-        with _setting(_run, None), _setting(_is_in_task, True), _setting(_blocks, blocks or _blocks.get()):
+        with setting(_run, None), setting(_is_in_task, True), setting(_blocks, blocks or _blocks.get()):
             yield
     finally:
         del _running_tasks[token]
@@ -205,7 +197,7 @@ def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: Deadli
         args, kwargs = copy.deepcopy((args, kwargs))
     if inspect.iscoroutinefunction(function):
         return cast(R, _perform_async(function, args, kwargs, deadline, id))
-    with _setting(_run, run := _new_run(id)):
+    with setting(_run, run := _new_run(id)):
         while True:
             try:
                 with deadline():
@@ -222,7 +214,7 @@ def perform(function: Callable[..., R], args: Any, kwargs: Any, deadline: Deadli
 async def _perform_async(
     function: Callable[..., Awaitable[Any]], args: Any, kwargs: Any, deadline: Deadline, id: str | None
 ) -> Any:
-    with _setting(_run, run := _new_run(id)):
+    with setting(_run, run := _new_run(id)):
         while True:
             try:
                 with deadline():
@@ -319,7 +311,7 @@ def spawn(start: Callable[[], object], id: str | None = None) -> str:
     """Runs a child to its end, outside its parent's timeouts. Its failure is ignored."""
     parent = _current()
     child = _child_id(parent, id)
-    with _setting(_run, replace(parent, limits=())), _setting(_is_probing, False):
+    with setting(_run, replace(parent, limits=())), setting(_is_probing, False):
         with suppress(Exception, InvalidChildId):
             _finish(start())
     return child
@@ -369,7 +361,7 @@ def deliver_interrupt() -> bool:
     """Runs the handler of the next interrupt. False if there is none."""
     for event, handler in _current().handlers.items():
         if contents := _waiting(event):
-            with _setting(_is_probing, False):
+            with setting(_is_probing, False):
                 _finish(handler(contents.pop(0)))
             return True
     return False
@@ -453,7 +445,7 @@ def time_limit(limit: timedelta | datetime | None, late: Exception) -> Generator
     """Raises `late` if a wait in the block passes the limit."""
     run, own = _run.get(), _TimeLimit(_seconds(limit))
     try:
-        with _setting(_run, run and replace(run, limits=(*run.limits, own))):
+        with setting(_run, run and replace(run, limits=(*run.limits, own))):
             yield
     except _DeadlineReached as reached:
         if reached.args == (own,):
@@ -469,7 +461,7 @@ def first(options: Sequence[Callable[[], object]]) -> Any:
     for option in options:
         before = set(children)
         try:
-            with _setting(_is_probing, True):
+            with setting(_is_probing, True):
                 return _finish(option())
         except _WouldWait as waiting:
             waits.append(waiting.args[0])

@@ -4,6 +4,7 @@ from dataclasses import replace
 from typing import Any, TypeVar, overload
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.compiler import shape_of
@@ -72,11 +73,8 @@ def require_readable(value: object, declared: Any) -> None:
 
     Writing accepts any value that has a wire format. Reading it back is what compares it with its type.
     """
-    probing = IS_PROBING.set(True)
-    try:
+    with setting(IS_PROBING, True):
         from_value(to_value(value, declared), declared)
-    finally:
-        IS_PROBING.reset(probing)
 
 
 def _encode(value: object, declared: Any, dialect: Dialect) -> VariableValue:

@@ -4,8 +4,8 @@ Only the value shows whether a conversion reaches a `Stored` part. It is therefo
 transfer interrupts it, and is then repeated in a thread. A value without such a part pays for no thread.
 """
 
-from collections.abc import Awaitable, Callable, Generator, Iterable
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import AbstractContextManager
 from contextvars import ContextVar
 from typing import Final, TypeVar
 
@@ -13,6 +13,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.object_names import Owner
 
@@ -60,13 +61,8 @@ def task_inputs() -> Iterable[VariableValue]:
     return (each.value for each in _task_inputs.get())
 
 
-@contextmanager
-def in_task(scheduled: ScheduledTask) -> Generator[None]:
-    token = _task_inputs.set(scheduled.variables)
-    try:
-        yield
-    finally:
-        _task_inputs.reset(token)
+def in_task(scheduled: ScheduledTask) -> AbstractContextManager[None]:
+    return setting(_task_inputs, scheduled.variables)
 
 
 def is_defining() -> bool:
@@ -85,14 +81,9 @@ def begin_download() -> None:
         raise NeedsTransfer
 
 
-@contextmanager
-def owned_by(owner: Callable[[], Owner]) -> Generator[None]:
+def owned_by(owner: Callable[[], Owner]) -> AbstractContextManager[None]:
     """Lets the conversions in the block upload objects, and block meanwhile. `owner` is called for each object."""
-    token = _owner.set(owner)
-    try:
-        yield
-    finally:
-        _owner.reset(token)
+    return setting(_owner, owner)
 
 
 def defining() -> AbstractContextManager[None]:

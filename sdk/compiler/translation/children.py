@@ -1,10 +1,11 @@
 """What the compiler must know about the child workflows whose exceptions a workflow may catch."""
 
-from collections.abc import Generator, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, suppress
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.primitives import Callee
 
@@ -21,14 +22,9 @@ _compiling = ContextVar[tuple[object, ...]]("compiling", default=())
 _refused = ContextVar[tuple[object, ...]]("refused", default=())
 
 
-@contextmanager
-def compiling(function: object) -> Generator[None]:
+def compiling(function: object) -> AbstractContextManager[None]:
     """Marks a workflow as being compiled, so that workflows that call each other do not recurse for ever."""
-    token = _compiling.set((*_compiling.get(), function))
-    try:
-        yield
-    finally:
-        _compiling.reset(token)
+    return setting(_compiling, (*_compiling.get(), function))
 
 
 def is_for_parent() -> bool:
