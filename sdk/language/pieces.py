@@ -27,8 +27,6 @@ CHECKPOINT_BYTES_MAX: Final = 750_000
 """A checkpoint's result and pieces together. Sealing adds a third, and the whole must fit into one stored object."""
 
 _sink: ContextVar[Sink | None] = ContextVar("sink", default=None)
-_attempts: set[object] = set()
-"""Has an item for each attempt that runs in this process."""
 
 
 class Kept(TypedDict, total=False):
@@ -54,24 +52,6 @@ def current_sink() -> Sink | None:
 def sent_to(sink: Sink | None) -> AbstractContextManager[None]:
     """Makes this the receiver of the pieces that the block writes."""
     return setting(_sink, sink)
-
-
-@contextmanager
-def of_attempt(sink: Sink | None) -> Generator[None]:
-    """Like `sent_to`, for a whole attempt."""
-    token = object()
-    if sink is not None:
-        _attempts.add(token)
-    try:
-        with sent_to(sink):
-            yield
-    finally:
-        _attempts.discard(token)
-
-
-def has_attempts() -> bool:
-    """Returns whether any thread of this process runs an attempt."""
-    return bool(_attempts)
 
 
 @contextmanager

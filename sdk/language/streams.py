@@ -5,8 +5,8 @@ import warnings
 from typing import Any, Final, Generic, TypeVar, cast, overload
 
 from konik.sdk.errors import ValueConversionError, WorkflowError
-from konik.sdk.language.pieces import current_sink, has_attempts
-from konik.sdk.language.task_context import has_masked_input
+from konik.sdk.language.pieces import current_sink
+from konik.sdk.language.task_context import has_attempts, has_masked_input
 from konik.sdk.logs import logger
 from konik.sdk.names import is_a_name
 from konik.sdk.values.codec.compiler import shape_of

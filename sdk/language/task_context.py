@@ -19,7 +19,7 @@ from konik.sdk.errors import WorkerError
 from konik.sdk.ids import task_run_id_text, wf_run_id_text
 from konik.sdk.language.checkpoints import Checkpoints, Parts
 from konik.sdk.language.completion import Traits, token_of
-from konik.sdk.language.pieces import Sink, of_attempt
+from konik.sdk.language.pieces import Sink, sent_to
 from konik.sdk.values.envelopes import has_sealed
 from konik.sdk.values.schema import holds_envelope, holds_sealed
 
@@ -247,10 +247,10 @@ async def stored_keys(context: TaskContext) -> list[str]:
 
 
 _current: ContextVar[TaskContext | None] = ContextVar("task_context", default=None)
-_processes: dict[object, int] = {}
-"""The process of each attempt that is running."""
+_running: dict[object, tuple[int, Sink | None]] = {}
+"""The process and the sink of each attempt that is running."""
 _attempt: ContextVar[object] = ContextVar("attempt", default=None)
-"""The current attempt's key in `_processes`."""
+"""The current attempt's key in `_running`."""
 _survivors = WeakSet[threading.Thread]()
 """The threads that were alive when an attempt failed. It may have given up waiting for one of them."""
 
@@ -259,15 +259,15 @@ _survivors = WeakSet[threading.Thread]()
 def activate(context: TaskContext) -> Generator[None]:
     """Makes `task_context()` return this context inside the block."""
     token, key_token = _current.set(context), _attempt.set(key := object())
-    _processes[key] = os.getpid()
+    _running[key] = os.getpid(), (sink := context._sink)  # pyright: ignore[reportPrivateUsage]
     try:
-        with of_attempt(context._sink):  # pyright: ignore[reportPrivateUsage]
+        with sent_to(sink):
             yield
     except BaseException:
         _survivors.update(threading.enumerate())
         raise
     finally:
-        del _processes[key]
+        del _running[key]
         _attempt.reset(key_token)
         _current.reset(token)
 
@@ -278,8 +278,13 @@ def is_detached() -> bool:
     A context that has outlived its attempt, or was inherited through a fork, may be that of a pool's first user.
     """
     if (key := _attempt.get()) is not None:
-        return _processes.get(key) != os.getpid()
+        return (attempt := _running.get(key)) is None or attempt[0] != os.getpid()
     return (thread := threading.current_thread()) in _survivors and thread is not threading.main_thread()
+
+
+def has_attempts() -> bool:
+    """Returns whether any thread of this process runs an attempt that can write to streams."""
+    return any(sink is not None for _, sink in _running.copy().values())
 
 
 def has_masked_input() -> bool:
