@@ -36,7 +36,6 @@ from konik.api.pb import (
     streams_pb2,
 )
 from konik.api.pb.ids_pb2 import WfRunId
-from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.sdk.clock import Clock, SystemClock, seconds
 from konik.sdk.errors import SettingError, TokenError
 from konik.sdk.transport import sizes
@@ -230,19 +229,7 @@ class Connection:
         Unavailable is a node's answer that this try has had no effect. A lost answer raises DeadlineExceeded.
         """
         identity = tuple(zip((REQUEST_ID, REQUEST_TIME), request_id.split(), strict=True))
-        return await self._send(name, request, answer, identity, self._timeout_s, repeatable=False)
-
-    async def _send(
-        self,
-        name: str,
-        request: Message,
-        answer: type[Answer],
-        identity: Metadata,
-        timeout_s: float,
-        *,
-        repeatable: bool = True,
-    ) -> Answer:
-        success = await self._exchange(name, request, identity, timeout_s, repeatable=repeatable)
+        success = await self._exchange(name, request, identity, self._timeout_s, repeatable=False)
         return answer.FromString(success.body)
 
     async def _exchange(
@@ -391,7 +378,7 @@ class Connection:
         """Returns the request id headers for one command. Empty if the servers send no time and so keep no ids."""
         if self._cluster_time is None or self._cluster_time.age_s(self._clock) >= CLUSTER_TIME_MAX_AGE_S:
             self._cluster_time = None
-            await self._send("GetServerVersion", Empty(), LittleHorseVersion, (), timeout_s)
+            await self._exchange("GetServerVersion", Empty(), (), timeout_s)
         if self._cluster_time is None:
             return ()
         return ((REQUEST_ID, f"{self._chance.getrandbits(128):032x}"), (REQUEST_TIME, self._cluster_time.time_ms))
