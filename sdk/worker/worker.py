@@ -10,7 +10,7 @@ import secrets
 import socket
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import closing, nullcontext, suppress
 from datetime import timedelta
 from itertools import count
 from types import TracebackType
@@ -38,7 +38,7 @@ from konik.sdk.worker import backlog
 from konik.sdk.worker.carriers import Carrier, fitting
 from konik.sdk.worker.executors import STOP_GRACE_S, Executor, Loop, Threads
 from konik.sdk.worker.loop_watch import LoopWatch
-from konik.sdk.worker.monitoring import task_metrics
+from konik.sdk.worker.monitoring import StatusServer, task_metrics
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.output_routes import OutputRoutes
 from konik.sdk.worker.poller import Poller, WorkerParts
@@ -276,16 +276,8 @@ class Worker:
         if self._loop is not None:
             raise WorkerError("this worker has already been started; create a new one")
         self._loop = asyncio.get_running_loop()
-        if self._port is None:
+        with nullcontext() if self._port is None else closing(StatusServer(self._port, self._problem)):
             await self._run()
-            return
-        from konik.sdk.worker.monitoring import StatusServer  # Imported late, because most workers serve no HTTP.
-
-        status_server = StatusServer(self._port, self._problem)
-        try:
-            await self._run()
-        finally:
-            status_server.close()
 
     async def _run(self) -> None:
         with SIGNALS.stopping(self.stop, self._grace_s + LAST_REPORTS_S + CLOSING_S):
@@ -372,8 +364,8 @@ class Worker:
         group.create_task(self._pollers[0].heartbeats())
         for poller in self._retired:
             poller.drain()
-            for closing in poller.closing:
-                closing.add_done_callback(lambda _: self._poll())
+            for each in poller.closing:
+                each.add_done_callback(lambda _: self._poll())
 
     async def _stop_when_empty(self) -> None:
         await backlog.until_empty(self._client, self._runners)
@@ -428,8 +420,8 @@ class Worker:
         return True
 
     def _pending(self) -> list[asyncio.Future[Any]]:
-        closing = (each for poller in (*self._pollers, *self._retired) for each in poller.closing)
-        return [*closing, *(each for runner in self._runners for each in runner.pending())]
+        streams = (each for poller in (*self._pollers, *self._retired) for each in poller.closing)
+        return [*streams, *(each for runner in self._runners for each in runner.pending())]
 
 
 def _checked_queues(queues: Iterable[str]) -> list[str]:
