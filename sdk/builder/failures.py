@@ -13,24 +13,23 @@ Handler = Callable[..., object]
 Register = Callable[[str, Handler], str]
 
 
-def specific(name: str) -> FailureHandlerDef:
-    """Catches one business error, or one kind of technical error, by its name."""
+def errors(error_type: "LHErrorType | None") -> FailureHandlerDef:
+    """Catches one kind of technical error, or all: timeouts, failed tasks, values that cannot be converted."""
+    if error_type is None:
+        return FailureHandlerDef(any_failure_of_type=FailureHandlerDef.FAILURE_TYPE_ERROR)
+    return FailureHandlerDef(specific_failure=LHErrorType.Name(error_type))
+
+
+def exceptions(name: str | None) -> FailureHandlerDef:
+    """Catches one business error by its name, or all. Tasks and workflows raise those on purpose."""
+    if name is None:
+        return FailureHandlerDef(any_failure_of_type=FailureHandlerDef.FAILURE_TYPE_EXCEPTION)
     return FailureHandlerDef(specific_failure=name)
 
 
-def any_error() -> FailureHandlerDef:
-    """Catches technical errors: timeouts, failed tasks, values that cannot be converted."""
-    return FailureHandlerDef(any_failure_of_type=FailureHandlerDef.FAILURE_TYPE_ERROR)
-
-
-def any_exception() -> FailureHandlerDef:
-    """Catches business errors, which tasks and workflows raise on purpose."""
-    return FailureHandlerDef(any_failure_of_type=FailureHandlerDef.FAILURE_TYPE_EXCEPTION)
-
-
-def any_failure() -> FailureHandlerDef:
-    """Catches technical errors and business errors."""
-    return FailureHandlerDef()
+def name_suffix(failure: FailureHandlerDef) -> str:
+    """The end of the name of a handler's thread, if it catches one kind of failure."""
+    return f"-{failure.specific_failure}" if failure.HasField("specific_failure") else ""
 
 
 class WaitForThreadsOutput(NodeOutput):
@@ -48,26 +47,19 @@ class WaitForThreadsOutput(NodeOutput):
 
     def handle_exception_on_child(self, handler: Handler, exception_name: str | None = None) -> "WaitForThreadsOutput":
         """Runs `handler` for a child that fails with this business error, or with any if no name is given."""
-        name = f"exn-handler-{self.node_name}"
-        if exception_name is None:
-            return self._handle(name, handler, any_exception())
-        return self._handle(f"{name}-{exception_name}", handler, specific(exception_name))
+        return self._handle(f"exn-handler-{self.node_name}", handler, exceptions(exception_name))
 
     def handle_error_on_child(
         self, handler: Handler, error_type: "LHErrorType | None" = None
     ) -> "WaitForThreadsOutput":
         """Runs `handler` for a child that fails with this technical error, or with any if none is given."""
-        name = f"error-handler-{self.node_name}"
-        if error_type is None:
-            return self._handle(name, handler, any_error())
-        error = LHErrorType.Name(error_type)
-        return self._handle(f"{name}-{error}", handler, specific(error))
+        return self._handle(f"error-handler-{self.node_name}", handler, errors(error_type))
 
     def handle_any_failure_on_child(self, handler: Handler) -> "WaitForThreadsOutput":
         """Runs `handler` for a child that failed in any way."""
-        return self._handle(f"failure-handler-{self.node_name}-ANY_FAILURE", handler, any_failure())
+        return self._handle(f"failure-handler-{self.node_name}-ANY_FAILURE", handler, FailureHandlerDef())
 
     def _handle(self, thread: str, handler: Handler, failure: FailureHandlerDef) -> "WaitForThreadsOutput":
-        failure.handler_spec_name = self._register(thread, handler)
+        failure.handler_spec_name = self._register(thread + name_suffix(failure), handler)
         self._node.per_thread_failure_handlers.append(failure)
         return self

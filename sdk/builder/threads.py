@@ -41,7 +41,7 @@ from konik.api.pb.wf_spec_pb2 import (
     WaitForThreadsStrategy,
 )
 from konik.sdk.builder.expressions import Comparison, Expression, NodeOutput, assignment_of, condition_of
-from konik.sdk.builder.failures import WaitForThreadsOutput, any_error, any_exception, any_failure, specific
+from konik.sdk.builder.failures import WaitForThreadsOutput, errors, exceptions, name_suffix
 from konik.sdk.builder.graph import Graph, IfStatement
 from konik.sdk.builder.programs import record_steps
 from konik.sdk.builder.text import FormatString
@@ -367,25 +367,19 @@ class ThreadBuilder:
 
     def handle_error(self, node: NodeOutput, handler: ThreadFunction, error_type: "LHErrorType | None" = None) -> None:
         """Runs `handler` and continues if the step fails with this technical error, or with any if none is given."""
-        if error_type is None:
-            self._handle(node, "-FAILURE_TYPE_ERROR", handler, any_error())
-        else:
-            error = LHErrorType.Name(error_type)
-            self._handle(node, f"-{error}", handler, specific(error))
+        self._handle(node, handler, errors(error_type), "-FAILURE_TYPE_ERROR")
 
     def handle_exception(self, node: NodeOutput, handler: ThreadFunction, exception_name: str | None = None) -> None:
         """Runs `handler` and continues if the step fails with this business error, or with any if none is given."""
-        if exception_name is None:
-            self._handle(node, "", handler, any_exception())
-        else:
-            self._handle(node, f"-{exception_name}", handler, specific(exception_name))
+        self._handle(node, handler, exceptions(exception_name), "")
 
     def handle_any_failure(self, node: NodeOutput, handler: ThreadFunction) -> None:
         """Runs `handler` and continues if the step fails in any way."""
-        self._handle(node, "-any-failure", handler, any_failure())
+        self._handle(node, handler, FailureHandlerDef(), "-any-failure")
 
-    def _handle(self, node: NodeOutput, suffix: str, handler: ThreadFunction, failure: FailureHandlerDef) -> None:
+    def _handle(self, node: NodeOutput, handler: ThreadFunction, failure: FailureHandlerDef, for_all: str) -> None:
         assignment_of(node)  # refuses a step of another thread
+        suffix = name_suffix(failure) or for_all
         failure.handler_spec_name = self._workflow.add_thread(f"exn-handler-{node.node_name}{suffix}", handler)
         self._graph.nodes[node.node_name].failure_handlers.append(failure)
 
