@@ -40,12 +40,7 @@ def report(value: object, declared: Any, subject: str) -> None:
     """Logs each loss of a value that has been encoded, once. It names no key and no value, which may be masked."""
     if type(value) not in JSON_SCALARS and type(value) not in NATIVE:
         for loss in losses_in(value, declared):
-            _warn_once(subject, loss)
-
-
-def warn(subject: str, loss: str) -> None:
-    """Logs a loss that the caller has found, once."""
-    _warn_once(subject, loss)
+            warn(subject, loss)
 
 
 def losses_in(value: object, declared: Any) -> Iterator[str]:
@@ -58,7 +53,8 @@ def lost_class(kind: type, *, is_key: bool = False) -> str:
 
 
 @lru_cache(_CACHED_MAX)
-def _warn_once(subject: str, loss: str) -> None:
+def warn(subject: str, loss: str) -> None:
+    """Logs a loss, once."""
     log.warning("In %s, %s", subject, loss)
 
 

@@ -76,7 +76,7 @@ def flow(secret: Secret = "", price: Decimal = Decimal(1), given: list | None = 
 
 @pytest.fixture
 def program(tmp_path):
-    losses._warn_once.cache_clear()
+    losses.warn.cache_clear()
     return lambda body, returns="None": release(PROGRAM.format(returns, body.replace("\n", "\n    ")), tmp_path)
 
 
