@@ -10,6 +10,7 @@ from konik.sdk.language.limits import Limit, Permit, permits_of
 from konik.sdk.lazy_imports import globals_of
 from konik.sdk.released_bytecode import all_names_in, has_with_statement
 from konik.sdk.source_files import is_library
+from konik.sdk.values.narrowing import class_of
 
 
 def named_limits(function: object) -> list[Limit]:
@@ -22,7 +23,7 @@ def named_limits(function: object) -> list[Limit]:
     seen = set[tuple[int, tuple[str, ...]]]()
     own_package = _package(getattr(function, "__module__", ""))
     for value, names in pending:
-        kind = _class_of(value)
+        kind = class_of(value)  # `isinstance` would evaluate a lazy proxy.
         if (identity := (id(value), () if kind is FunctionType else names)) in seen:
             continue
         seen.add(identity)
@@ -43,11 +44,6 @@ def named_limits(function: object) -> list[Limit]:
     return list(dict.fromkeys(found)) if has_block else []
 
 
-def _class_of(value: object) -> Any:
-    """The callers compare classes, because `isinstance` would evaluate a lazy proxy."""
-    return type(value)
-
-
 def _variables(function: FunctionType, names: tuple[str, ...]) -> Iterator[object]:
     outside = globals_of(function, names)
     yield from (outside[name] for name in names if name in outside)
@@ -59,7 +55,7 @@ def _variables(function: FunctionType, names: tuple[str, ...]) -> Iterator[objec
 
 def _attributes(value: Any, names: tuple[str, ...], own_package: str) -> Iterator[object]:
     """Yields what a decorator has wrapped, and the named attributes of the application's own objects."""
-    kind = _class_of(value)
+    kind = class_of(value)
     module = value.__name__ if kind is ModuleType else (value if issubclass(kind, type) else kind).__module__
     for name in ("__wrapped__", *(names if _is_own(module, own_package) else ())):
         attribute: Any = inspect.getattr_static(value, name, None)

@@ -16,6 +16,7 @@ from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language import rehearsal
 from konik.sdk.language.forms import Answer, Escalation, form_name
 from konik.sdk.language.local_forms import ANONYMOUS, LocalForm
+from konik.sdk.language.retries import is_within
 from konik.sdk.language.tasks import Task
 from konik.sdk.names import dashed
 
@@ -105,7 +106,7 @@ class Event(Generic[T]):
     ) -> None:
         if queue is not None and (type(queue) is not int or not 1 <= queue <= QUEUE_MAX):
             raise WorkflowError(f"the queue of the event {name} is a length from 1 to {QUEUE_MAX}, not {queue!r}")
-        if expires is not None and not _is_a_second_or_more(expires):
+        if expires is not None and not is_within(expires, timedelta, timedelta(seconds=1), timedelta.max):
             raise WorkflowError(f"the event {name} expires after a timedelta of a second or more, not {expires!r}")
         if not before_run and queue is None:
             raise WorkflowError(
@@ -167,10 +168,6 @@ class Event(Generic[T]):
             raise ValueError(UP_TO_ERROR)
         delay = min((each for each in (quiet, within) if each is not None), default=None)
         return [self.wait(key, timeout), *rehearsal.take_events(self.name, up_to - 1, delay, str(key))]
-
-
-def _is_a_second_or_more(value: object) -> bool:
-    return isinstance(value, timedelta) and value >= timedelta(seconds=1)
 
 
 class Request(Event[T], Generic[T, R]):
