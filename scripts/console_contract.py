@@ -12,6 +12,7 @@ from google.protobuf.json_format import MessageToDict
 
 from konik.api.http.connect import SERVED
 from konik.api.pb.schemas_pb2 import WrongField
+from konik.api.programs.walker import closure
 from konik.sdk.admin.roles import ROLES
 
 FILE = Path(__file__).parents[1] / "console" / "src" / "contract.ts"
@@ -52,24 +53,17 @@ def union(enum: EnumDescriptor) -> str:
     return " | ".join(f'"{value.name}"' for value in enum.values)
 
 
-def messages(*found: Descriptor) -> Iterator[Descriptor]:
+def messages(*found: Descriptor) -> list[Descriptor]:
     """These and all that they are made of, each once."""
-    seen, left = set[str](), list(found)
-    while left:
-        message = left.pop()
-        if message.full_name in seen or message.full_name in WELL_KNOWN:
-            continue
-        seen.add(message.full_name)
-        if not message.GetOptions().map_entry:
-            yield message
-        left += (field.message_type for field in message.fields if field.message_type is not None)
+    reached = closure(found, lambda message: (field.message_type for field in message.fields if field.message_type))
+    return [each for each in reached if each.full_name not in WELL_KNOWN and not each.GetOptions().map_entry]
 
 
 def contract() -> str:
     """The whole file."""
     methods = [(path, method) for path, service in SERVED.items() for method in callable_by_http(service)]
     exchanged = (each for _, method in methods for each in (method.input_type, method.output_type))
-    used = list(messages(*exchanged, WrongField.DESCRIPTOR))
+    used = messages(*exchanged, WrongField.DESCRIPTOR)
     enums = {
         field.enum_type.full_name: field.enum_type for message in used for field in message.fields if field.enum_type
     }
