@@ -13,15 +13,12 @@ from typing import Any, Final, NamedTuple
 
 from google.protobuf.message import Message
 
-from konik.api.pb.bulk_migration_pb2 import PreviewMigrationRequest
 from konik.api.pb.changes_pb2 import FeedCursor
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ScheduledWfRunId, WfRunId
 from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.api.pb.permits_pb2 import LimitId
-from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
-from konik.api.pb.schemas_pb2 import ConvertEventRequest
 from konik.statemachine.entry import ClientId, IdempotencyKey
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import slots
@@ -78,6 +75,12 @@ def _by(slot_of: Callable[[str, Any], int], field: str = "") -> Rule:
     return lambda tenant, request: Route(Reach.SLOT, slot_of(tenant, find(request)))
 
 
+def _by_optional_run(field: str, otherwise: Route) -> Rule:
+    """Returns the rule for requests that may name a WfRun in `field`."""
+    by_run = _by(slots.of_wf_run, field)
+    return lambda tenant, request: by_run(tenant, request) if request.HasField(field) else otherwise
+
+
 def _run_wf(tenant: str, request: RunWfRequest) -> Route | None:
     if request.HasField("parent_wf_run_id"):
         return Route(Reach.SLOT, slots.of_wf_run(tenant, request.parent_wf_run_id))
@@ -94,23 +97,6 @@ def _schedule_wf(tenant: str, request: ScheduleWfRequest) -> Route | None:
 def _put_correlated_event(tenant: str, request: PutCorrelatedEventRequest) -> Route:
     id = CorrelatedEventId(key=request.key, external_event_def_id=request.external_event_def_id)
     return Route(Reach.SLOT, slots.of_correlation(tenant, id))
-
-
-def _search_wf_run(tenant: str, request: SearchWfRunRequest) -> Route:
-    """All descendants of a run share its home."""
-    if request.HasField("parent_wf_run_id"):
-        return Route(Reach.SLOT, slots.of_wf_run(tenant, request.parent_wf_run_id))
-    return ALL
-
-
-def _preview_migration(tenant: str, request: PreviewMigrationRequest) -> Route:
-    return Route(Reach.SLOT, slots.of_wf_run(tenant, request.wf_run_id)) if request.HasField("wf_run_id") else ALL
-
-
-def _convert_event(tenant: str, request: ConvertEventRequest) -> Route:
-    if request.HasField("wf_run_id"):
-        return Route(Reach.SLOT, slots.of_wf_run(tenant, request.wf_run_id))
-    return DEFINITIONS
 
 
 def _override_limit(tenant: str, request: OverrideLimitRequest) -> Route:
@@ -131,9 +117,9 @@ def _first_slot(tenant: str, cursor: FeedCursor) -> int:
 _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     # WfRuns and their parts.
     _run_wf: "RunWf",
-    _search_wf_run: "SearchWfRun ListRuns",
-    _preview_migration: "PreviewMigration",
-    _convert_event: "ConvertEvent",
+    _by_optional_run("parent_wf_run_id", ALL): "SearchWfRun ListRuns",  # All descendants of a run share its home.
+    _by_optional_run("wf_run_id", ALL): "PreviewMigration",
+    _by_optional_run("wf_run_id", DEFINITIONS): "ConvertEvent",
     _by(slots.of_wf_run): "GetWfRun AwaitWfRun",
     _by(slots.of_wf_run, "id"): "DeleteWfRun",
     _by(slots.of_wf_run, "wfRun_id"): "ApplyWorkflowMigrationPlan",
