@@ -15,7 +15,7 @@ import structlog
 from konik.cluster.config import Config
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
 from konik.cluster.peers import frames
-from konik.cluster.peers.connection import HELLO_SECONDS_MAX, PeerConnection
+from konik.cluster.peers.connection import PeerConnection, listen
 from konik.cluster.peers.tls import TlsFiles
 from konik.cluster.peers.wire import Wire
 
@@ -51,14 +51,7 @@ class ClusterDiscovery:
         if config.node != min(config.members):
             return True
         address, tls = config.peer_listen or config.me.peer, TlsFiles.of(config.tls)
-        address.require_free("other nodes")
-        server = await asyncio.get_running_loop().create_server(
-            lambda: PeerConnection(self, Wire(frames.FIELDS), None),
-            address.interface,
-            address.port,
-            ssl=tls.server_context() if tls else None,
-            ssl_handshake_timeout=HELLO_SECONDS_MAX if tls else None,
-        )
+        server = await listen(address, tls, lambda: PeerConnection(self, Wire(frames.FIELDS), None))
         try:
             if not self._silent:
                 self._start_quiet_period()

@@ -11,10 +11,11 @@ import sys
 from collections.abc import Callable
 from typing import Protocol, cast
 
+from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
 from konik.cluster.peers import frames
 from konik.cluster.peers.admission import Admission
-from konik.cluster.peers.tls import certified_names
+from konik.cluster.peers.tls import TlsFiles, certified_names
 from konik.cluster.peers.wire import Splitter, Wire, WireError
 
 HELLO_SECONDS_MAX = 2.0
@@ -192,3 +193,15 @@ class PeerConnection(asyncio.Protocol):
         if self._deadline is not None:
             self._deadline.cancel()
             self._deadline = None
+
+
+async def listen(address: Address, tls: TlsFiles | None, on_connect: Callable[[], PeerConnection]) -> asyncio.Server:
+    """Accepts the connections of other nodes. Raises OSError if the address cannot be used."""
+    address.require_free("other nodes")
+    return await asyncio.get_running_loop().create_server(
+        on_connect,
+        address.interface,
+        address.port,
+        ssl=tls.server_context() if tls else None,
+        ssl_handshake_timeout=HELLO_SECONDS_MAX if tls else None,
+    )

@@ -33,7 +33,7 @@ from konik.cluster.peers.admission import (
     counts,
     may_store_format_0,
 )
-from konik.cluster.peers.connection import HELLO_SECONDS_MAX, PeerConnection
+from konik.cluster.peers.connection import PeerConnection, listen
 from konik.cluster.peers.connection_errors import UNKNOWN, ConnectionErrors
 from konik.cluster.peers.fence import Fence, other_generation
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
@@ -153,16 +153,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
 
     async def start(self) -> None:
         """Listen, and begin to connect to the peers. Raises OSError if the address cannot be used."""
-        self._listen.require_free("other nodes")
-        loop = asyncio.get_running_loop()
-        context = self._tls.server_context() if self._tls else None
-        self._server = await loop.create_server(
-            lambda: PeerConnection(self, self._wire, self._hello),
-            self._listen.interface,
-            self._listen.port,
-            ssl=context,
-            ssl_handshake_timeout=HELLO_SECONDS_MAX if context else None,
-        )
+        self._server = await listen(self._listen, self._tls, lambda: PeerConnection(self, self._wire, self._hello))
         for name in self.nodes:
             self._begin_dialling(name)
 

@@ -100,7 +100,7 @@ def authority() -> trustme.CA:
 async def test_who_never_ends_a_handshake_is_cut_off(
     authority: trustme.CA, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(transports, "HELLO_SECONDS_MAX", 0.05)
+    monkeypatch.setattr("konik.cluster.peers.connection.HELLO_SECONDS_MAX", 0.05)
     a = Member("a", {"b": NOWHERE}, tls=certificate(authority, tmp_path, "a"))
     async with running(a):
         await sent_away(a.address, b"\x16\x03\x01")
