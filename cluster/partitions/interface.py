@@ -108,9 +108,9 @@ def method_of(request: Message) -> str:
     return f"konik.{request.DESCRIPTOR.name}"
 
 
-async def submit(partition: Partition, request: Message) -> Result:
-    """Runs the request's internal command, and returns its result."""
+async def submit(partition: Partition, request: Message, method: str | None = None) -> Result:
+    """Runs an internal command, by default the request's, and returns its result."""
     answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
     raw = request.SerializeToString(deterministic=True)
-    partition.submit_internal(method_of(request), raw, partial(resolve, answer))
+    partition.submit_internal(method or method_of(request), raw, partial(resolve, answer))
     return await answer

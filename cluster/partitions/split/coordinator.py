@@ -6,7 +6,6 @@ It keeps no state, and each of its commands can be repeated or arrive late. A ne
 import asyncio
 from collections.abc import Awaitable, Callable, Generator
 from contextlib import suppress
-from functools import partial
 
 import structlog
 from google.protobuf.message import Message
@@ -14,8 +13,7 @@ from google.protobuf.message import Message
 from konik.api.pb.forks_pb2 import AdvanceSplit, BeginSplit, SplitRecord, SplitState
 from konik.api.pb.splits_pb2 import Split, SplitPartitionRequest
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
-from konik.cluster.futures import resolve
-from konik.cluster.partitions.interface import Partitions
+from konik.cluster.partitions.interface import Partitions, submit
 from konik.cluster.replica.replica import Replica
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.rejection import Code
@@ -79,11 +77,9 @@ class Coordinator:
                 command = commands.send(result.body)
 
     async def _submit(self, partition: int, method: str, request: Message) -> Result:
-        answer: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-        self._partitions[partition].submit_internal(method, request.SerializeToString(), partial(resolve, answer))
         try:
             async with asyncio.timeout(HOLD_SECONDS_MAX):
-                return await answer
+                return await submit(self._partitions[partition], request, method)
         except TimeoutError:
             return NO_LEADER
 
