@@ -24,6 +24,7 @@ import os
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import BinaryIO
@@ -225,8 +226,7 @@ def install(
 
 def adopt(directory: Path, node: str, check: Callable[[Checkpoint], None]) -> Checkpoint:
     """Make `node` the owner of the snapshot in `directory`, durably, unless `check` raises."""
-    image = Image(directory, MAP_BYTES)
-    try:
+    with closing(Image(directory, MAP_BYTES)) as image:
         found = image.checkpoint()
         if found is None:
             raise SnapshotRefused("the snapshot holds no checkpoint")
@@ -235,8 +235,6 @@ def adopt(directory: Path, node: str, check: Callable[[Checkpoint], None]) -> Ch
         image.reserve(16 * image.page_bytes)
         image.write(adopted, {})
         return adopted
-    finally:
-        image.close()
 
 
 def incoming_directory(state: Path) -> Path:
