@@ -77,7 +77,6 @@ class CheckpointStatistics:
 
     checkpoints: int = 0
     last_seconds: float = 0.0  # the duration of the last checkpoint, until it was durable
-    last_keys: int = 0  # how many keys the last checkpoint wrote
 
 
 @dataclass(slots=True, eq=False)
@@ -281,7 +280,7 @@ class Checkpointer:
         self._page_bytes_per_key = min(measured, PAGES_PER_KEY_MAX * self._image.page_bytes)
         self._fit()
         seconds = self._clock.monotonic() - run.began
-        self.statistics = CheckpointStatistics(self.statistics.checkpoints + 1, seconds, len(run.frozen))
+        self.statistics = CheckpointStatistics(self.statistics.checkpoints + 1, seconds)
         self._saved_until = run.began
         self._store.settle(run.checkpoint)
         self._set_trouble(None)

@@ -189,8 +189,8 @@ class Store:
 
         return self._hash.freeze(frozen.pairs, lookup)
 
-    def settle(self, checkpoint: Checkpoint) -> Overlay:
-        """Drop the frozen overlay, which is now durable as `checkpoint`. Returns it, to be freed in slices."""
+    def settle(self, checkpoint: Checkpoint) -> None:
+        """Drop the frozen overlay, which is now durable as `checkpoint`."""
         frozen = self.frozen
         assert frozen is not None, "a checkpoint can only be settled after freeze"
         assert checkpoint.index >= self.checkpoint.index, "a checkpoint must not be older than the last one"
@@ -199,7 +199,6 @@ class Store:
         self.frozen, self.checkpoint, self._lower = None, checkpoint, [self._image_layer()]
         if self.on_settled is not None:
             self.on_settled(frozen.pairs.keys())
-        return frozen
 
     # Lifecycle
 

@@ -124,7 +124,7 @@ def test_statistics_tell_what_the_last_one_took(bench) -> None:
     checkpointer.start(1, 1, {}, lambda checkpoint: None)
     bench.now = 2.5
     bench.run()
-    assert checkpointer.statistics == module.CheckpointStatistics(checkpoints=1, last_seconds=2.5, last_keys=1)
+    assert checkpointer.statistics == module.CheckpointStatistics(checkpoints=1, last_seconds=2.5)
 
 
 def test_a_tiny_map_grows_before_it_is_full(bench) -> None:
