@@ -11,7 +11,7 @@ from typing import Final
 from konik.api.pb.continuous_backup_pb2 import Cut
 from konik.sdk.admin.backup_locations import NotStored, Place
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, Span, base_name, times_in
-from konik.sdk.admin.continuous_backup.retrieval import fetch_segment
+from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
 
 NEVER_MS: Final = 1 << 62
 
@@ -79,5 +79,5 @@ def listing(place: Place) -> Generator[Listing]:
 def stored_cut(place: Place, span: Span) -> Cut | None:
     """Returns the cut at which a segment ends, or None if the segment is damaged."""
     with tempfile.TemporaryDirectory() as directory:
-        file = fetch_segment(place, Path(directory), span)
-        return None if file is None else file.cut
+        file = SegmentFile(place.local(span.name, Path(directory)))
+        return file.cut if file.is_intact(span.end_ms) else None

@@ -16,12 +16,6 @@ CONCURRENT_DOWNLOADS: Final = 16
 NO_KEYS: Final = PrivateKeys()
 
 
-def fetch_segment(place: Place, directory: Path, span: Span) -> SegmentFile | None:
-    """Returns None if the segment is damaged. An encrypted one stays so."""
-    file = SegmentFile(place.local(span.name, directory))
-    return file if file.is_intact(span.end_ms) else None
-
-
 def plain_file(path: Path, directory: Path, keys: PrivateKeys, progress: OnProgress = no_progress) -> Path:
     """Returns the path of the plain content. An encrypted file is decrypted into `directory`, over its download."""
     if not is_encrypted(path):
