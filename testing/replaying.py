@@ -38,6 +38,7 @@ from konik.sdk import WorkflowFunction, from_value
 from konik.sdk.client.recordings import Recording
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import step_label
+from konik.sdk.registration.specs import nodes_of
 from konik.sdk.resources.inspection import dropped_attempts
 from konik.sdk.values.conversion import with_classes
 from konik.sdk.workflow_function import with_children
@@ -134,22 +135,22 @@ class _Replay(Cluster):
     def _adapt(self, request: PutWfSpecRequest) -> PutWfSpecRequest:
         """Delays do not recur after jitter or dropped attempts, so such a task is retried at once and then held."""
         request, off_schedule = copy.deepcopy(request), self._off_schedule
-        for task in (node.task for thread in request.thread_specs.values() for node in thread.nodes.values()):
+        for task in (node.task for node in nodes_of(request)):
             if task.unlimited_retries or task.exponential_backoff.jitter or task.task_def_id.name in off_schedule:
                 self._paced.add(task.task_def_id.name)
                 task.exponential_backoff.base_interval_ms = task.exponential_backoff.max_delay_ms = _PACED_BACKOFF_MS
                 task.timeout_seconds = _NO_TIMEOUT_S
                 task.ClearField("timeout_from")
         # Notifications follow claims, which are not replayed, and have no effect on the run.
-        for form in (node.user_task for thread in request.thread_specs.values() for node in thread.nodes.values()):
+        for form in (node.user_task for node in nodes_of(request)):
             for action in [each for each in form.actions if each.is_notification]:
                 form.actions.remove(action)
         return request
 
     def _prepare_sends(self, workflow: WorkflowFunction[..., Any], recording: Recording) -> None:
         """Gives each event that the workflow sends the longest queue, because no recipient takes it here."""
-        threads = (thread for each in with_children(workflow) for thread in each.compiled.request.thread_specs.values())
-        sent = {node.send_event.external_event_def_id.name for each in threads for node in each.nodes.values()} - {""}
+        nodes = (node for each in with_children(workflow) for node in nodes_of(each.compiled.request))
+        sent = {node.send_event.external_event_def_id.name for node in nodes} - {""}
         _require_no_own_events(recording, sent)
         for name in sorted(sent):
             found = self.engine.get("GetExternalEventDef", ExternalEventDefId(name=name), ExternalEventDef)
@@ -346,13 +347,11 @@ def _taken_again(of: Recording) -> Iterator[str]:
 
 def _off_schedule(of: Recording) -> Iterator[str]:
     """Yields the tasks with an attempt that has lost its worker, or has ended after its timeout."""
-    for task in of.tasks:
+    for task in (task for run in _family(of) for task in run.tasks):
         for each in task.attempts:
             took_ms = each.end_time.ToMilliseconds() - each.start_time.ToMilliseconds()
             if each.is_lost or (each.HasField("start_time") and took_ms > 1000 * task.timeout_seconds):
                 yield task.task_def_id.name
-    for child in of.children:
-        yield from _off_schedule(child)
 
 
 def _stimuli(of: Recording, paced: Container[str] = (), path: RunPath = ()) -> Iterator[Stimulus]:
