@@ -1,4 +1,4 @@
-"""File system helpers: detect a full disk, sync a directory, advise the page cache, and count written bytes."""
+"""File system helpers: detect a full disk, sync or remove a directory, advise the page cache, count written bytes."""
 
 import errno
 import os
@@ -29,6 +29,13 @@ def sync_directory(path: str | Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+def remove_directories(*directories: Path) -> None:
+    """Delete those that exist. Unlike `ignore_errors`, it reports a failure."""
+    for directory in directories:
+        if directory.exists():
+            shutil.rmtree(directory)
 
 
 def advise_cache(

@@ -21,7 +21,7 @@ from typing import BinaryIO, Final, TypeVar
 
 import lmdb
 
-from konik.cluster.files import sync_directory
+from konik.cluster.files import remove_directories, sync_directory
 from konik.cluster.store.checkpoint import PAUSE_SECONDS
 from konik.cluster.store.copy_file import SPARE_BYTES
 from konik.cluster.store.errors import CorruptState
@@ -237,8 +237,7 @@ def compacting_directory(state: Path) -> Path:
 
 def remove_unfinished(state: Path) -> None:
     """Removes the copy of a compaction that is not running."""
-    if (directory := compacting_directory(state)).exists():
-        shutil.rmtree(directory)
+    remove_directories(compacting_directory(state))
 
 
 def _pause() -> None:

@@ -21,7 +21,6 @@ the new state beside the old log, and `raft.log.recover` reconciles the two at t
 
 import hashlib
 import os
-import shutil
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -32,7 +31,7 @@ from typing import BinaryIO
 import lmdb
 import zstandard
 
-from konik.cluster.files import advise_cache, sync_directory
+from konik.cluster.files import advise_cache, remove_directories, sync_directory
 from konik.cluster.store import copier
 from konik.cluster.store.copier import CHECKSUM_BYTES
 from konik.cluster.store.copy_file import Unpacker
@@ -244,6 +243,4 @@ def incoming_directory(state: Path) -> Path:
 
 def remove_incoming(state: Path) -> None:
     """Remove the files of an unfinished snapshot beside `state`."""
-    directory = incoming_directory(state)
-    if directory.exists():
-        shutil.rmtree(directory)
+    remove_directories(incoming_directory(state))

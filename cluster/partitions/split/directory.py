@@ -19,7 +19,7 @@ from pathlib import Path
 from konik.cluster.config import Config
 from konik.cluster.config.resources import shortfall
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
-from konik.cluster.files import sync_directory
+from konik.cluster.files import remove_directories, sync_directory
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import bootstrap
 from konik.cluster.partitions import layout
@@ -103,7 +103,7 @@ class ForkDirectory:
         sync_directory(self._path.parent)
         if self._path.stat().st_dev != self._target.parent.stat().st_dev:
             raise CopyRefused(f"{self._path.parent} and {self._target.parent} are on different file systems")
-        _remove(self._state, incoming_directory(self._state))
+        remove_directories(self._state, incoming_directory(self._state))
         needed, free = image.occupied_bytes + spare_bytes, shutil.disk_usage(self._path).free
         if free < needed:
             raise OSError(errno.ENOSPC, f"the disk has {free >> 20} MiB free, and the split needs {needed >> 20} MiB")
@@ -137,7 +137,7 @@ class ForkDirectory:
             total = base.hash + sum(_hash(key, value) - _hash(key, copy.get(key)) for key, value in changes.items())
             forked = replace(base, cluster=self._identity.cluster, index=index, term=term, hash=total % MODULUS)
             write_checkpoint(copy, replace(forked, meta={MEMBERS: founders.pack()}), changes)
-        _remove(self._path / LOG_DIRECTORY)
+        remove_directories(self._path / LOG_DIRECTORY)
         bootstrap(str(self._path / LOG_DIRECTORY), self._identity, founders, Entry(index, term, b""), term=term)
         self._rename()
 
@@ -148,12 +148,12 @@ class ForkDirectory:
         """
         me = founders.get(self._identity.node)
         assert me is not None and me.directory == self.id.hex(), "only a founder may use a founder's directory id"
-        _remove(self._path / LOG_DIRECTORY, self._state, incoming_directory(self._state))
+        remove_directories(self._path / LOG_DIRECTORY, self._state, incoming_directory(self._state))
         bootstrap(str(self._path / LOG_DIRECTORY), self._identity, founders.including(me._replace(votes=False)))
         self._rename()
 
     def discard(self) -> None:
-        _remove(self._path)
+        remove_directories(self._path)
 
     def _rename(self) -> None:
         os.rename(self._path, self._target)
@@ -170,9 +170,3 @@ def write_checkpoint(copy: Image, checkpoint: Checkpoint, changes: Changes) -> N
 
 def _hash(key: bytes, value: bytes | None) -> int:
     return 0 if value is None else pair_hash(key, value)
-
-
-def _remove(*directories: Path) -> None:
-    for directory in directories:
-        if directory.exists():
-            shutil.rmtree(directory)
