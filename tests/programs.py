@@ -20,6 +20,8 @@ from typing import NamedTuple
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "konik-tests"
 PYENV = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
 CONDA_CLIENTS = ("micromamba", "mamba", "conda")
+PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
+"""The released versions that `requires-python` allows, oldest first."""
 KEYCLOAK_VERSION = "26.7.3"
 KEYCLOAK = CACHE / f"keycloak-{KEYCLOAK_VERSION}"
 KEYCLOAK_ADMIN = {"username": "admin", "password": "test"}
@@ -58,7 +60,7 @@ SOURCES = {
     "weed": Source(conda="seaweedfs"),
     **{
         f"python{each}": Source(conda=f"python={each}", elsewhere=(f"{PYENV}/versions/{each}.*/bin/python{each}",))
-        for each in ("3.11", "3.12", "3.13", "3.14")
+        for each in PYTHONS
     },
 }
 

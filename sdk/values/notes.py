@@ -157,7 +157,7 @@ def _constraints(metadata: Iterable[Any]) -> dict[str, Any]:
 
 def _docstring(kind: type) -> str:
     """A dataclass or a named tuple without one gets its signature, or its name."""
-    text = inspect.cleandoc(vars(kind).get("__doc__") or "")
+    text = inspect.cleandoc(kind.__doc__ or "")
     return "" if text.partition("(")[0] == kind.__name__ else text
 
 

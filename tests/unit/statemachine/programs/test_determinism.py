@@ -11,6 +11,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.platforms import interpreters
+from tests.programs import PYTHONS
 from tests.samples import sample
 from tests.unit.statemachine.programs import cases, fingerprint
 from tests.unit.statemachine.programs.harness import MODULE_TEXT
@@ -50,7 +51,7 @@ def test_other_interpreters_agree_on_a_sample(version):
 
 
 @pytest.mark.fuzz
-@pytest.mark.parametrize("version", ["3.11", "3.12", "3.13", "3.14"])
+@pytest.mark.parametrize("version", PYTHONS)
 def test_other_interpreters_and_hash_seeds_agree(version):
     assert_agrees(version, Size(random_cases=20_000, hostile=tuple(HOSTILE.values()), unicode_step=1))
 
