@@ -31,7 +31,7 @@ from pydantic_settings import (
 
 from konik.api.inputs.documents import read_text
 from konik.cluster.config.address import Address
-from konik.cluster.config.errors import explained, misspelt_variables
+from konik.cluster.config.errors import explained, misspelt_variables, refuse_misspelt_hold
 from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES, replicas_within
 from konik.cluster.config.types import (
     ANY_CASE,
@@ -391,6 +391,7 @@ class Config(BaseSettings):
         if self.node not in self.members:
             known = ", ".join(sorted(self.members))
             raise ValueError(f"node {self.node!r} is not among the members ({known}): add it, or correct `node`")
+        refuse_misspelt_hold(self.max_machine_version)
         held = self.max_machine_version or version.KNOWN
         if self.random_run_ids and version.SORTED_IDS.is_in(held) and not version.RANDOM_ID_SETTING.is_in(held):
             raise ValueError(

@@ -67,3 +67,12 @@ def misspelt_variables(model: type[BaseModel]) -> Iterator[str]:
         if variable.startswith(PREFIX) and name not in model.model_fields:
             for close in get_close_matches(name, list(model.model_fields), n=1, cutoff=0.85):
                 yield f"{variable} is not a setting and is ignored; did you mean {PREFIX}{close.upper()}?"
+
+
+def refuse_misspelt_hold(held: int | None) -> None:
+    """Raises ValueError for a variable that resembles the hold of the machine version, and has another value."""
+    meant = f"{PREFIX}MAX_MACHINE_VERSION"
+    for variable, value in sorted(os.environ.items()):
+        is_close = get_close_matches(variable.upper().replace("_", ""), [meant.replace("_", "")], cutoff=0.85)
+        if is_close and variable.upper() != meant and value not in ("", str(held or "")):
+            raise ValueError(f"{variable} is not a setting, and an upgrade is permanent: write {meant}, or unset it")

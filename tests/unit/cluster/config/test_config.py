@@ -282,3 +282,37 @@ def test_a_misspelt_variable_gets_a_warning(file: Path, monkeypatch: pytest.Monk
     assert load(file).warnings == [
         "KONIK_MEMORY_BYTE is not a setting and is ignored; did you mean KONIK_MEMORY_BYTES?"
     ]
+
+
+@pytest.mark.parametrize(
+    "name",
+    """
+    KONIK_MAX_MACHINE_VERISON konik_max_machine_verison KONIK_MAXMACHINEVERSION KONIK_MACHINE_VERSION
+    KONIK_MAX_MACHINE__VERSION KONIK__MAX_MACHINE_VERSION KONIK_MAX_MACHINE_VERSION__N1 KONIK_MAX-MACHINE-VERSION
+    KONIK_MAX_STATE_MACHINE_VERSION KONIC_MAX_MACHINE_VERSION MAX_MACHINE_VERSION
+    """.split(),
+)
+def test_a_variable_that_misses_the_hold_of_the_version_is_refused(name: str, file: Path, monkeypatch) -> None:
+    monkeypatch.setenv(name, "5")
+    for held in (None, 6):
+        with pytest.raises(ConfigurationError, match=f"{name} is not a setting.* KONIK_MAX_MACHINE_VERSION"):
+            load(file, max_machine_version=held)
+    assert load(file, max_machine_version=5).max_machine_version == 5, "a script may pass it on under the right name"
+    monkeypatch.setenv(name, "")
+    assert load(file).max_machine_version is None
+
+
+def test_other_variables_with_a_version_do_not_stop_a_node(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("KONIK_VERSION", "KONIK_IMAGE_VERSION", "DOCKER_MACHINE_VERSION", "PODMAN_MACHINE_VERSION"):
+        monkeypatch.setenv(name, "1")
+    monkeypatch.setenv("konik_max_machine_version", "5")
+    assert load(file).max_machine_version == 5 and load(file, max_machine_version=6).max_machine_version == 6
+
+
+@pytest.mark.parametrize(
+    "text", ["max_machine_verison = 5\n{}", "maxMachineVersion = 5\n{}", "{}max_machine_version = 5"]
+)
+def test_a_file_that_misses_the_hold_of_the_version_is_refused(text: str, file: Path) -> None:
+    file.write_text(text.format(file.read_text()))
+    with pytest.raises(ConfigurationError, match="is not a setting.*`max_machine_version`"):
+        load(file)
