@@ -253,7 +253,8 @@ def _markdown(found: Any) -> str:
 
 def command_line() -> str:
     """Every command, with its arguments and options."""
-    text = f"{HEAD}# The command line\n\n`konik --install-completion` installs completion for your shell.\n"
+    text = f"{HEAD}# The command line\n\n`konik --install-completion` installs completion for your shell. "
+    text += "`python -m konik` is the same as `konik`.\n"
     text += "\nEvery command that calls a cluster takes these options:\n\n"
     status = dict(_commands(get_command(app), ()))["status",]
     text += "".join(f"* `--{each.name}` {each.help}\n" for each in status.params if each.name in COMMON)

@@ -3,6 +3,7 @@
 import subprocess
 import sys
 import tomllib
+from importlib import metadata
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
@@ -23,7 +24,7 @@ def packages_in_the_tree() -> set[str]:
 
 def test_the_package_list_names_every_folder_with_code() -> None:
     listed = configuration()["tool"]["setuptools"]["packages"]  # type: ignore[index]
-    assert set(listed) == packages_in_the_tree()
+    assert set(listed) == {"konik", *packages_in_the_tree()}
     assert len(listed) == len(set(listed))
 
 
@@ -64,3 +65,8 @@ def test_the_plugin_for_pytest_costs_nobody_anything_who_does_not_use_it() -> No
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "[]"
+
+
+def test_the_package_runs_as_a_module(tmp_path: Path) -> None:
+    shown = subprocess.check_output([sys.executable, "-m", "konik", "--version"], cwd=tmp_path, text=True)
+    assert shown.strip() == metadata.version("konik")

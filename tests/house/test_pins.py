@@ -32,7 +32,7 @@ def test_the_pins_are_exactly_the_installed_dependencies(extra: str, file: str) 
 def test_the_build_context_of_the_image_has_the_pins_and_every_package() -> None:
     packages = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["package-dir"].values()
     included = {line[1:] for line in (ROOT / ".dockerignore").read_text().splitlines() if line.startswith("!")}
-    assert included >= {"deploy/requirements.txt", *packages}
+    assert included >= {"deploy/requirements.txt", "konik", *packages}
 
 
 def test_konik_and_littlehorses_client_are_installed_together_without_a_conflict() -> None:

@@ -102,8 +102,9 @@ def test_the_wheel_with_its_server_runs_the_short_suite(wheel: Path, tmp_path: P
 def test_the_wheel_alone_is_a_client_that_says_how_to_get_a_server(wheel: Path, tmp_path: Path) -> None:
     programs = installed(wheel, tmp_path / "environment")
     assert not required("konik") & {"lmdb", "pysyncobj", "uvloop"}
-    help = subprocess.run([programs / "konik", "--help"], cwd=tmp_path, capture_output=True, text=True, check=True)
-    assert "status" in help.stdout and "server" in help.stdout
+    for konik in ([programs / "konik"], [programs / "python", "-m", "konik"]):
+        help = subprocess.run([*konik, "--help"], cwd=tmp_path, capture_output=True, text=True, check=True)
+        assert "status" in help.stdout and "server" in help.stdout
     for command in ("server", "bench"):
         refused = subprocess.run([programs / "konik", command], cwd=tmp_path, capture_output=True, text=True)
         assert refused.returncode == 1
