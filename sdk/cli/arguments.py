@@ -4,6 +4,7 @@ import os
 import re
 import typing
 from collections.abc import Sequence
+from math import inf
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -96,7 +97,7 @@ def _is_path(command: Any, parameter: Any) -> bool:
 def duration(*flags: str, help: str, least_s: float = 0, least_bare_s: float = 0) -> Any:
     """Declares an option that takes seconds or a duration such as `1h30m`: `Annotated[float, duration(help=…)]`.
 
-    A number below `least_bare_s` needs a unit.
+    A number below `least_bare_s` needs a unit. Without one it is infinite, for an option that says how long to keep.
     """
 
     def parse(given: str | float) -> float:
@@ -105,7 +106,11 @@ def duration(*flags: str, help: str, least_s: float = 0, least_bare_s: float = 0
         except ValueError as error:
             raise typer.BadParameter(str(error)) from None
         if seconds < least_bare_s and not has_unit(str(given)):
-            raise typer.BadParameter(f"{given} has no unit; write {seconds:g}d for days, or use h, m or s")
+            problem = f"{given} has no unit; write {seconds:g}d for days, or use h, m or s"
+            if seconds < least_s:
+                raise typer.BadParameter(problem)
+            typer.echo(f"warning: {problem}. Until then nothing is deleted", err=True)
+            return inf
         if seconds < least_s:
             raise typer.BadParameter(f"{given} is less than {least_s:g} s")
         return seconds

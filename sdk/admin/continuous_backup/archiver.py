@@ -146,7 +146,7 @@ class Archiver:
         """The server that provided that segment."""
         self._failure_noted_at: float | None = None
         """None while segments are being stored."""
-        self._prune_at, self._base_checked_at = -inf, monotonic()
+        self._prune_at, self._base_checked_at = inf if keep_s == inf else -inf, monotonic()
         self._restorable_ms = 0
         """The latest restorable time that this process has stored, or 0."""
         self._has_new_segment = asyncio.Event()

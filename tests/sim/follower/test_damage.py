@@ -1,6 +1,7 @@
 """Something other than the follower deletes or damages a file."""
 
 import asyncio
+from math import inf
 
 import pytest
 
@@ -30,5 +31,20 @@ def test_one_new_base_heals_the_backup_within_two_minutes(monkeypatch, fault):
         assert world.restores(cluster)
         await world.wait(300)
         assert sum(each.startswith("base-") for each in follower.notes) == 2
+
+    world.run(story())
+
+
+@pytest.mark.parametrize("keep_s", [420, inf])
+def test_only_a_follower_with_a_time_to_keep_deletes_files(monkeypatch, keep_s):
+    world = World(monkeypatch)
+    world.keep_s = keep_s
+
+    async def story():
+        world.follow(cluster := Cluster(world, "production").found("EMPTY"))
+        await world.wait(60)
+        first = set(world.destination.files)
+        await world.wait(900)
+        assert world.restores(cluster) and (first < set(world.destination.files)) == (keep_s == inf)
 
     world.run(story())

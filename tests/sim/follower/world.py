@@ -221,7 +221,7 @@ class Follower:
 
     async def _supervise(self):
         world, note = self._world, self.notes.append
-        options = {"keep_s": world.keep_s, "base_every_s": world.keep_s / 7, "on_stored": note, "note": note}
+        options = {"keep_s": world.keep_s, "base_every_s": world.base_every_s, "on_stored": note, "note": note}
         while True:
             try:
                 process = archiver.Archiver(self, Place(world.store), destination="s3://backups", **options)
@@ -265,7 +265,7 @@ class Follower:
 
 class World:
     def __init__(self, monkeypatch, seed=0, stretch=1, keep_s=420):
-        self.random, self.stretch, self.keep_s = Random(seed), stretch, keep_s
+        self.random, self.stretch, self.keep_s, self.base_every_s = Random(seed), stretch, keep_s, keep_s / 7
         self.store, self.followers, self.counts, self._loop = Store(), [], Counter(), Loop()
         self.destination = Place(self.store, is_faulty=False)
         for module, names in INTERVALS.items():

@@ -4,6 +4,7 @@ import asyncio
 import itertools
 import os
 import signal
+from math import inf
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
@@ -106,15 +107,22 @@ def test_fetch_points_to_restore_for_a_continuous_backup(tmp_path):
     assert f"konik restore {tmp_path}" in konik("backups", "fetch", tmp_path, tmp_path / "file", code=1).stderr
 
 
-@pytest.mark.parametrize("keep", ["14", "90", "3599", "1e2"])
-def test_a_small_number_to_keep_needs_its_unit(keep, tmp_path):
-    assert "has no unit" in konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER, code=2).stderr
+@pytest.mark.parametrize("keep", ["60", "600", "3599", "1e2"])
+def test_a_small_number_to_keep_needs_its_unit(keep, tmp_path, monkeypatch):
+    monkeypatch.setattr(backup, "Archiver", made := Mock(return_value=AsyncMock()))
+    said = konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER).stderr
+    assert "has no unit" in said and "nothing is deleted" in said and made.call_args.kwargs["keep_s"] == inf
+
+
+@pytest.mark.parametrize(("keep", "error"), [("0", "has no unit"), ("14", "has no unit"), ("14s", "less than 60 s")])
+def test_less_than_a_minute_to_keep_is_refused(keep, error, tmp_path):
+    assert error in konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER, code=2).stderr
 
 
 @pytest.mark.parametrize(("keep", "seconds"), [("90s", 90), ("00:01:30", 90), ("3600", 3600)])
 def test_other_durations_to_keep_are_accepted(keep, seconds, tmp_path, monkeypatch):
     monkeypatch.setattr(backup, "Archiver", made := Mock(return_value=AsyncMock()))
-    konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER)
+    assert "unit" not in konik("backup", tmp_path, "--follow", "--keep", keep, *SERVER).stderr
     assert made.call_args.kwargs["keep_s"] == seconds
 
 
