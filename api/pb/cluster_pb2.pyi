@@ -220,20 +220,22 @@ class StateTransfer(_message.Message):
     def __init__(self, purpose: _Optional[str] = ..., phase: _Optional[str] = ..., peer: _Optional[str] = ..., done_bytes: _Optional[int] = ..., total_bytes: _Optional[int] = ...) -> None: ...
 
 class BackupRequest(_message.Message):
-    __slots__ = ("accepts_partitions", "accepts_compression", "resume_id", "offset", "release", "will_report")
+    __slots__ = ("accepts_partitions", "accepts_compression", "resume_id", "offset", "release", "will_report", "report")
     ACCEPTS_PARTITIONS_FIELD_NUMBER: _ClassVar[int]
     ACCEPTS_COMPRESSION_FIELD_NUMBER: _ClassVar[int]
     RESUME_ID_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     RELEASE_FIELD_NUMBER: _ClassVar[int]
     WILL_REPORT_FIELD_NUMBER: _ClassVar[int]
+    REPORT_FIELD_NUMBER: _ClassVar[int]
     accepts_partitions: bool
     accepts_compression: bool
     resume_id: bytes
     offset: int
     release: bool
     will_report: bool
-    def __init__(self, accepts_partitions: bool = ..., accepts_compression: bool = ..., resume_id: _Optional[bytes] = ..., offset: _Optional[int] = ..., release: bool = ..., will_report: bool = ...) -> None: ...
+    report: _continuous_backup_pb2.BackupReport
+    def __init__(self, accepts_partitions: bool = ..., accepts_compression: bool = ..., resume_id: _Optional[bytes] = ..., offset: _Optional[int] = ..., release: bool = ..., will_report: bool = ..., report: _Optional[_Union[_continuous_backup_pb2.BackupReport, _Mapping]] = ...) -> None: ...
 
 class BeginBackup(_message.Message):
     __slots__ = ("number",)

@@ -119,6 +119,9 @@ class Administration:
         return self._backup(request)
 
     async def _backup(self, request: BackupRequest) -> AsyncGenerator[BackupPart]:
+        if request.HasField("report"):
+            await self.report_backup(request.report)
+            return
         if request.release:
             self._downloads.require(request.resume_id)
             is_taken = request.offset == self._downloads.size

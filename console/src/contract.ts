@@ -262,6 +262,7 @@ export interface BackupRequest {
   offset?: string;
   release?: boolean;
   willReport?: boolean;
+  report?: BackupReport;
 }
 
 export interface BulkDeleteWfRun {

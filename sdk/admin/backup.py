@@ -17,7 +17,7 @@ import grpc.aio
 
 from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart, BackupRequest
 from konik.api.pb.continuous_backup_pb2 import BackupReport
-from konik.sdk.admin.backup_reports import backup_report, send_report
+from konik.sdk.admin.backup_reports import BACKUP, backup_report, send_report
 from konik.sdk.admin.encryption import Writer, encrypting
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
@@ -27,8 +27,6 @@ from konik.sdk.transport.statuses import from_status
 
 OnProgress = Callable[[int, int], None]
 """Receives the number of bytes transferred so far, and the total."""
-
-BACKUP = "/konik.v1.Cluster/Backup"
 
 SILENCE_MAX_S = 180.0
 """A node of an older release sends nothing until it has copied its state."""

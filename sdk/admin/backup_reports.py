@@ -8,16 +8,21 @@ from typing import Final
 import grpc
 import grpc.aio
 
+from konik.api.pb.cluster_pb2 import BackupRequest
 from konik.api.pb.continuous_backup_pb2 import BackupReport
+from konik.sdk.admin.status import node_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
+from konik.sdk.resources.machine_version import BACKUP_REPORTS
 from konik.sdk.transport.buckets import local_path
 
+BACKUP: Final = "/konik.v1.Cluster/Backup"
 REPORT_BACKUP: Final = "/konik.v1.Cluster/ReportBackup"
 CALL_S: Final = 10.0
 TEXT_BYTES_MAX: Final = 1_024
 """The cluster's limit for a destination and for a problem."""
 
+_ALLOW_IT: Final = "a proxy does not forward ReportBackup; allow that method, or upgrade the node"
 _URL: Final = re.compile(r"://(?:[^\s/]*@|[^\s/]*:\S*@)?(?P<location>[^\s?#]*)\S*")
 """A password may contain a slash, as AWS's secret keys do."""
 _STORE_ERROR: Final = re.compile(r"(?P<url>://.*?: )(?:.*?status code: (?P<status>\d{3}))?.*", re.DOTALL)
@@ -47,16 +52,29 @@ async def send_report(client: Client, report: BackupReport, note: Callable[[str]
     failure = None
     for address in client.servers.addresses:
         try:
-            method = client.channel(address).unary_unary(REPORT_BACKUP, BackupReport.SerializeToString, None)
-            await method(report, timeout=CALL_S, metadata=await client.metadata())
-            return
+            if await _is_sent(client, address, report):
+                return
         except grpc.aio.AioRpcError as error:
-            if error.code() is not grpc.StatusCode.UNIMPLEMENTED:  # An earlier release expects no report.
-                failure = f"{address}: {error.details()}"
+            failure = f"{address}: {_ALLOW_IT if error.code() is grpc.StatusCode.NOT_FOUND else error.details()}"
         except KonikError as error:
             failure = str(error)
     if failure is not None:
         note(f"the result was not reported to the cluster, so `konik health` will not show it: {failure}")
+
+
+async def _is_sent(client: Client, address: str, report: BackupReport) -> bool:
+    """Returns False if the node expects no report. If a proxy does not forward the method, Backup takes its place."""
+    channel, options = client.channel(address), {"timeout": CALL_S, "metadata": await client.metadata()}
+    try:
+        await channel.unary_unary(REPORT_BACKUP)(report.SerializeToString(), **options)
+    except grpc.aio.AioRpcError as error:
+        if error.code() not in (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED):
+            raise
+        if (status := await node_status(client, address)) and status.machine_version_known < BACKUP_REPORTS:
+            return False
+        request = BackupRequest(release=True, report=report)
+        await channel.unary_stream(BACKUP)(request.SerializeToString(), **options).read()
+    return True
 
 
 def _only_status(error: re.Match[str]) -> str:

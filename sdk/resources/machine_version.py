@@ -94,6 +94,9 @@ MATCHED_TIMES: Final = 6
 KILLS: Final = 6
 """The first version of the state machine whose terminations can kill running attempts."""
 
+BACKUP_REPORTS: Final = 6
+"""The first version of the state machine whose nodes count a backup only when it is reported."""
+
 LANGUAGE: Final = 6
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

@@ -8,11 +8,12 @@ from contextlib import aclosing
 from pathlib import Path
 from typing import Any
 
+import grpc
 import pytest
 import pytest_asyncio
 from google.protobuf.message import Message
 
-from konik.api.pb.cluster_pb2 import BackupPart, BackupRequest
+from konik.api.pb.cluster_pb2 import BackupPart, BackupRequest, NodeStatus
 from konik.api.pb.continuous_backup_pb2 import BackupReport
 from konik.api.pb.enums_pb2 import TASK_TIMEOUT
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
@@ -35,7 +36,8 @@ from konik.cluster.replica.frontend import Call, Frontend
 from konik.cluster.replica.replica import Replica
 from konik.cluster.store import copier
 from konik.cluster.store.startup import open_store
-from konik.sdk import ThreadBuilder, Workflow
+from konik.sdk import Client, ThreadBuilder, Workflow
+from konik.sdk.admin.backup_reports import send_report
 from konik.statemachine import dedup, meta
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code, Rejection
@@ -247,6 +249,55 @@ async def test_a_backup_counts_when_the_client_has_stored_it(node: Replica, is_c
     assert not node.status().last_backup_ms
     await admin.report_backup(BackupReport(destination="/a", restorable_ms=head.description.time_ms))
     assert node.status().last_backup_ms
+
+
+@pytest.mark.parametrize(
+    ("known", "code", "outcome"),
+    [
+        (7, grpc.StatusCode.UNIMPLEMENTED, "counted"),
+        (7, grpc.StatusCode.PERMISSION_DENIED, "counted"),
+        (None, grpc.StatusCode.UNIMPLEMENTED, "counted"),
+        (6, grpc.StatusCode.UNIMPLEMENTED, "warned"),
+        (5, grpc.StatusCode.UNIMPLEMENTED, "nothing"),
+    ],
+)
+async def test_a_report_passes_a_proxy_that_lacks_its_method(
+    node: Replica, known: int | None, code: grpc.StatusCode, outcome: str
+) -> None:
+    """`known` is the node's version, or None if the proxy lacks Status too. A node of 0.5.0 counts the download."""
+    admin, notes = gateway(node), list[str]()
+
+    async def refuse(request: bytes, context: Any) -> None:
+        await context.abort(code, "no such route")
+
+    async def status(request: bytes, context: Any) -> bytes:
+        return NodeStatus(machine_version_known=known).SerializeToString()
+
+    async def backup(request: BackupRequest, context: Any) -> None:
+        if known in (5, 6):
+            request.ClearField("report")
+        try:
+            assert not [part async for part in admin.backup(request)]
+        except Rejection as rejection:
+            await context.abort(grpc.StatusCode[rejection.code.name], rejection.message)
+
+    methods = {
+        "ReportBackup": grpc.unary_unary_rpc_method_handler(refuse),
+        "Status": grpc.unary_unary_rpc_method_handler(status if known else refuse),
+        "Backup": grpc.unary_stream_rpc_method_handler(backup, BackupRequest.FromString),
+    }
+    proxy = grpc.aio.server(handlers=[grpc.method_handlers_generic_handler("konik.v1.Cluster", methods)])
+    port = proxy.add_insecure_port("127.0.0.1:0")
+    await proxy.start()
+    try:
+        async with Client(f"127.0.0.1:{port}") as client:
+            await send_report(client, BackupReport(destination="/a", problem="403"), notes.append)
+            assert not node.status().last_backup_ms
+            await send_report(client, BackupReport(destination="/a", restorable_ms=1), notes.append)
+    finally:
+        await proxy.stop(None)
+    assert bool(node.status().last_backup_ms) == (outcome == "counted")
+    assert len(notes) == 2 * (outcome == "warned") and all("ReportBackup" in each for each in notes)
 
 
 async def test_an_abandoned_download_is_replaced_or_expires(node: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
