@@ -22,7 +22,7 @@ KEY: Final = keys.META + b"version"
 
 FIRST: Final = 1
 
-KNOWN: Final = 6
+KNOWN: Final = 7
 """The latest version that this code supports. All changes of one release share a version."""
 
 assert KNOWN < 256, "`is_active` reads only the last byte, because every command asks it many times"
@@ -449,6 +449,8 @@ EXPLAINED_TASK_SCOPES: Final = Change(6)
 """The report of a migration says if a run stays because of an asyncio task in the new code."""
 LOWER_FUEL: Final = Change(6)
 """In this language version, searching, sorting, grouping, f-strings and reading fields or keys cost less fuel."""
+
+# Version 7, of release 0.7.0.
 
 
 class UnknownVersion(Exception):
