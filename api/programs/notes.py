@@ -17,6 +17,9 @@ NOTES: Final = "notes"
 ITEM: Final = "*"
 """In `Note.parts`: every item of a list or a set, and every value of a dict."""
 
+UNREAD: Final = "unread"
+"""A kind in `Notes.values`: by a declared task's name, the keys that the code neither reads nor passes on."""
+
 
 class Note(Struct, omit_defaults=True):
     """The note on a type. That on `T | None` is the note on `T`."""

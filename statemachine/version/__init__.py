@@ -452,6 +452,9 @@ LOWER_FUEL: Final = Change(6)
 
 # Version 7, of release 0.7.0.
 
+UNREAD_KEYS: Final = Change(7)
+"""A declared task's result can have another spelling of a key that the notes list as unread."""
+
 
 class UnknownVersion(Exception):
     """The log or the state needs a later release. The replica must stop before it applies anything."""

@@ -9,7 +9,8 @@ from typing import Any
 import msgspec
 
 from konik.api.programs.exchanges import Key
-from konik.api.programs.notes import BLANK, NOTES, Note, Notes
+from konik.api.programs.notes import BLANK, NOTES, UNREAD, Note, Notes
+from konik.sdk.compiler.codegen.unread_keys import unread_keys
 from konik.sdk.compiler.constructs.python.members import read_contents
 from konik.sdk.compiler.translation.module import Module
 from konik.sdk.compiler.translation.translator import Translator
@@ -54,5 +55,10 @@ def _notes(exchanged: Mapping[Key, Any], to: Translator) -> Notes:
             result = schema.describe(task.returns, module.class_ids.__getitem__)
         notes.declarations[task.name] = declared_tasks.described(task, result, reader)
     notes.read_contents = read_contents(to) if notes.declarations else []
+    errors = [module.classes[id].get("content") or "any" for id in notes.read_contents]
+    if results := {name: [each.result, *errors] for name, each in notes.declarations.items() if not each.is_strict}:
+        for name, keys in unread_keys(results, to).items():
+            if keys:
+                notes.values.setdefault(UNREAD, Note()).parts[name] = Note(parts=dict.fromkeys(keys, BLANK))
     notes.records = without_blanks({id: reader.records.get(each, BLANK) for each, id in contents.class_ids.items()})
     return notes

@@ -54,6 +54,8 @@ class Completion:
     is_strict: bool
     hides_keys: bool
     """As in `ValueCheck`."""
+    unread: Container[str] = ()
+    """The keys that nothing reads. If a value may lack one, another spelling of it is only an unknown key."""
     misspelt: dict[str, str] = field(default_factory=dict)
     """What is expected, by the path of each field that the document has, or may have, under another key."""
     is_misread: bool = False
@@ -150,7 +152,9 @@ class Completion:
         for key, (of, has_default, has_stand_in) in fields.items():
             if key in given:
                 made[key] = self.completed(of, part.inside(key, key, dialect))
-            elif (other := unknown.pop(self._folded(key), None)) is not None:
+            elif (other := unknown.pop(self._folded(key), None)) is not None and not (
+                key in self.unread and (has_default or self._reads(of, None, dialect))
+            ):
                 self.misspelt[pointer(part.path, key)] = f"the key {key}, not {other}"
                 self.is_misread |= has_default or self._reads(of, None, dialect)
                 made[key] = self.completed(of, part.inside(other, key, dialect))
@@ -178,7 +182,7 @@ class Completion:
 
     def _best_member(self, of: UnionType, part: Part) -> Document:
         """Takes the member that knows the most keys. Among equals, one that needs no completion comes first."""
-        meter, found = self.meter, list[tuple[tuple[int, bool, int], Document, Completion]]()
+        meter, found = self.meter, list[tuple[tuple[int, bool, int], Document, Completion, WireType]]()
         if not isinstance(attempt(meter, of.read, part.document, meter, part.dialect, EXACT), Raised):
             return part.document
         for member in of.members:
@@ -187,10 +191,12 @@ class Completion:
             if isinstance(member, RecordType) and type(made) is type(part.document) is dict:
                 unknown, missing = member.distance(made, meter)[0], member.distance(part.document, meter)[1]
             if not isinstance(attempt(meter, member.read_whole, made, meter, part.dialect), Raised):
-                found.append(((unknown, made != part.document, missing), made, trial))
+                found.append(((unknown, made != part.document, missing), made, trial, member))
         if not found:
             return part.document
-        _, made, best = min(found, key=lambda each: each[0])
+        _, made, best, member = min(found, key=lambda each: each[0])
+        if best.misspelt and self.unread and len(found) == 1:  # Otherwise even an unread key can decide the class.
+            made = (best := Completion(meter, self.is_strict, self.hides_keys, self.unread)).completed(member, part)
         self.misspelt |= best.misspelt
         self.is_misread |= bool(best.misspelt)
         return made

@@ -6,7 +6,8 @@ from typing import Final
 from konik.api.pb.task_run_pb2 import LHTaskException, TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.exchanges import UNKNOWN
-from konik.statemachine import limits
+from konik.api.programs.notes import UNREAD
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions import checks
 from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
@@ -32,7 +33,10 @@ def complete(context: Context, plan: Plan, task_run: TaskRun, sent: VariableValu
         return {}
     is_strict, session = declared.task.is_strict, Session(programs.module, GivenInputs(context, {}))
     hides_keys = programs.has_masks or cls is not None  # The WfSpec does not show the mask of an error's class.
-    completion = Completion(session.meter, is_strict, hides_keys)
+    unread = programs.notes.on_value(UNREAD, task_run.task_def_id.name).parts
+    if not version.UNREAD_KEYS.is_active(context.txn):
+        unread = {}
+    completion = Completion(session.meter, is_strict, hides_keys, unread)
     try:
         completed = session.call(completion.of_value, declared.type, output, sent)
     except ProgramFailed:
