@@ -1,7 +1,7 @@
 """Compares the instructions and bytes of a start with those of a release.
 
 A caller with a certificate starts loans and jobs on one node, which runs under valgrind. No worker runs. The loan has
-the inputs and the first step of `examples/loans/`, whose forms 0.5.0 cannot run.
+the inputs and the first step of `examples/loans/`.
 """
 
 import argparse

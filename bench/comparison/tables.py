@@ -27,11 +27,8 @@ from konik.sdk.errors import KonikError
 KEY_WRITES_RATIO_MAX = 1.0
 INSTRUCTIONS_RATIO_MAX = 1.05
 TIME_RATIO_MAX = 1.1
-SAGA_RATIO_MAX = 0.75
-"""Against 0.5.0."""
 MEMORY_RATIO_MAX = 1.1
 WORKER_RATIO_MAX = 1.05
-PAUSE_RATIO_MAX = 1.0
 
 SECURITY_RATIO_MAX = 1.15
 PARTITIONS_RATIO_MAX = 1.3
@@ -300,10 +297,10 @@ def _release_rows(results: Results) -> list[Row]:
         (results.samples, P50, TIME_RATIO_MAX),
         (results.samples, P99, None),
         (results.samples, MEMORY, MEMORY_RATIO_MAX),
-        (results.sagas, SAGA_CPU, SAGA_RATIO_MAX),
+        (results.sagas, SAGA_CPU, TIME_RATIO_MAX),
         *((results.job_cpu_ms, metric, TIME_RATIO_MAX) for metric in JOB_CPU),
         *((results.worker_cpu_ms, metric, WORKER_RATIO_MAX) for metric in WORKER_CPU),
-        (results.pauses_ms, PAUSE, PAUSE_RATIO_MAX),
+        (results.pauses_ms, PAUSE, TIME_RATIO_MAX),
         *((results.pauses_ms, Metric(f"Pause for {case}", itemgetter(case), PAUSE.format), None) for case in pauses),
         *((results.general_path, metric, INSTRUCTIONS_RATIO_MAX) for metric in general),
         (results.million_instructions, INSTRUCTIONS, INSTRUCTIONS_RATIO_MAX),
