@@ -84,7 +84,8 @@ class Api:
         path, declared = METHODS["PollTask"]
         requests, revision = queue.SimpleQueue(), 2 if task_def == "quote" else 0
         requests.put({"task_def_id": {"name": task_def}, "client_id": "worker", "task_def_revision": revision})
-        stream = self._channel.stream_stream(path, *_codec(declared))(iter(requests.get, None), timeout=SECONDS_MAX)
+        send = self._channel.stream_stream(path, *_codec(declared))
+        stream = send(iter(requests.get, None), timeout=SECONDS_MAX, metadata=self._metadata)
 
         def receive():
             try:
@@ -110,16 +111,16 @@ class Api:
         argument = task["variables"][0]["value"]["str"]
         if name in ("refuse", "sell-out"):
             exception = {"name": "sold-out", "message": "none left", "content": value(f"instead of {argument}")}
-            self._report(task, status="TASK_EXCEPTION", exception=exception | {"classes": _SOLD_OUT})
+            self.report(task, status="TASK_EXCEPTION", exception=exception | {"classes": _SOLD_OUT})
         elif name == "crash" or (name == "flaky" and attempt == 0):
             self.fail(task)
         else:
-            self._report(task, status="TASK_SUCCESS", output=value(f"{name}({argument})"))
+            self.report(task, status="TASK_SUCCESS", output=value(f"{name}({argument})"))
 
     def fail(self, task):
-        self._report(task, status="TASK_FAILED", error={"type": "TASK_FAILURE", "message": "connection reset"})
+        self.report(task, status="TASK_FAILED", error={"type": "TASK_FAILURE", "message": "connection reset"})
 
-    def _report(self, task, **outcome):
+    def report(self, task, **outcome):
         self.call(
             "ReportTask", task_run_id=task["task_run_id"], attempt_number=task.get("attempt_number", 0), **outcome
         )

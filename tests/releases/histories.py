@@ -15,7 +15,7 @@ from pathlib import Path
 
 import msgpack
 
-from tests.releases.history import LAST_RELEASE, release
+from tests.releases.history import LAST_RELEASE, SINCE_0_6, release
 from tests.releases.recording import replay
 
 RECORDING = Path(__file__).with_name("recording")
@@ -48,19 +48,26 @@ SAMPLED = (
             "handover holds incident_repairs interrupts limits migrating_deploys migration paused_calls requests "
             "restart retraceable_history side_by_side stopping waiting cut_batches delayed_starts intervals locks "
             "task_permits earlier_tokens events_without_content expired_events logs optional_locks partial_pauses "
-            "read_batches restored_keys retention_rules unset_fields"
+            "read_batches restored_keys retention_rules unset_fields answers final_failures form_masks form_options "
+            "near_limits reflection run_history"
         ).split()
     ),
     "tests/workflows/branches",
+    "tests/workflows/json_routes/test_idempotency.py",
+    *(f"tests/workflows/schemas/test_{name}.py" for name in ("checks", "declared_results", "unread_outputs")),
     "tests/workflows/standalone",
     "tests/workflows/switches",
     *(f"tests/engine/python/test_{name}.py" for name in ("cancellation", "groups", "pauses", "rescue", "retention")),
-    *(f"tests/engine/workers/test_{name}.py" for name in ("queues", "shared_tickets", "supervision")),
+    *(
+        f"tests/engine/workers/test_{name}.py"
+        for name in ("queues", "shared_tickets", "supervision", "carrier_names", "plain_workers")
+    ),
+    "tests/engine/test_foundings.py",
     "tests/engine/test_paused_restore.py",
     "tests/migrations/test_cases.py",
     "tests/explorer/test_repair_scripts.py",
 )
-"""The tests of the Python engine, of its repairs, and of queues."""
+"""The tests of the Python engine, of its repairs, and of queues and forms."""
 SAMPLED_STEPS_MAX = 200
 
 
@@ -71,6 +78,7 @@ def of_release(commit, tests=TESTS, steps_max=2_000):
     def record(file):
         paths = [each for each in tests if (old.source / each).exists()]
         command = [old.python, "-m", "pytest", "-q", "-p", plugin.stem, "-p", "no:cacheprovider", *paths]
+        command += ["-m", "not fuzz"] if commit in SINCE_0_6 else []  # Most of their in-memory tests are marked slow.
         environment = os.environ | {"KONIK_HISTORIES": str(file), "PYTHONPATH": str(RECORDING)}
         # A test that fails still gives valid input: the outcomes come from a replay.
         assert subprocess.run(command, cwd=old.source, env=environment).returncode in (0, 1)

@@ -28,6 +28,7 @@ NAMES = {
     "cbccb435": "0.3.0",
     "a70f04fc": "0.4.0",
     "82b460df": "0.5.0",
+    "397dbd54": "0.6.0",
 }
 """The commits that were released, oldest first, with their names in the manual."""
 RELEASES = tuple(NAMES)
@@ -35,6 +36,7 @@ FORMAT_0, FORMAT_1, *SINCE_0_2 = RELEASES
 RELEASE_0_2, *SINCE_0_3 = SINCE_0_2
 RELEASE_0_3, *SINCE_0_4 = SINCE_0_3
 RELEASE_0_4, *SINCE_0_5 = SINCE_0_4
+RELEASE_0_5, *SINCE_0_6 = SINCE_0_5
 LAST_RELEASE = RELEASES[-1]
 
 

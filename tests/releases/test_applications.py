@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 
 def cases():
     """`test_data.py` finishes all applications of the last release, on two partitions."""
-    yield pytest.param(LAST_RELEASE, "directory", ["features", "background", "queues"], False, id="quick")
+    yield pytest.param(LAST_RELEASE, "directory", ["features", "queues", "claims"], False, id="quick")
     for commit in SINCE_0_3:
         for source, has_old_sdk in (("directory", False), ("backup", False), ("directory", True)):
             id = f"{commit}-{'old-sdk' if has_old_sdk else source}"

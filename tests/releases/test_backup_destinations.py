@@ -17,12 +17,12 @@ from tests.polling import eventually
 from tests.processes.server_processes import SERVER, Cluster
 from tests.processes.test_backup import done
 from tests.releases.api import Api
-from tests.releases.history import SINCE_0_5, release
+from tests.releases.history import RELEASE_0_5, release
 from tests.releases.test_upgrade import SECONDS_MAX, WORKFLOW, deploy, old_cluster, start
 
 pytestmark = pytest.mark.slow
 
-BEFORE_FOUNDINGS = SINCE_0_5[0]
+BEFORE_FOUNDINGS = RELEASE_0_5
 WITH_SHORT_WAITS = """
 import runpy
 from konik.sdk.admin.continuous_backup import archiver, watch

@@ -6,13 +6,12 @@ from functools import cache
 
 import pytest
 
-from tests.releases.history import RELEASE_0_4, SINCE_0_5, release
+from tests.releases.history import RELEASE_0_4, RELEASE_0_5, release
 from tests.releases.test_unchanged_code import upgraded
 from tests.workflows.python import module_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]
 
-RELEASE_0_5 = SINCE_0_5[0]
 
 PROGRAM = """
 import asyncio, logging, pickle, sys

@@ -3,7 +3,7 @@
 import subprocess
 import sys
 
-from tests.releases.history import ROOT, SINCE_0_4, SINCE_0_5
+from tests.releases.history import ROOT, SINCE_0_4, SINCE_0_5, SINCE_0_6
 
 
 def recorded(commit, source="directory"):
@@ -15,6 +15,8 @@ def recorded(commit, source="directory"):
         names.append("background")
     if commit in SINCE_0_5:
         names.append("queues")
+    if commit in SINCE_0_6:
+        names.append("claims")
     return names
 
 

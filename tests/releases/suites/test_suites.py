@@ -8,12 +8,13 @@ import os
 import subprocess
 import sys
 import tomllib
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
-from tests.releases.history import NAMES, RELEASES, release
+from tests.releases.history import NAMES, RELEASES, SINCE_0_6, release
 from tests.samples import fuzzed
 
 HERE = Path(__file__).parent
@@ -25,19 +26,20 @@ class Suite(NamedTuple):
     paths: tuple[str, ...]
     """Folders and files in a release's tests/. An earlier release has only some of them."""
     passes_min: int
+    also_slow: Sequence[str] = ()
+    """The releases whose slow tests run too. From 0.6.0 on, most tests are marked as slow."""
     options: tuple[str, ...] = ()
 
 
-ALSO_SLOW = ("-m", "not soak")
-
 SUITES = {
-    "workflows": Suite(("workflows", "unit/testing/test_kit.py", "unit/testing/test_troubles.py"), 1_000),
-    "agents": Suite(("integrations/agents",), 50, ALSO_SLOW),
-    "outbox": Suite(("integrations/outbox",), 30),
+    "workflows": Suite(("workflows", "unit/testing/test_kit.py", "unit/testing/test_troubles.py"), 1_000, SINCE_0_6),
+    "agents": Suite(("integrations/agents",), 50, COMMITS),
+    "outbox": Suite(("integrations/outbox",), 30, SINCE_0_6),
     "projects": Suite(
         ("processes/test_readme.py", "processes/test_tutorial.py", "integrations/test_django_project.py"),
         3,
-        (*ALSO_SLOW, "-k", "readme_s_sample or test_tutorial or guides_commands"),
+        COMMITS,
+        ("-k", "readme_s_sample or test_tutorial or guides_commands"),
     ),
 }
 """The samples of the guides are in workflows/test_document.py, and those that need real processes in "projects"."""
@@ -47,7 +49,9 @@ IGNORED = (
     "test_goldens.py test_language_versions.py test_listed_operations.py test_parts.py test_slices.py test_typing.py "
     # Generators, large inputs and the chat's web server take minutes.
     "test_any_source.py test_random_* test_generated_language.py differential test_freed_memory.py test_histories.py "
-    "test_large_values.py test_long_histories.py test_task_permit_laws.py test_chat_example.py"
+    "test_large_values.py test_long_histories.py test_task_permit_laws.py test_chat_example.py "
+    # So do the outbox's database servers and partitions.
+    "outbox/test_postgres.py outbox/test_partitions.py"
 ).split()
 
 
@@ -92,7 +96,8 @@ def test_the_tests_of_a_release_pass_except_for_the_listed_differences(commit, c
     ignored = [f"--ignore-glob=*/{each}" for each in IGNORED]
     if cases == "first":
         ignored += ["--first-cases", *(f"--all-cases-of=tests/{test.partition('[')[0]}" for test in listed(commit))]
-    outcomes = run(source, [*paths, *suite.options, *ignored], tmp_path / "outcomes")
+    markers = ["-m", "not fuzz" if commit in SINCE_0_6 else "not soak"] if commit in suite.also_slow else []
+    outcomes = run(source, [*paths, *markers, *suite.options, *ignored], tmp_path / "outcomes")
     if found := list(surprises(outcomes, listed(commit, suite.paths))):
         pytest.fail("\n\n".join([f"In {source}/tests:", *found]), pytrace=False)
     assert list(outcomes.values()).count(None) >= suite.passes_min
