@@ -14,7 +14,7 @@ import socket
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
 from inspect import signature
 from typing import Any, Final, cast
@@ -178,11 +178,16 @@ def _batched_events(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
 def _handle_many(signals: socket.socket, handle: Callable[[], None]) -> None:
     """Drains the surplus signal bytes. Each event writes one, but gRPC reads one and then handles all events.
 
-    `handle` runs before the drain, because it raises at an event of a closed loop, and the later events then need their
-    bytes. It also runs afterwards, because a drained byte can be a newer event's if another loop reads this socket too.
+    All loops of a process share the socket and the events, and `handle` raises at an event of a closed loop. The drain
+    can take the bytes of new events, so `handle` is then repeated until it has reached the last event.
     """
-    pending = len(signals.recv(SIGNALS_AT_ONCE_MAX, socket.MSG_PEEK))
-    handle()
-    if pending > 2:
-        signals.recv(pending - 2)
+    try:
+        pending = len(signals.recv(SIGNALS_AT_ONCE_MAX, socket.MSG_PEEK))
         handle()
+        if pending > 2:
+            signals.recv(pending - 2)
+            while True:
+                with suppress(RuntimeError):
+                    return handle()
+    except BlockingIOError:
+        pass  # Another loop has read the bytes, and handles their events.

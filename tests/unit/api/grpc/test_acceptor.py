@@ -5,6 +5,7 @@ import select
 import socket
 import time
 from collections import deque
+from collections.abc import Callable, Iterator
 from contextlib import nullcontext, suppress
 from types import SimpleNamespace
 from typing import Any
@@ -20,6 +21,7 @@ pytestmark = pytest.mark.asyncio
 
 CALLERS = 300
 TURN_SECONDS = 0.005
+BUSY_SECONDS = 0.1
 CALL_SECONDS_MAX = 60.0
 
 
@@ -123,23 +125,85 @@ async def test_grpcs_own_server_hears_one_in_a_turn() -> None:
     assert await turns_for_all(grpc.aio.server()) > CALLERS
 
 
-@pytest.mark.parametrize("failing", range(5))
-async def test_an_event_that_raises_leaves_signals_for_the_later_ones(failing):
-    events, handled = deque(range(5)), []
-    signals, poller = socket.socketpair()
+def watch_in_a_closed_loop(address: str) -> grpc.aio.Channel:
+    """Returns an idle channel. When it connects, gRPC gets an event for a loop that is closed."""
 
-    def handle():
-        """Like gRPC's reader, which raises at an event of a loop that is closed."""
-        signals.recv(1)
-        while events:
-            if (event := events.popleft()) == failing:
-                raise RuntimeError("Event loop is closed")
-            handled.append(event)
+    async def watch() -> grpc.aio.Channel:
+        channel = grpc.aio.insecure_channel(address, [("grpc.use_local_subchannel_pool", 1)])
+        with suppress(TimeoutError):
+            await asyncio.wait_for(channel.wait_for_state_change(grpc.ChannelConnectivity.IDLE), TURN_SECONDS)
+        return channel
 
-    with signals, poller:
+    return asyncio.run(watch())
+
+
+async def test_calls_that_arrive_after_an_event_of_a_closed_loop_are_answered() -> None:
+    server = eager_server([])
+    server.add_generic_rpc_handlers((Turns(),))
+    address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+    await server.start()
+    abandoned = await asyncio.to_thread(watch_in_a_closed_loop, address)
+    with grpc.insecure_channel(address) as channel:
+        abandoned.get_state(try_to_connect=True)
+        time.sleep(BUSY_SECONDS)
+        calls = [channel.unary_unary("/any/method").future(b"", timeout=CALL_SECONDS_MAX) for _ in range(5)]
+        time.sleep(BUSY_SECONDS)  # The loop finds all events at once, and no later one wakes it.
+        codes = await asyncio.to_thread(lambda: [call.code() for call in calls])
+    await server.stop(0)
+    assert codes == [grpc.StatusCode.OK] * 5
+
+
+class Poller:
+    """A model of gRPC's queue of events, which all loops of a process share. Negative events are a closed loop's."""
+
+    def __init__(self, signals: socket.socket, writer: socket.socket) -> None:
+        self.signals, self._writer = signals, writer
+        self.events, self.handled = deque[int](), list[int]()
         signals.setblocking(False)
-        poller.send(b"1" * len(events))
-        while select.select([signals], [], [], 0)[0]:
+
+    def push(self, *events: int) -> None:
+        self.events.extend(events)
+        self._writer.send(b"1" * len(events))
+
+    def handle(self) -> None:
+        with suppress(BlockingIOError):
+            self.signals.recv(1)
+        while self.events:
+            if (event := self.events.popleft()) < 0:
+                raise RuntimeError("Event loop is closed")
+            self.handled.append(event)
+
+    def run_until_idle(self, reader: Callable[[], None]) -> None:
+        while select.select([self.signals], [], [], 0)[0]:
             with suppress(RuntimeError):
-                acceptor._handle_many(signals, handle)
-    assert handled == [event for event in range(5) if event != failing]
+                reader()
+
+
+@pytest.fixture
+def poller() -> Iterator[Poller]:
+    signals, writer = socket.socketpair()
+    with signals, writer:
+        yield Poller(signals, writer)
+
+
+@pytest.mark.parametrize("failing", range(5))
+async def test_an_event_that_raises_leaves_signals_for_the_later_ones(poller, failing):
+    poller.push(*(-1 if event == failing else event for event in range(5)))
+    poller.run_until_idle(lambda: acceptor._handle_many(poller.signals, poller.handle))
+    assert poller.handled == [event for event in range(5) if event != failing]
+
+
+async def test_no_event_is_lost_if_another_loop_takes_the_counted_signals(poller):
+    def handle_beside_another_loop():
+        poller.handle()
+        if poller.handled == [1, 2, 3, 4, 5]:
+            poller.run_until_idle(poller.handle)
+            poller.push(-1, -1, 6)
+
+    poller.push(1, 2, 3, 4, 5)
+    poller.run_until_idle(lambda: acceptor._handle_many(poller.signals, handle_beside_another_loop))
+    assert poller.handled == [1, 2, 3, 4, 5, 6]
+
+
+async def test_it_is_no_error_if_another_loop_has_taken_every_signal(poller):
+    acceptor._handle_many(poller.signals, poller.handle)

@@ -3,7 +3,6 @@
 import asyncio
 import time
 from collections.abc import AsyncIterator, Callable
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
@@ -67,11 +66,11 @@ async def test_a_node_that_stops_says_so_to_who_watches(free_port: int) -> None:
 
 
 async def test_calls_that_came_while_the_node_was_busy_are_answered_before_it_stops(free_port: int) -> None:
-    with grpc.insecure_channel(f"localhost:{free_port}") as channel, ThreadPoolExecutor(CALLERS) as callers:
-        check = partial(health_pb2_grpc.HealthStub(channel).Check, health_pb2.HealthCheckRequest(), wait_for_ready=True)
+    with grpc.insecure_channel(f"localhost:{free_port}") as channel:
+        check = partial(health_pb2_grpc.HealthStub(channel).Check.future, health_pb2.HealthCheckRequest())
         async with serving(free_port) as server:
-            await asyncio.to_thread(check)
-            calls = [callers.submit(check) for _ in range(CALLERS)]
+            await asyncio.to_thread(check(wait_for_ready=True).result)
+            calls = [check() for _ in range(CALLERS)]
             time.sleep(BUSY_SECONDS)  # the loop does something else, and sees none of them
             await server.stop(CALL_SECONDS_MAX)
             for call in calls:
