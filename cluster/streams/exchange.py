@@ -92,8 +92,6 @@ class Exchange:
 
     async def reach(self, node: str) -> ReplicaHandle | None:
         """Returns the replica beside the node's buffer, once there is a link to it."""
-        if self.has_failed(node, RETRY_SECONDS):
-            return None
         replica = self.nodes.replica(DEFINITIONS, node)
         if replica.status is None and (await replica.operate(buffer.PING, b"")).code is not Code.OK:
             self._failed_at[node] = monotonic()
@@ -172,14 +170,16 @@ class _Round:
         for node in self._exchange.nodes.nodes(DEFINITIONS):
             if node not in self._following:
                 self._waiting[node] = deque()
-                self._following[node] = keep_running(partial(self._follow, node), f"streams of {node}")
+                self._following[node] = keep_running(partial(self._follow, node, is_last), f"streams of {node}")
                 if is_last or not self._exchange.has_failed(node, DOWN_SECONDS):
                     self._silent.add(node)
 
-    async def _follow(self, node: str) -> None:
+    async def _follow(self, node: str, is_last: bool) -> None:
+        """The last round also tries a node that has just failed, because no later round would get its chunks."""
         wanted = self._wanted
         while node in self._exchange.nodes.nodes(DEFINITIONS):
-            if (replica := await self._exchange.reach(node)) is not None:
+            is_due = is_last or not self._exchange.has_failed(node, RETRY_SECONDS)
+            if is_due and (replica := await self._exchange.reach(node)) is not None:
                 request = buffer.subscription(wanted.topic, wanted.name, wanted.cursor.buffers)
                 stream = replica.open(buffer.READ, request)
                 try:

@@ -189,6 +189,21 @@ async def test_a_node_that_was_unreachable_is_waited_for_again(monkeypatch, reme
 
 
 @pytest.mark.asyncio
+async def test_the_last_pieces_are_read_from_a_node_that_has_just_returned(monkeypatch):
+    monkeypatch.setattr(exchange, "RETRY_SECONDS", 60)
+    network = Network()
+
+    async def ping(*_):
+        return refused(Code.UNAVAILABLE, "no link")
+
+    network.at["c"].status, network.at["c"].operate = None, ping
+    assert await network.items() == []
+    network.restart("c")
+    await network.write("c", 1, ["x"])
+    assert shown(await network.items()) == ["x"]
+
+
+@pytest.mark.asyncio
 async def test_a_buffer_drops_the_runs_that_are_oldest_or_expired(monkeypatch):
     network = Network()
     network.at["a"].buffer.size_max = 1_000
