@@ -128,7 +128,9 @@ def test_health_names_each_failing_destination_until_it_is_forgotten(cluster: Cl
     done("backups", "take", good, *server)
     for place in bad:
         assert konik("backups", "take", place, *server).returncode == 1
-    found = json.loads(konik("health", "-o", "json", *server).stdout)
+    health = "health", "-o", "json", *server
+    eventually(lambda: bad[-1] in konik(*health).stdout, "the node's previous report has expired")
+    found = json.loads(konik(*health).stdout)
     messages = [each["message"] for each in found["problems"] if each["kind"] == "backup-old"]
     assert all(place in message for place, message in zip(bad, messages, strict=True))
     assert good in [each["destination"] for each in found["backups"] if each["restorable"]]
