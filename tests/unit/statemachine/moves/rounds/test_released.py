@@ -22,7 +22,7 @@ from konik.statemachine.plan.compiled import Plan
 compare = importlib.import_module(f"konik.statemachine.{sys.argv[1]}.rounds.comparison").compare
 fields = "thread_specs", "entrypoint_thread_name", "module", "sources"
 requests = (PutWfSpecRequest.FromString(bytes.fromhex(line)) for line in sys.stdin)
-active = [4] if sys.argv[1] == "released" else []
+active = [4] if sys.argv[1] == "version.released" else []
 plans = (Plan(WfSpec(**{name: getattr(each, name) for name in fields}), *active) for each in requests)
 for pair in zip(plans, plans):
     for old, new in (pair, pair[::-1]):
@@ -45,9 +45,8 @@ def test_every_edit_and_its_reversal_with_and_without_set_variables(stride):
 
     sources = [edit.source(is_new) for edit in list(EDITS.values())[::stride] for is_new in (False, True)]
     specs = output(old.python, COMPILE, given=json.dumps(sources))
-    ours, theirs = (
-        output(*each, given=specs) for each in ((sys.executable, COMPARE, "released"), (old.python, COMPARE, "plan"))
-    )
+    ours = output(sys.executable, COMPARE, "version.released", given=specs)
+    theirs = output(old.python, COMPARE, "plan", given=specs)
     assert ours.splitlines() == theirs.splitlines()
 
 
