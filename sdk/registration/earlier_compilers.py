@@ -8,7 +8,7 @@ import json
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, Self
 
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.limits_pb2 import PutLimitRequest
@@ -65,8 +65,8 @@ class Workflow(declarations.Workflow, Protocol):
     @property
     def limits(self) -> Sequence[PutLimitRequest]: ...
     @property
-    def uncorrected(self) -> "Workflow | None": ...
-    def as_of(self, release: int) -> "Workflow": ...
+    def uncorrected(self) -> Self | None: ...
+    def as_of(self, release: int) -> Self: ...
 
 
 async def languages_of(client: ApiClient, name: str) -> set[int]:

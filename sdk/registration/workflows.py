@@ -77,7 +77,7 @@ from konik.sdk.values.typedefs import struct_definition, structs_in
 log = logger(__name__)
 
 
-class CompiledWorkflow(declarations.Workflow, Protocol):
+class CompiledWorkflow(earlier_compilers.Workflow, Protocol):
     """The request that registers a workflow, and the definitions that it needs. The compiler makes it."""
 
     @property
@@ -85,18 +85,11 @@ class CompiledWorkflow(declarations.Workflow, Protocol):
     @property
     def structs(self) -> Sequence[type]: ...
     @property
-    def tasks(self) -> Sequence[Task[Any]]: ...
-    @property
     def events(self) -> Sequence[PutExternalEventDefRequest]: ...
     @property
     def thrown(self) -> Sequence[PutWorkflowEventDefRequest]: ...
     @property
     def forms(self) -> Sequence[PutUserTaskDefRequest]: ...
-    @property
-    def limits(self) -> Sequence[PutLimitRequest]: ...
-    @property
-    def uncorrected(self) -> "CompiledWorkflow | None": ...
-    def as_of(self, release: int) -> "CompiledWorkflow": ...
 
 
 async def register_workflows(
