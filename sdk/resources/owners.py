@@ -59,18 +59,13 @@ async def _confirm_location(client: "ApiClient") -> None:
                 await converted(client, partial(note, each.subscription.name))
 
 
-async def for_owner(client: "ApiClient", owner: Callable[[], Owner], convert: Callable[[], T]) -> T:
-    """Converts values whose owner is known without a call."""
-
-    async def found() -> Owner:
-        return owner()
-
-    return await converted(client, convert, found)
-
-
 async def for_key(client: "ApiClient", event: str, key: str, convert: Callable[[], T]) -> T:
-    """Converts the content of an event that is sent by key."""
-    return await for_owner(client, lambda: Owner(tenant_of(client), "events", (event, key)), convert)
+    """Converts the content of an event that is sent by key. Its owner is known without a call."""
+
+    async def owner() -> Owner:
+        return Owner(tenant_of(client), "events", (event, key))
+
+    return await converted(client, convert, owner)
 
 
 async def for_run(client: "ApiClient", run: WfRunId | str, convert: Callable[[], T]) -> T:
