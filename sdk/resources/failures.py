@@ -100,11 +100,6 @@ def handler_failed(request: str, failure: RecordedFailure, cause: Cause, namespa
 
 
 def _blank(base: type[Exception] | None) -> HandlerFailed:
-    kind = _combined(base)
-    return kind.__new__(kind)  # The constructor of the user's class may take any arguments.
-
-
-def _combined(base: type[Exception] | None) -> type[HandlerFailed]:
     def reduce(error: HandlerFailed) -> tuple[Any, ...]:
         """Pickle cannot find the combined class by its name, so it is combined again."""
         return _blank, (base,), {**vars(error), "args": error.args}
@@ -113,9 +108,8 @@ def _combined(base: type[Exception] | None) -> type[HandlerFailed]:
         with suppress(TypeError):  # Some classes cannot be subclassed or created without arguments.
             members: dict[str, object] = {"__module__": base.__module__, "__reduce__": reduce}
             kind = cast(type[HandlerFailed], type(base.__name__, (HandlerFailed, base), members))
-            kind.__new__(kind)
-            return kind
-    return HandlerFailed
+            return kind.__new__(kind)  # The constructor of the user's class may take any arguments.
+    return HandlerFailed.__new__(HandlerFailed)
 
 
 def _class_of(failure: RecordedFailure, namespace: Namespace) -> type[Exception] | None:
