@@ -161,12 +161,8 @@ class _Replay(Cluster):
             self.engine.call("PutExternalEventDef", request)
 
     def _wait_until(self, ms: int) -> None:
-        self.skip(timedelta(milliseconds=max(0, self._start_ms + ms - self.engine.now_ms)))
-
-    @property
-    def _start_ms(self) -> int:
-        started: int = self.engine.get("GetWfRun", self._root, WfRun).start_time.ToMilliseconds()
-        return started
+        start_ms = self.engine.get("GetWfRun", self._root, WfRun).start_time.ToMilliseconds()
+        self.skip(timedelta(milliseconds=max(0, start_ms + ms - self.engine.now_ms)))
 
     def _hold(self, scheduled: ScheduledTask) -> None:
         """Holds the attempt until the time of its recorded report."""
