@@ -80,7 +80,7 @@ async def refusals(client: ApiClient, declarations: Declarations, together: Coll
             continue
         if versions is None:
             versions = [each.spec for each in await in_use(client, together, "other declarations of a limit")]
-        current = filter(None, [await latest_version(client, each) for each in declarations])
+        current = [spec for each in declarations if (spec := await latest_version(client, each)) is not None]
         await _warn_of_other_tasks(client, name, stored, wanted, _called_tasks([*versions, *current]))
         others = {each.id.name for each in versions if _expects_other(each, name, wanted)}.difference(together)
         agreements = {each: _agreements(each, name, wanted) for each in sorted(others)}
@@ -91,7 +91,7 @@ async def refusals(client: ApiClient, declarations: Declarations, together: Coll
             f"{abridged(', '.join(doubtful))}"
         )
         # A workflow that already shares the limit may be the first of several programs to get the new settings.
-        is_user = await _is_used_by(client, declarations, name, wanted)
+        is_user = any(_expects_other(spec, name, wanted) for spec in current)
         if all(any(each) if each else is_user for each in doubtful.values()):
             log.warning("%s. The new settings apply to all these workflows. %s", conflict, _WAY_OUT)
         else:
@@ -146,12 +146,6 @@ def _agreements(workflow: str, name: str, wanted: LimitSettings) -> list[bool]:
         with suppress(WorkflowError):  # Its own registration reports why it does not compile.
             found += (each.settings == wanted for each in cast(Any, defined).compiled.limits if each.name == name)
     return found
-
-
-async def _is_used_by(client: ApiClient, workflows: Collection[str], name: str, wanted: LimitSettings) -> bool:
-    """Whether the current version of one of the workflows has the limit, with other settings than `wanted`."""
-    current = [await latest_version(client, each) for each in workflows]
-    return any(each is not None and _expects_other(each, name, wanted) for each in current)
 
 
 async def _stored(client: ApiClient, name: str) -> LimitSettings | None:
