@@ -94,10 +94,6 @@ def _names(requests: Iterable[PermitRequest]) -> set[str]:
     return {each.limit for each in requests}
 
 
-def _held(node: Node) -> set[str]:
-    return _names(each for block in node.blocks for each in block.permits)
-
-
 def _awaited(
     by_name: Mapping[str, Sequence[Spec]], names: Callable[[Iterable[PermitRequest]], set[str]]
 ) -> Callable[[Spec, Node], set[str]]:
@@ -135,7 +131,7 @@ def _nestings(by_name: Mapping[str, Sequence[Spec]]) -> Nestings:
         for node in nodes_of(spec):
             for requests in (node.acquire.permits, *(each.permits for each in task_calls(node))):
                 yield from ((pair, node, "") for pair in combinations(sorted(_names(requests)), 2))
-            if held := _held(node):
+            if held := _names(permit for block in node.blocks for permit in block.permits):
                 yield from ((pair, node, "") for pair in product(sorted(held), sorted(awaited(spec, node))))
         for node in _body(spec, spec.entrypoint_thread_name):
             for pair in product(sorted(_names(node.acquire.permits)), sorted(pausing)):
