@@ -455,8 +455,7 @@ def _pinned(
     compiled: PutWfSpecRequest, revisions: Mapping[str, int], children: Mapping[str, WfSpecId]
 ) -> PutWfSpecRequest:
     """Returns a copy in which each call names the revision of its task or child workflow."""
-    request = PutWfSpecRequest()
-    request.CopyFrom(compiled)
+    request = copy.deepcopy(compiled)
     for node in nodes_of(request):
         for call in task_calls(node):
             call.task_def_revision = revisions[call.task_def_id.name]
@@ -493,8 +492,7 @@ def fingerprints(
     """Returns each workflow's fingerprint by name. It covers the children with a body, which must come first."""
     found: dict[str, str] = {}
     for workflow in workflows:
-        request = PutWfSpecRequest()
-        request.CopyFrom(workflow.request)
+        request = copy.deepcopy(workflow.request)
         request.module = with_language(request.module, PROGRAMS)
         request.ClearField("sources")
         for node in nodes_of(request):
