@@ -406,10 +406,9 @@ async def register_worker(
     await _register_structs(client, structs_in(each for task in tasks for each in task.types), unless_known=True)
     revisions = [await register_unless_stored(client, task) for task in tasks]
     for limit in dict.fromkeys(each for task in tasks for each in named_limits(task.function)):
-        request = PutLimitRequest(name=limit.name, settings=limit.definition().settings, unless_known=True)
         with suppress(PermissionDenied, WorkflowError):  # A block that lacks its limit fails, and gives the reason.
             await require_version(client, "a Limit in the body of a task", needed=TASK_PERMITS)
-            await client.call("PutLimit", request, LimitDef)
+            await standalone.declare(client, limit)
     versions = await standalone.register_for_worker(client, tasks, revisions, is_named=is_named)
     client._on_tasks_registered(tasks, by_worker=True)  # pyright: ignore[reportPrivateUsage]
     return revisions, versions
