@@ -19,7 +19,7 @@ from konik.api.programs.serialization import parse_argument, parse_block
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.logs import logger
 from konik.sdk.resources.schedules import list_schedules
-from konik.sdk.resources.searches import every_page
+from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.transport.interfaces import ApiClient
 
 log = logger(__name__)
@@ -75,13 +75,11 @@ async def _runs(
         request = SearchWfRunRequest(wf_spec_name=name, status=status, limit=limit)
         if version is not None:
             request.wf_spec_major_version, request.wf_spec_revision = version.major_version, version.revision
-        while len(found) < limit:
-            page = await client.call("SearchWfRun", request, WfRunIdList)
+        async for page in pages(client, "SearchWfRun", request, WfRunIdList):
             found += page.results
-            if not page.HasField("bookmark"):
-                break
-            request.bookmark = page.bookmark
-    return found[:limit]
+            if len(found) >= limit:
+                return found[:limit]
+    return found
 
 
 async def live_versions(client: ApiClient, name: str) -> list[tuple[WfSpecId, int]]:

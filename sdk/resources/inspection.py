@@ -13,6 +13,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.sdk.errors import ValueAccessError, ValueConversionError
 from konik.sdk.names import TASK_OPTIONS
+from konik.sdk.resources.searches import pages
 from konik.sdk.values.conversion import from_value
 
 if TYPE_CHECKING:
@@ -21,14 +22,13 @@ if TYPE_CHECKING:
 
 async def main_variables(client: "ApiClient", run: WfRunId) -> list[Variable]:
     """Returns the current Variables of a run's main thread. They come first, so other threads' pages are not read."""
-    request, found = ListVariablesRequest(wf_run_id=run), list[Variable]()
-    while True:
-        page = await client.call("ListVariables", request, VariableList)
+    found = list[Variable]()
+    async for page in pages(client, "ListVariables", ListVariablesRequest(wf_run_id=run), VariableList):
         own = [each for each in page.results if each.id.thread_run_number == 0]
         found += own
-        if not page.HasField("bookmark") or len(own) < len(page.results):
-            return found
-        request.bookmark = page.bookmark
+        if len(own) < len(page.results):
+            break
+    return found
 
 
 def values_of(variables: Iterable[Variable], types: Mapping[str, Any]) -> dict[str, Any]:
