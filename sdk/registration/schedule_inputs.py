@@ -68,11 +68,9 @@ def _misfit(value: VariableValue, declared: VariableDef, hints: Mapping[str, Any
     if case is None or not declared.type_def.HasField("primitive_type"):
         return None
     given, wanted = _TYPE_NAMES.get(case, case.upper()), VariableType.Name(declared.type_def.primitive_type)
-    return (
-        None
-        if given == wanted or (given, wanted) == ("INT", "DOUBLE")
-        else f"the value has the type {given}, but the input needs {wanted}"
-    )
+    if given == wanted or (given, wanted) == ("INT", "DOUBLE"):
+        return None
+    return f"the value has the type {given}, but the input needs {wanted}"
 
 
 def _misread(schedule: ScheduledWfRun, writer: Contract, reader: Contract, hints: Mapping[str, Any]) -> Iterator[str]:
