@@ -1,6 +1,5 @@
 """What a worker checks before a task enters a block. A deploy cannot see inside a task."""
 
-from collections.abc import Iterator
 from functools import cache
 from typing import Any
 
@@ -16,18 +15,16 @@ log = logger(__name__)
 
 def plain_texts(scheduled: ScheduledTask) -> set[str]:
     """Returns the parts of the arguments that the cluster can read, as strings."""
-    return {text for each in scheduled.variables for text in _texts(document_of(each.value))}
-
-
-def _texts(document: Any) -> Iterator[str]:
-    pending = [document]
+    texts = set[str]()
+    pending: list[Any] = [document_of(variable.value) for variable in scheduled.variables]
     for each in pending:
         if is_plain_dict(each):
             pending += (*each, *each.values())
         elif type(each) is list:
             pending += each
         else:
-            yield str(each)
+            texts.add(str(each))
+    return texts
 
 
 def require_plain(permit: Permit, plain: set[str]) -> None:
