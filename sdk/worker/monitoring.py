@@ -45,9 +45,7 @@ class _Metrics:
         self.nodes = Gauge("konik_worker_nodes", "Nodes that can deliver tasks to the worker.", ["task"])
 
 
-@functools.cache
-def _metrics() -> _Metrics:
-    return _Metrics()
+_metrics = functools.cache(_Metrics)
 
 
 def task_metrics(task: str, running: Callable[[], int], nodes: Callable[[], int]) -> TaskMetrics | None:
@@ -94,17 +92,15 @@ class StatusServer:
         self._server.server_close()
 
     def _answer(self, environ: dict[str, Any], respond: Any) -> Iterable[bytes]:
-        match environ["PATH_INFO"]:
-            case "/ready":
-                problem = self._problem()
-                respond("503 Service Unavailable" if problem else "200 OK", [("Content-Type", "text/plain")])
-                return [f"{problem or 'ready'}\n".encode()]
-            case "/metrics" if has_prometheus():
-                from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
+        path = environ["PATH_INFO"]
+        if path == "/ready":
+            problem = self._problem()
+            respond("503 Service Unavailable" if problem else "200 OK", [("Content-Type", "text/plain")])
+            return [f"{problem or 'ready'}\n".encode()]
+        if path == "/metrics" and has_prometheus():
+            from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
 
-                respond("200 OK", [("Content-Type", CONTENT_TYPE_LATEST)])
-                return [generate_latest()]
-            case _:
-                pass
+            respond("200 OK", [("Content-Type", CONTENT_TYPE_LATEST)])
+            return [generate_latest()]
         respond("404 Not Found", [("Content-Type", "text/plain")])
-        return [MISSING if environ["PATH_INFO"] == "/metrics" else b"not found; use /ready or /metrics\n"]
+        return [MISSING if path == "/metrics" else b"not found; use /ready or /metrics\n"]
