@@ -166,10 +166,6 @@ class Watcher:
         self._applied: list[Path] = []
         self._has_warned = self._has_stored = False
 
-    @property
-    def is_active(self) -> bool:
-        return bool(self._objects)
-
     def snapshot(self) -> Snapshot:
         return snapshot_of(self._objects)
 
@@ -224,7 +220,7 @@ class Watcher:
         """Repeats changes. `latest` has all stored ones in order. Raises WorkerError for one that is lost."""
         hashes = {tuple(each["path"]): each["hash"] for each in (*changes, *latest)}
         current = self.snapshot() if hashes else None
-        for change in changes if self.is_active else ():
+        for change in changes if self._objects else ():
             self._applied.append(path := tuple(change["path"]))
             # The task may share the object with other runs, or have loaded a newer value.
             is_unchanged = self.keeps or change.get("before") in (None, _digest(_part_at(current, path)))
