@@ -210,13 +210,13 @@ class NodeCalls:
     def running(self, call: Call, target: BaseChatModel | BaseTool, options: dict[str, Any]) -> Generator[Any]:
         """Yields the options with which to make a call."""
         config = options["config"]
-        token = _observer.set(self._observed.setdefault(call.id, _Observed()))
         try:
-            if isinstance(target, BaseChatModel):
-                pieces = _Pieces(functools.partial(call.on_piece, self._stream_of(target, config)))
-                yield options | {"config": merge_configs(config, {"callbacks": [pieces]})}
-            else:
-                yield options | {"config": self._with_own_interrupts(config, call)}
+            with setting(_observer, self._observed.setdefault(call.id, _Observed())):
+                if isinstance(target, BaseChatModel):
+                    pieces = _Pieces(functools.partial(call.on_piece, self._stream_of(target, config)))
+                    yield options | {"config": merge_configs(config, {"callbacks": [pieces]})}
+                else:
+                    yield options | {"config": self._with_own_interrupts(config, call)}
         except BaseException as raised:
             self._add(self._observed.pop(call.id).usage)
             self._raised.append(raised)
@@ -226,8 +226,6 @@ class NodeCalls:
             if isinstance(raised, GraphInterrupt):
                 self.interrupted_tools |= {each.id: str(target.name) for each in raised.args[0]}
             raise
-        finally:
-            _observer.reset(token)
 
     def _with_own_interrupts(self, config: RunnableConfig, call: Call) -> RunnableConfig:
         """Gives a tool call its own namespace and answers.

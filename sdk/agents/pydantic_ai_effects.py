@@ -15,6 +15,7 @@ from pydantic_ai.usage import RunUsage
 from konik.sdk import versions
 from konik.sdk.agents.context_changes import Snapshot, snapshot_of
 from konik.sdk.agents.exact_values import Inexact, decode, encode
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import WorkerError
 
 versions.require({"pydantic-ai-slim": "2.85.0"}, "pydantic_ai:RunContext._run_state")
@@ -91,11 +92,10 @@ class Effects:
         observed = cast(Any, copy.copy(ctx))
         states = observed._run_state = _States(observed._run_state)
         observed.__class__, observed.usage = _Observed, copy.copy(before)
-        token = _current.set(self)
         try:
-            yield observed
+            with setting(_current, self):
+                yield observed
         finally:
-            _current.reset(token)
             if observed.usage != before:
                 ctx.usage.incr(used := observed.usage - before)
                 self.stored["usage"] = json.loads(_USAGE.dump_json(used))
