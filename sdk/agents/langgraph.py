@@ -132,12 +132,8 @@ def messages_in(state: dict[str, Any]) -> list[Any]:
 def _serializer(graph: Any) -> SerializerProtocol:
     """It has the settings of the graph's own checkpointer. In strict mode, it also allows the classes of the state."""
     own = getattr(graph.checkpointer, "serde", None)
-    return cast(
-        SerializerProtocol,
-        graph._apply_checkpointer_allowlist(
-            InMemorySaver(serde=own if isinstance(own, JsonPlusSerializer) else None)
-        ).serde,
-    )
+    saver = InMemorySaver(serde=own if isinstance(own, JsonPlusSerializer) else None)
+    return cast(SerializerProtocol, graph._apply_checkpointer_allowlist(saver).serde)
 
 
 def _output(graph: Pregel[Any, Any, Any, Any], values: Any) -> object:
