@@ -191,12 +191,8 @@ def _is_duration(type: Type) -> bool:
     return type == "timedelta"
 
 
-def _is_time(type: Type) -> bool:
-    return _is_time(type.inner) if isinstance(type, Checked) else type == "datetime"
-
-
-def _is_string(type: Type) -> bool:
-    return _is_string(type.inner) if isinstance(type, Checked) else type in ("str", UTF8_BYTES)
+def _unchecked(type: Type) -> Type:
+    return _unchecked(type.inner) if isinstance(type, Checked) else type
 
 
 def _is_plain_json(type: Type) -> bool:
@@ -314,11 +310,13 @@ class _Reader:
             outcomes.append((reader.read(path, document, member), reader.problems))
         # A member that takes the document unchanged wins: "5m" stays a string for `timedelta | str`.
         best, problems = min(outcomes, key=lambda outcome: (len(outcome[1]), outcome[0] != document))
+        plain = [_unchecked(member) for member in members]
         is_converted = isinstance(document, str) and best != document and not problems
-        if is_converted and any(map(_is_duration, members)) and any(map(_is_time, members)):
+        if is_converted and any(map(_is_duration, members)) and "datetime" in plain:
             return self._duration_or_time(path, cast(str, document), best)
         self.problems += problems
-        is_mistakable = isinstance(document, WrittenFloat) and isinstance(best, str) and any(map(_is_string, members))
+        has_string = "str" in plain or UTF8_BYTES in plain
+        is_mistakable = isinstance(document, WrittenFloat) and isinstance(best, str) and has_string
         return document if is_mistakable else best  # A Decimal in quotes could arrive as the union's string.
 
     def _duration_or_time(self, path: str, text: str, best: object) -> object:
