@@ -54,10 +54,8 @@ def factory_digests(module: Module) -> dict[str, dict[str, str]]:
 
 def _digested_parts(factory: object, read_code: Callable[[FunctionType], object]) -> Iterator[object]:
     """Walks from the factory to all that it uses. Yields a scalar's value, a function's code, or else only a name."""
-    parts, factory_module = (
-        [factory],
-        getattr(factory.func if isinstance(factory, partial) else factory, "__module__", None),
-    )
+    factory_module = getattr(factory.func if isinstance(factory, partial) else factory, "__module__", None)
+    parts = [factory]
     for part in parts:  # The list grows during the loop.
         used: list[object] = []
         yield part if type(part) in (str, bytes, int, float, bool) else _name(part)
