@@ -36,12 +36,10 @@ _PARTS_MAX: Final = 500
 """A larger constant is not listed, nor is one that contains itself."""
 
 _UNKNOWN: Final = object()
+_MASKED: Final = object()
+"""Stands for the value of a masked field."""
 _NUMBERS: Final = (int, float, bool)
 _PUBLIC: Final = (Decimal, timedelta, date, time, datetime, ZoneInfo, range, type(None))
-
-
-class _Masked:
-    """Stands for the value of a masked field."""
 
 
 def constant_lines(sources: Iterable[Source], request: PutWfSpecRequest, used: Definitions) -> list[str]:
@@ -86,7 +84,7 @@ def _value_of(node: ast.AST, outside: Mapping[str, object]) -> object:
             found: Any = _value_of(owner, outside)
         case _:
             return _UNKNOWN
-    if found is _UNKNOWN or type(found) is _Masked:
+    if found is _UNKNOWN or found is _MASKED:
         return found
     if isinstance(node, ast.Attribute):
         if issubclass(type(found), enum.Enum) and node.attr == "value":
@@ -105,7 +103,7 @@ def _fields(value: object) -> dict[str, object]:
     with suppress(Exception):  # An annotation can be any expression, and the workflow may not need this class.
         if is_record(type(value)):
             return {
-                name: _Masked() if schema.is_masked(field.type) else getattr(value, name, _UNKNOWN)
+                name: _MASKED if schema.is_masked(field.type) else getattr(value, name, _UNKNOWN)
                 for name, field in record_of(type(value)).fields.items()
             }
     return {}
@@ -183,7 +181,7 @@ class _Listing:
         if type(value) in (str, UUID, *_NUMBERS):  # It can be a part of a longer string.
             return (text := str(value)) in self._visible or any(text in each for each in self._visible)
         is_empty = type(value) in (dict, list, tuple, set, frozenset)
-        return type(value) is _Masked or is_empty or type(value) in _PUBLIC or issubclass(type(value), enum.Enum)
+        return value is _MASKED or is_empty or type(value) in _PUBLIC or issubclass(type(value), enum.Enum)
 
     def _is_secret(self, text: str) -> bool:
         """The compiler may have joined it with other strings. A short text would be found in those by chance."""
@@ -208,7 +206,7 @@ class _Listing:
     def _text(self, value: Any) -> str:
         """Like `repr`, but with masks, with sets in order, and without a `__repr__` of the user."""
         kind = type(cast(object, value))
-        if kind is _Masked or (kind in (str, int, float, Decimal, UUID) and self._is_secret(str(value))):
+        if value is _MASKED or (kind in (str, int, float, Decimal, UUID) and self._is_secret(str(value))):
             return _MASK
         if isinstance(value, enum.Enum):
             return f"{kind.__name__}.{value.name}"
