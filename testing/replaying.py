@@ -363,15 +363,15 @@ def _stimuli(of: Recording, paced: Container[str] = (), path: RunPath = ()) -> I
             # An unstarted attempt has the status TIMEOUT too, and only its error tells it from a real timeout.
             has_timed_out = attempt.status == TASK_TIMEOUT and not attempt.HasField("error")
             if attempt.status in REPORTED or (has_timed_out and task.task_def_id.name in paced):
-                yield _stimulus(_end_of(attempt, following), path, (task, attempt))._replace(rank=2 * task.cancelled)
+                yield Stimulus(_end_ms(attempt, following), path, (task, attempt), rank=2 * task.cancelled)
     repeated = set(_taken_again(of))
     for event in of.events:
         if not event.dropped_reason.startswith((TOO_EARLY, EXPIRED)) and event.id.guid not in repeated:
-            yield _stimulus(event.created_at, path, event)
+            yield Stimulus(event.created_at.ToMilliseconds(), path, event)
     for form in of.forms:
         for each in form.events:
             if each.HasField("completed"):
-                yield _stimulus(each.time, path, form)
+                yield Stimulus(each.time.ToMilliseconds(), path, form)
     for number, child in enumerate(sorted(of.children, key=lambda each: _start_order(each.run))):
         yield from _stimuli(child, paced, (*path, number))
 
@@ -395,15 +395,11 @@ def _last_failure(step: NodeRun) -> Failure:
     return step.failures[-1] if step.failures else step.cancellation
 
 
-def _end_of(attempt: TaskAttempt, following: Timestamp | None) -> Timestamp:
+def _end_ms(attempt: TaskAttempt, following: Timestamp | None) -> int:
     """Estimates when an attempt ended in cluster time. Its recorded end time is from the worker's clock."""
     if following is not None and attempt.end_time.ToNanoseconds() > following.ToNanoseconds():
-        return following
-    return max(attempt.start_time, attempt.end_time, key=Timestamp.ToNanoseconds)
-
-
-def _stimulus(time: Timestamp, path: RunPath, what: Any) -> Stimulus:
-    return Stimulus(time.ToMilliseconds(), path, what)
+        return following.ToMilliseconds()
+    return max(attempt.start_time.ToMilliseconds(), attempt.end_time.ToMilliseconds())
 
 
 def _inputs(
