@@ -173,10 +173,9 @@ class InProcessWorker:
         self._running.remove(attempt)
         attempt.close()
         report = attempt.report.result()
-        self._releases.merge(report.exception.origins)
-        self._releases.merge(report.error.origins)
-        for cause in (*report.exception.causes, *report.error.causes):
-            self._releases.merge(cause.origins)
+        for raised in (report.exception, report.error):
+            for origins in (raised.origins, *(cause.origins for cause in raised.causes)):
+                self._releases.merge(origins)
         self._engine.streams.on_report(report, lambda: self._run_of(attempt.scheduled))
         self._engine.call("ReportTask", report)
         return True
