@@ -256,7 +256,7 @@ def _postponed(row: Row, outage: RequestError) -> dict[str, Any]:
 
 def _after_error(row: Row, error: Exception, *, may_have_run: bool) -> dict[str, Any]:
     """Returns the new values of a row whose command has failed. `may_have_run` is about earlier attempts."""
-    text, is_final = _text(error), False
+    text = _text(error)
     if isinstance(error, _NOT_ADMITTED):
         keeps_id = may_have_run
     elif isinstance(error, ResourceExhausted):
@@ -267,12 +267,11 @@ def _after_error(row: Row, error: Exception, *, may_have_run: bool) -> dict[str,
         keeps_id = False  # The cluster would repeat this refusal to the id.
         since = int(found[1]) if (found := _SINCE.search(row.error)) else row.attempts
         is_conflict = row.kind == "start" and isinstance(error, AlreadyExists | FailedPrecondition)
-        if not (is_final := is_conflict or row.attempts - since + 1 >= ATTEMPTS_MAX):
-            text += f" [since attempt {since}]"
+        if is_conflict or row.attempts - since + 1 >= ATTEMPTS_MAX:
+            return _set_aside(row, text)
+        text += f" [since attempt {since}]"
     else:
         keeps_id = True
-    if is_final:
-        return _set_aside(row, text)
     if text != row.error:
         log.warning("Row %d of the outbox (%s %s) is tried again: %s", row.id, row.kind, row.name, text)
     backoff_s = min(2 ** min(row.attempts - 1, ATTEMPTS_MAX), BACKOFF_S_MAX)
