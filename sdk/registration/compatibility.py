@@ -9,7 +9,7 @@ return. The opposite is not needed, because the cluster gives the calls of a new
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 
 from konik.sdk.registration.overlaps import TEXT, Overlaps, carrier_of
@@ -153,26 +153,24 @@ def backward(old: Described, new: Described, place: str, wording: _Wording = _OF
     return comparison.problems(new.type, old.type, place)
 
 
+@dataclass
 class _Comparison:
     """Checks that the values which one side writes keep their meaning for the other."""
 
-    def __init__(
-        self,
-        writer: Classes,
-        reader: Classes,
-        *,
-        is_reader_new: bool,
-        by_meaning: bool = True,
-        wording: _Wording = _OF_CHANGE,
-    ) -> None:
-        """Without `by_meaning`, it suffices that the reader accepts the documents."""
-        self._writer, self._reader, self._is_reader_new, self._by_meaning = writer, reader, is_reader_new, by_meaning
-        self._overlaps, self._wording = Overlaps(writer, reader), wording
+    writer: Classes
+    reader: Classes
+    is_reader_new: bool
+    by_meaning: bool = True
+    """Without it, it suffices that the reader accepts the documents."""
+    wording: _Wording = _OF_CHANGE
+
+    def __post_init__(self) -> None:
+        self._overlaps = Overlaps(self.writer, self.reader)
         self._classes: dict[tuple[str, str | None], list[Problem]] = {}
 
     def _in_order(self, written: Any, read: Any) -> tuple[Any, Any]:
         """Returns the old one and the new one."""
-        return (written, read) if self._is_reader_new else (read, written)
+        return (written, read) if self.is_reader_new else (read, written)
 
     def problems(self, written: Type, read: Type, place: str) -> list[Problem]:
         """A problem inside a class names its field. Any other one shows both types."""
@@ -181,9 +179,9 @@ class _Comparison:
         if len(named) == len(found):
             return found
         old, new = self._in_order(type_text(written), type_text(read))
-        effect = self._wording.refused if self._is_reader_new else self._wording.unreadable
+        effect = self.wording.refused if self.is_reader_new else self.wording.unreadable
         effect = "so a value would be misread as another value without an error" if _SILENT_MISFIT in found else effect
-        text = self._wording.retyped.format(place=place, old=old, new=new, effect=effect)
+        text = self.wording.retyped.format(place=place, old=old, new=new, effect=effect)
         return [*named, Problem(text, _SILENT_MISFIT in found)]
 
     def _compare(self, written: Type, read: Type) -> list[Problem]:
@@ -205,7 +203,7 @@ class _Comparison:
             case (Marked(), _) | (_, Marked()):  # A reader of dicts would take an envelope for its content.
                 return [_SILENT_MISFIT if self._overlaps.exists(written, read) else _MISFIT]
             case _, "any":  # An old reader has always got plain JSON.
-                return self._as_json(written) if self._is_reader_new and self._by_meaning else []
+                return self._as_json(written) if self.is_reader_new and self.by_meaning else []
             case OneOf(name, _, Members() as one), OneOf(_, _, Members() as another):
                 return list(self._member_problems(name, one, another))
             case RecordRef(id), RecordRef(other_id):
@@ -237,13 +235,13 @@ class _Comparison:
     def _compare_collections(self, written: Type, read: Type) -> list[Problem] | None:
         """Returns None unless both are arrays or objects. Items are compared even if the collections do not fit."""
         match written, read:
-            case RecordRef(id), DictOf(key, item) if self._writer[id].form not in ("array", "root"):
-                is_open = key in ("str", "any") and item == "any" and self._writer[id].form == "object"
-                return self._each(self._writer[id].types, item) + _unless(is_open)
+            case RecordRef(id), DictOf(key, item) if self.writer[id].form not in ("array", "root"):
+                is_open = key in ("str", "any") and item == "any" and self.writer[id].form == "object"
+                return self._each(self.writer[id].types, item) + _unless(is_open)
             case TypedDictOf(), DictOf(key, item):
                 return self._each(parts_of(written), item) + _unless(key in ("str", "any") and item == "any")
             case (TypedDictOf() | RecordRef() as one, TypedDictOf() | RecordRef() as other):
-                given, wanted = _record(one, self._writer), _record(other, self._reader)
+                given, wanted = _record(one, self.writer), _record(other, self.reader)
                 return [*self._field_problems(_TYPED_DICT, given, wanted), *_unless(type(one) is type(other))]
             case DictOf(key, item), DictOf(wanted_key, wanted_item):
                 return self._key_problems(key, wanted_key) + self._compare(item, wanted_item)
@@ -268,7 +266,7 @@ class _Comparison:
             case RecordRef(id):
                 if (id, None) not in self._classes:
                     self._classes[id, None] = []  # A class may contain itself.
-                    self._classes[id, None] = self._each(self._writer[id].types, "any")
+                    self._classes[id, None] = self._each(self.writer[id].types, "any")
                 return self._classes[id, None]
             case DictOf(key) | CounterOf(key):
                 return self._key_problems(key, "any") + self._each(parts_of(written)[1:], "any")
@@ -288,7 +286,7 @@ class _Comparison:
         found = self._compare(written, read)
         # A reader of only strings is a plain misfit. With a choice of types, it picks the string without an error.
         is_taken = gains_text and not any(map(_is_text, given)) and len(members_of(read)) + (read == "any") > 1
-        return [*found, _SILENT_MISFIT] if is_taken and self._by_meaning else found
+        return [*found, _SILENT_MISFIT] if is_taken and self.by_meaning else found
 
     # Unions
 
@@ -304,12 +302,12 @@ class _Comparison:
         """Finds the member that is meant to read one member of the writer, and then those that could take its place."""
         if written == UNKNOWN:
             return []
-        if not self._by_meaning:
+        if not self.by_meaning:
             return min((self._compare(written, each) for each in wanted), key=len)
-        name = _class_name(written, self._writer)
-        old_names = {_class_name(each, self._writer) for each in given}
-        names = [_class_name(each, self._reader) for each in wanted]
-        gone = [each for each in given if _class_name(each, self._writer) not in (None, name, *names)]
+        name = _class_name(written, self.writer)
+        old_names = {_class_name(each, self.writer) for each in given}
+        names = [_class_name(each, self.reader) for each in wanted]
+        gone = [each for each in given if _class_name(each, self.writer) not in (None, name, *names)]
 
         def is_other_class(at: int) -> bool:
             """A class was renamed only if each side lacks the other's name, and no further class could be meant."""
@@ -331,10 +329,10 @@ class _Comparison:
             own = own + [_SILENT_MISFIT for each in found.values() if _SILENT_MISFIT in each]
             others = (each for at, each in enumerate(wanted) if at not in found)
             return own + [_taken(written, each) for each in others if self._overlaps.exists(written, each)]
-        is_same = _are_same(Described.within(written, self._writer), Described.within(wanted[meant], self._reader))
+        is_same = _are_same(Described.within(written, self.writer), Described.within(wanted[meant], self.reader))
         rivals = self._overlaps.rivals(written, wanted, meant, is_same or isinstance(written, OneOf))
         # A union that was ambiguous before has caused a warning, and is no worse now.
-        known = Overlaps(self._writer, self._writer).rivals(written, given, index, is_exact=True)
+        known = Overlaps(self.writer, self.writer).rivals(written, given, index, is_exact=True)
         # A program's types describe no marked or converted member. The task's own signature is judged for those.
         return found[meant] + [_taken(written, each) for each in rivals if each not in (*known, UNKNOWN)]
 
@@ -364,7 +362,7 @@ class _Comparison:
 
     def _class_problems(self, written: str, read: str) -> list[Problem]:
         if (written, read) not in self._classes:
-            one, other = self._writer[written], self._reader[read]
+            one, other = self.writer[written], self.reader[read]
             self._classes[written, read] = []  # A class may contain itself.
             self._classes[written, read] = [
                 *self._field_problems(self._in_order(written, read)[1], one, other),
@@ -379,10 +377,10 @@ class _Comparison:
         for tag, id in (written.subclasses or {}).items():
             if tag in read.subclasses:
                 yield from self.problems(RecordRef(id), RecordRef(read.subclasses[tag]), tag)
-            elif self._is_reader_new:
-                yield Problem(self._wording.old_subclass.format(tag))
+            elif self.is_reader_new:
+                yield Problem(self.wording.old_subclass.format(tag))
             else:
-                yield Problem(self._wording.new_subclass.format(tag))
+                yield Problem(self.wording.new_subclass.format(tag))
 
     def _field_problems(self, name: str, written: Record, read: Record) -> Iterator[Problem]:
         is_positional = written.form == read.form == "array"
@@ -392,23 +390,23 @@ class _Comparison:
             yield from self.problems(given[key].type, wanted[key].type, place)
             had = given[key].constraints  # None if they were not stored, which proves no change.
             if had is not None and not _is_within(had, wanted[key].constraints or {}):
-                yield Problem(self._wording.constrained.format(place, "tighter" if self._is_reader_new else "looser"))
-        if is_positional and self._by_meaning:
+                yield Problem(self.wording.constrained.format(place, "tighter" if self.is_reader_new else "looser"))
+        if is_positional and self.by_meaning:
             yield from self.moves(written.fields, read.fields, f"{name}.{{}}")
         else:
             yield from _exchanged_keys(name, written, read)
         dropped = [given[key].name for key in given if key not in wanted]
         absent = [wanted[key] for key in wanted if key not in given]
         # One field gone and another one new is a rename, which loses its values.
-        if dropped and absent and (self._by_meaning or name != _TYPED_DICT):
+        if dropped and absent and (self.by_meaning or name != _TYPED_DICT):
             old, new = self._in_order(dropped[0], absent[0].name)
             # Only the keys of a TypedDict have `is_optional`, and no reader checks that the required ones are present.
             is_silent = all(each.has_default or each.is_optional is not None for each in absent)
-            yield Problem(self._wording.replaced.format(old=f"{name}.{old}", new=f"{name}.{new}"), is_silent)
+            yield Problem(self.wording.replaced.format(old=f"{name}.{old}", new=f"{name}.{new}"), is_silent)
             return
         optional = [wanted[key] for key in wanted if key in given and given[key].is_optional]
         for field in (each for each in (*absent, *optional) if not each.has_default):
-            text = self._wording.not_passed if self._is_reader_new else self._wording.not_returned
+            text = self.wording.not_passed if self.is_reader_new else self.wording.not_returned
             yield Problem(text.format(f"{name}.{field.name}"))
 
     def moves(self, written: Sequence[Field], read: Sequence[Field], place: str) -> list[Problem]:
