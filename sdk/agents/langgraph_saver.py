@@ -227,14 +227,13 @@ class Saver(BaseCheckpointSaver[int]):
             self._calls.has_failed_node |= any(isinstance(value, Exception) for _, value in writes)
             await self._calls.on_node_failed(value for channel, value in writes if channel == ERROR)
             return
+        dumped = dump_exact([list(each) for each in writes], self.serde, losses, has_error=ERROR in channels)
         change = {
             "ns": namespace_of(config),
             "id": config.get("configurable", {})["checkpoint_id"],
             "task": task_id,
             "path": task_path,
-            "writes": (
-                dumped := dump_exact([list(each) for each in writes], self.serde, losses, has_error=ERROR in channels)
-            ),
+            "writes": dumped,
             "inexact": ", ".join(losses),
             "untracked": self._untracked.pop(task_id, []),
             "calls": None if INTERRUPT in channels else self._calls.on_node_finished(task_id, dumped),

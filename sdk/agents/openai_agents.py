@@ -322,16 +322,14 @@ class _Copies:
                     drop_agent_tool_run_result(sent, scope_id=scope)
                     return self._replayed(tool, context, call)
                 shared, before = context.usage, copy.deepcopy(context.usage)
-                context.usage = copy.deepcopy(
-                    shared
-                )  # What an agent in this tool uses is told apart from other tools'.
+                # What an agent in this tool uses is told apart from other tools'.
+                context.usage = copy.deepcopy(shared)
                 try:
                     result, is_error = await _invoke(tool, context, arguments)
                 finally:
                     used = _usage._usage_delta(before, context.usage)
-                    used.request_usage_entries = context.usage.request_usage_entries[
-                        len(before.request_usage_entries) :
-                    ]
+                    earlier = len(before.request_usage_entries)
+                    used.request_usage_entries = context.usage.request_usage_entries[earlier:]
                     context.usage = shared
                     shared.add(used)
                 if used.requests:

@@ -197,9 +197,8 @@ async def _has_same_tasks(client: ApiClient, stored: WfSpec, workflow: Workflow)
     for task in (each for each in workflow.tasks if called.get(each.name) and not is_stub(each)):
         revisions = (await client.call("GetTaskDef", TaskDefId(name=task.name), TaskDef)).revisions
         signature, found = Signature.of(task), [each.fingerprint for each in revisions[called[task.name] - 1 :][:1]]
-        if found not in ([signature.fingerprint], [signature.detailed_fingerprint]) and not _is_extended(
-            signature.classes
-        ):
+        is_same = found in ([signature.fingerprint], [signature.detailed_fingerprint])
+        if not is_same and not _is_extended(signature.classes):
             return False
     return True
 

@@ -133,11 +133,10 @@ def status_of(schedule: ScheduledWfRun) -> ScheduleStatus:
 
 
 def _catch_up(schedule: ScheduledWfRun) -> timedelta | None:
-    if not schedule.HasField("options") or schedule.options.catch_up_seconds >= timedelta.max // timedelta(seconds=1):
+    seconds = schedule.options.catch_up_seconds
+    if not schedule.HasField("options") or seconds >= timedelta.max // timedelta(seconds=1):
         return timedelta.max
-    return (
-        timedelta(seconds=schedule.options.catch_up_seconds) if schedule.options.HasField("catch_up_seconds") else None
-    )
+    return timedelta(seconds=seconds) if schedule.options.HasField("catch_up_seconds") else None
 
 
 def _firing(firing: schedules_pb2.Firing) -> Firing:
@@ -238,9 +237,8 @@ class Repeated(Generic[P, R]):
 
     def request(self, /, *args: P.args, **kwargs: P.kwargs) -> ScheduleWfRequest:
         """The request that creates or updates the schedule with these arguments."""
-        bound = inspect.signature(self._request if self.workflow is None else self.workflow.function).bind(
-            *args, **kwargs
-        )
+        function = self._request if self.workflow is None else self.workflow.function
+        bound = inspect.signature(function).bind(*args, **kwargs)
         timed = [name for name, value in bound.arguments.items() if value is SCHEDULED_TIME]
         if len(timed) > 1:
             raise WorkflowError(f"only one argument can be SCHEDULED_TIME, not {' and '.join(timed)}")
