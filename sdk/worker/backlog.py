@@ -3,8 +3,9 @@
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import product
 
-from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_SCHEDULED, TaskStatus
+from konik.api.pb.enums_pb2 import TASK_PENDING, TASK_SCHEDULED
 from konik.api.pb.queries_pb2 import SearchTaskRunRequest, TaskRunIdList
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_run_pb2 import TaskRun
@@ -35,21 +36,15 @@ async def until_empty(client: Client, runners: Sequence[Runner]) -> None:
 
 
 async def _has_backlog(client: Client, runners: Sequence[Runner]) -> bool:
-    for runner in runners:
-        # In the order in which a call has them, so that it cannot slip between the searches.
-        if await _has_call(client, runner, TASK_PENDING) or await _has_call(client, runner, TASK_SCHEDULED):
-            return True
-    return False
-
-
-async def _has_call(client: Client, runner: Runner, status: TaskStatus) -> bool:
-    request = SearchTaskRunRequest(task_def_name=runner.task.name, status=status)
-    async for page in pages(client, "SearchTaskRun", request, TaskRunIdList):
-        for id in page.results:
-            call = await client.call("GetTaskRun", id, TaskRun)
-            is_served = call.is_queue_masked or call.queue in runner.queues
-            if is_served and not call.attempts[-1].paused and await _can_read(client, runner, call):
-                return True
+    # The statuses are in the order in which a call has them, so that it cannot slip between the searches.
+    for runner, status in product(runners, (TASK_PENDING, TASK_SCHEDULED)):
+        request = SearchTaskRunRequest(task_def_name=runner.task.name, status=status)
+        async for page in pages(client, "SearchTaskRun", request, TaskRunIdList):
+            for id in page.results:
+                call = await client.call("GetTaskRun", id, TaskRun)
+                is_served = call.is_queue_masked or call.queue in runner.queues
+                if is_served and not call.attempts[-1].paused and await _can_read(client, runner, call):
+                    return True
     return False
 
 
