@@ -69,13 +69,13 @@ class PollingWorker:
         self._streams_per_node = streams_per_node
         self._poll = _poll_for(task)
         self._streams: list[asyncio.Task[None]] = []
-        self.hosts: list[str] = []
 
-    async def start(self, client: Client) -> None:
-        """Registers the worker, and opens streams to all nodes."""
-        self.hosts = await _hosts(client, self._poll)
-        for host, _ in itertools.product(self.hosts, range(self._streams_per_node)):
+    async def start(self, client: Client) -> list[str]:
+        """Registers the worker, and opens streams to all nodes. Returns their addresses."""
+        hosts = await _hosts(client, self._poll)
+        for host, _ in itertools.product(hosts, range(self._streams_per_node)):
             self._streams.append(asyncio.create_task(self._keep_polling(host)))
+        return hosts
 
     async def stop(self) -> None:
         for stream in self._streams:
@@ -102,52 +102,32 @@ class PollingWorker:
                 await handling
 
 
-class StreamingWorker:
-    """Works like Konik's SDK: it has one Work stream to every node.
+async def _work(wire: RawClient, address: str, first: WorkRequest, do: Do, stored: WhenStored) -> None:
+    """Works like Konik's SDK, on the one Work stream to a node.
 
-    It calls `do` with each task and the address of the node that has delivered it, and `do` returns the report. All
-    reports for the tasks of one message are sent in one message, with as many new polls. `stored` is called with each
-    report that the cluster has stored. If a stream breaks, the benchmark fails.
+    All reports for the tasks of one message are sent in one message, with as many new polls. If the stream breaks, the
+    benchmark fails.
     """
-
-    def __init__(
-        self, wire: RawClient, background: Background, do: Do, stored: WhenStored, polls_per_node: int, task: str = TASK
-    ) -> None:
-        self._poll = _poll_for(task)
-        self._wire, self._background = wire, background
-        self._do, self._stored = do, stored
-        self._polls_per_node = polls_per_node
-        self.hosts: list[str] = []
-
-    async def start(self, client: Client) -> None:
-        """Registers the worker, and opens a stream to each node."""
-        self.hosts = await _hosts(client, self._poll)
-        for host in self.hosts:
-            self._background.spawn(self._work(host))
-
-    async def stop(self) -> None:
-        """Does nothing: `Background.cancel` ends the streams."""
-
-    async def _work(self, address: str) -> None:
-        call = self._wire.stream(address, WORK)
-        await call.write(WorkRequest(worker=self._poll, polls=self._polls_per_node).SerializeToString())
-        numbers, unanswered = itertools.count(1), dict[int, ReportTaskRun]()
-        while isinstance(raw := await call.read(), bytes):
-            answer = WorkResponse.FromString(raw)
-            for number in answer.accepted:
-                self._stored(unanswered.pop(number))
-            for refused in answer.refused:
-                raise ReportRefused(f"a report was refused at {address}: {refused.message}")
-            if answer.tasks:
-                reports = [self._do(task, address) for task in answer.tasks]
-                for report in reports:
-                    unanswered[next(numbers)] = report
-                await call.write(WorkRequest(reports=reports, polls=len(reports)).SerializeToString())
-        raise ReportRefused(f"the stream to {address} has ended")
+    call = wire.stream(address, WORK)
+    await call.write(first.SerializeToString())
+    numbers, unanswered = itertools.count(1), dict[int, ReportTaskRun]()
+    while isinstance(raw := await call.read(), bytes):
+        answer = WorkResponse.FromString(raw)
+        for number in answer.accepted:
+            stored(unanswered.pop(number))
+        for refused in answer.refused:
+            raise ReportRefused(f"a report was refused at {address}: {refused.message}")
+        if answer.tasks:
+            reports = [do(task, address) for task in answer.tasks]
+            for report in reports:
+                unanswered[next(numbers)] = report
+            await call.write(WorkRequest(reports=reports, polls=len(reports)).SerializeToString())
+    raise ReportRefused(f"the stream to {address} has ended")
 
 
 @asynccontextmanager
 async def reporting_worker(
+    client: Client,
     protocol: Protocol,
     wire: RawClient,
     background: Background,
@@ -155,13 +135,13 @@ async def reporting_worker(
     stored: WhenStored,
     polls_per_node: int,
     task: str = TASK,
-    *,
     blocks: bool = False,
-) -> AsyncIterator[PollingWorker | StreamingWorker]:
-    """Yields a worker for either protocol. Afterwards it stops the worker, cancels `background` and closes `wire`.
+) -> AsyncIterator[list[str]]:
+    """Runs a worker of either protocol, and yields its nodes. Afterwards it cancels `background` and closes `wire`.
 
-    `do` and `stored` are as for StreamingWorker. With `blocks`, a PollTask stream polls again only when its report is
-    stored.
+    It calls `do` with each task and the address of the node that has delivered it, and `do` returns the report.
+    `stored` is called with each report that the cluster has stored. With `blocks`, a PollTask stream polls again only
+    when its report is stored.
     """
 
     async def call(report: ReportTaskRun, address: str) -> None:
@@ -172,14 +152,16 @@ async def reporting_worker(
         reporting = background.spawn(call(do(task, address), address))
         return reporting if blocks else None
 
-    worker: PollingWorker | StreamingWorker
-    if protocol is Protocol.KONIK:
-        worker = StreamingWorker(wire, background, do, stored, polls_per_node, task)
-    else:
-        worker = PollingWorker(wire, handle, polls_per_node, task)
+    poll, polling = _poll_for(task), PollingWorker(wire, handle, polls_per_node, task)
     try:
-        yield worker
+        if protocol is Protocol.KONIK:
+            hosts = await _hosts(client, poll)
+            for host in hosts:
+                background.spawn(_work(wire, host, WorkRequest(worker=poll, polls=polls_per_node), do, stored))
+        else:
+            hosts = await polling.start(client)
+        yield hosts
     finally:
-        await worker.stop()
+        await polling.stop()
         await background.cancel()
         await wire.close()

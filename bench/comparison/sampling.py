@@ -12,7 +12,7 @@ from konik.bench.comparison.servers import Servers
 from konik.bench.load import STEPS, Background, RawClient
 from konik.bench.report import percentiles_ms
 from konik.bench.scenarios import latency, throughput
-from konik.bench.workers import PollingWorker, Protocol, StreamingWorker, reporting_worker
+from konik.bench.workers import Protocol, reporting_worker
 from konik.bench.workloads import Workload
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, RequestError
@@ -109,8 +109,7 @@ async def window(
 
 async def result_ms(servers: Servers, protocol: Protocol, workload: Workload, runs: int) -> float:
     """Measures how soon a caller learns of a run's result. The runs are extra ones, so that no other figure changes."""
-    async with Client(servers.addresses, **servers.caller) as client:
-        load = await _one_at_a_time(servers, protocol, workload, runs, ONE_POLL, client)
+    load = await _one_at_a_time(servers, protocol, workload, runs, ONE_POLL, awaits_results=True)
     return percentiles_ms(load.result_s)["p50"]
 
 
@@ -128,10 +127,12 @@ async def under_load(
     wire, background = RawClient(caller=servers.caller), Background()
     load = throughput.Load(wire, background, servers.addresses, workload)
     windows: list[Window] = []
-    async with reporting_worker(
-        protocol, wire, background, load.do, load.stored, polling.per_node, workload.task, blocks=polling.blocks
-    ) as worker:
-        await _start(worker, servers)
+    async with (
+        Client(servers.addresses, **servers.caller) as client,
+        reporting_worker(
+            client, protocol, wire, background, load.do, load.stored, polling.per_node, workload.task, polling.blocks
+        ),
+    ):
         for _ in range(in_flight):
             load.start_run()
             await background.until(asyncio.sleep(ramp_up_s / in_flight))
@@ -165,28 +166,25 @@ def has_stopped_falling(windows: Sequence[Window]) -> bool:
 
 
 async def _one_at_a_time(
-    servers: Servers, protocol: Protocol, workload: Workload, runs: int, polling: Polling, caller: Client | None = None
+    servers: Servers, protocol: Protocol, workload: Workload, runs: int, polling: Polling, awaits_results: bool = False
 ) -> latency.Load:
-    """Runs workflows one after the other. `caller` waits for the result of each."""
+    """Runs workflows one after the other. With `awaits_results`, a client waits for the result of each."""
     wire, background = RawClient(caller=servers.caller), Background()
     load, addresses, prefix = latency.Load(wire, workload), itertools.cycle(servers.addresses), secrets.token_hex(4)
-    async with reporting_worker(
-        protocol, wire, background, load.do, load.stored, polling.per_node, workload.task, blocks=polling.blocks
-    ) as worker:
-        await _start(worker, servers)
+    async with (
+        Client(servers.addresses, **servers.caller) as client,
+        reporting_worker(
+            client, protocol, wire, background, load.do, load.stored, polling.per_node, workload.task, polling.blocks
+        ),
+    ):
         for number in range(latency.WARM_UP_RUNS + runs):
             if number == latency.WARM_UP_RUNS:
                 load.forget()
             id, address = f"{prefix}-{number}", next(addresses)
-            running = load.run(id, address) if caller is None else load.run_to_result(id, address, caller)
+            running = load.run_to_result(id, address, client) if awaits_results else load.run(id, address)
             try:
                 async with asyncio.timeout(FINISH_MAX_S):
                     await background.until(running)
             except TimeoutError:
                 raise WrongTaskCount(f"workflow {id} did not finish in {FINISH_MAX_S:g} s") from None
     return load
-
-
-async def _start(worker: PollingWorker | StreamingWorker, servers: Servers) -> None:
-    async with Client(servers.addresses, **servers.caller) as client:
-        await worker.start(client)

@@ -109,9 +109,8 @@ async def saturated(cluster: Cluster, protocol: Protocol, in_flight: int, show: 
     wire, background = RawClient(), Background()
     load = StaggeredLoad(wire, background, [member.address for member in (await cluster.status()).members], in_flight)
     async with reporting_worker(
-        protocol, wire, background, load.do, load.stored, -(-in_flight // 2), Workload().task
-    ) as worker:
-        await worker.start(cluster.client)
+        cluster.client, protocol, wire, background, load.do, load.stored, -(-in_flight // 2), Workload().task
+    ):
         await load.wait_until(lambda: load.in_flight >= in_flight, lambda: show(f"warming up, {load.in_flight} runs"))
         yield load
         load.stop_starting()

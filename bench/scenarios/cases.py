@@ -221,8 +221,9 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     await cluster.client.put_wf_spec(case.workflow)
     wire, background = RawClient(), Background()
     load = Load(case, wire, [member.address for member in (await cluster.status()).members])
-    async with reporting_worker(settings.protocol, wire, background, load.do, load.stored, settings.polls) as worker:
-        await worker.start(cluster.client)
+    async with reporting_worker(
+        cluster.client, settings.protocol, wire, background, load.do, load.stored, settings.polls
+    ):
         bar = progress.add_task(settings.case, total=settings.rounds, now="")
         prefix = secrets.token_hex(4)
         for number in range(WARM_UP_ROUNDS + settings.rounds):

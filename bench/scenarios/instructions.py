@@ -155,11 +155,10 @@ async def complete(
     """Runs `runs` workflows concurrently, and periodically reports how many have completed."""
     wire, background = RawClient(timeout_s=CALL_MAX_S), Background()
     load = Load(wire, background, client.servers.addresses, workload, runs)
+    await asyncio.gather(*map(wire.connect, client.servers.addresses))  # Under valgrind, a handshake can time out.
     async with reporting_worker(
-        Protocol.KONIK, wire, background, load.do, load.stored, 2 * in_flight, workload.task
-    ) as worker:
-        await asyncio.gather(*map(wire.connect, client.servers.addresses))  # Under valgrind, a handshake can time out.
-        await worker.start(client)
+        client, Protocol.KONIK, wire, background, load.do, load.stored, 2 * in_flight, workload.task
+    ):
         for _ in range(in_flight):
             load.start_run()
         while load.workflows < runs:

@@ -95,11 +95,10 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     wire, background = RawClient(), Background()
     load = Load(wire, workload)
     async with reporting_worker(
-        settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task
-    ) as worker:
-        await worker.start(cluster.client)
+        cluster.client, settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task
+    ) as hosts:
         bar = progress.add_task("latency", total=settings.runs, now="")
-        addresses, prefix = itertools.cycle(worker.hosts), secrets.token_hex(4)
+        addresses, prefix = itertools.cycle(hosts), secrets.token_hex(4)
         for number in range(WARM_UP_RUNS + settings.runs):
             if number == WARM_UP_RUNS:
                 load.forget()

@@ -124,9 +124,8 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     addresses = [member.address for member in (await cluster.status()).members]
     load = Load(wire, background, addresses, workload)
     async with reporting_worker(
-        settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task
-    ) as worker:
-        await worker.start(cluster.client)
+        cluster.client, settings.protocol, wire, background, load.do, load.stored, settings.polls, workload.task
+    ):
         for _ in range(settings.in_flight):
             load.start_run()
         return await _window(cluster, settings, progress, load, background)
