@@ -6,11 +6,11 @@ select nothing of it. These variants take turns in each round.
 
 import asyncio
 from collections import defaultdict
-from collections.abc import AsyncIterator, Iterator
-from contextlib import aclosing, asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager, nullcontext
 from dataclasses import dataclass
 from statistics import median
-from typing import Final
+from typing import Any, Final
 
 from rich.progress import Progress
 
@@ -73,7 +73,12 @@ async def cpu_ms_by_round(cluster: Cluster, settings: Settings, progress: Progre
     client, before = cluster.client, await cluster.figures()
     await watched.register(client)
     await idle.register(client)
-    variants = {BASELINE: _unsubscribed, READ: _read, DELETIONS: _deletions, OTHER: _other_workflow}
+    variants: dict[str, Callable[[], AbstractAsyncContextManager[None]]] = {
+        BASELINE: nullcontext,
+        READ: lambda: _read(client, settings.runs),
+        DELETIONS: lambda: _subscribed(client, kinds=["deleted"]),
+        OTHER: lambda: _subscribed(client, workflows=[idle.name]),
+    }
     found, bar = defaultdict[str, list[float]](list), progress.add_task("changes", total=settings.rounds, now="")
     async with Worker(client, [step], concurrency=IN_FLIGHT):
         await _run_all(client, IN_FLIGHT)  # Warms up the nodes.
@@ -81,7 +86,7 @@ async def cpu_ms_by_round(cluster: Cluster, settings: Settings, progress: Progre
             for name, variant in variants.items():
                 progress.update(bar, now=name)
                 started_s = sum(machine.cpu_s(node.pid) for node in before.values())
-                async with variant(client, settings.runs):
+                async with variant():
                     await _run_all(client, settings.runs)
                 spent_s = sum(machine.cpu_s(node.pid) for node in before.values()) - started_s
                 found[name].append(spent_s * 1000 / (settings.runs * STEPS))
@@ -99,20 +104,8 @@ async def _run_all(client: Client, runs: int) -> None:
 
 
 @asynccontextmanager
-async def _unsubscribed(client: Client, runs: int) -> AsyncIterator[None]:
-    yield
-
-
-@asynccontextmanager
-async def _deletions(client: Client, runs: int) -> AsyncIterator[None]:
-    await client.subscribe(SUBSCRIPTION, ["deleted"])
-    yield
-    await client.unsubscribe(SUBSCRIPTION)
-
-
-@asynccontextmanager
-async def _other_workflow(client: Client, runs: int) -> AsyncIterator[None]:
-    await client.subscribe(SUBSCRIPTION, workflows=[idle.name])
+async def _subscribed(client: Client, **filters: Any) -> AsyncIterator[None]:
+    await client.subscribe(SUBSCRIPTION, **filters)
     yield
     await client.unsubscribe(SUBSCRIPTION)
 
@@ -129,8 +122,6 @@ async def _read(client: Client, runs: int) -> AsyncIterator[None]:
                 await change.ack()
                 left -= change.record is not None and change.record.wf_run.status == COMPLETED
 
-    await client.subscribe(SUBSCRIPTION)
-    async with asyncio.TaskGroup() as group:
+    async with _subscribed(client), asyncio.TaskGroup() as group:
         group.create_task(read())
         yield
-    await client.unsubscribe(SUBSCRIPTION)
