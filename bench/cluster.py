@@ -155,7 +155,7 @@ async def started(
     with tempfile.TemporaryDirectory(prefix="konik-bench-", dir=base) as directory:
         if tls:
             os.environ[CERTIFICATES] = await _certificate(Path(directory) / DATA / "certificates")
-        options = [*(["--tls"] if tls else []), *(["--partitions", str(partitions)] if partitions > 1 else [])]
+        options = ["--partitions", str(partitions), *(["--tls"] if tls else [])]
         port = free_ports(nodes, partitions)
         if backup is not None:
             await _restore(backup, nodes, port, Path(directory))

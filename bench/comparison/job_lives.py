@@ -7,6 +7,7 @@ import asyncio
 import json
 import sys
 from collections.abc import Sequence
+from datetime import timedelta
 from functools import partial
 
 import uvloop
@@ -16,14 +17,12 @@ from konik.bench.comparison import jobs
 from konik.bench.comparison.jobs import Way
 from konik.sdk import Client, Worker, task
 
-SHORT_RETENTION = "from konik.statemachine import limits; limits.STANDALONE_RETENTION_S = 1"
-"""The preamble of the nodes. Konik 0.4.0 has no setting for how long it keeps a job."""
 POLL_INTERVAL_S = 0.1
 
 _finished = asyncio.Semaphore(0)
 
 
-@task(name="bench-short-lived")
+@task(name="bench-short-lived", retention=timedelta(seconds=1))
 async def job(customer: str, amount: float) -> float:
     _finished.release()
     return amount

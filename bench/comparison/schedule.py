@@ -21,7 +21,7 @@ from konik.bench.cluster import child_process, own_packages_only, started
 from konik.bench.comparison import job_lives, partition_instructions, sampling, sizes, worker_cpu
 from konik.bench.comparison.partition_instructions import FEW, MANY
 from konik.bench.comparison.sampling import Sample, Window
-from konik.bench.comparison.servers import NODES, Launch, Security, Servers, Subject, in_turn, new_cluster
+from konik.bench.comparison.servers import NODES, Security, Servers, Subject, in_turn, new_cluster
 from konik.bench.comparison.sizes import Series
 from konik.bench.report import Report
 from konik.bench.scenarios import changes, failover, instructions, limits
@@ -331,15 +331,15 @@ async def _features(settings: Settings, progress: Progress) -> dict[str, list[fl
 
 async def _jobs(settings: Settings, subject: Subject) -> dict[str, float]:
     """Each version runs its own SDK."""
-    python, launch = _python(subject, settings), Launch(preamble=job_lives.SHORT_RETENTION)
-    async with new_cluster(python, Security.PLAIN, settings.directory, launch) as servers:
+    python = _python(subject, settings)
+    async with new_cluster(python, Security.PLAIN, settings.directory) as servers:
         arguments = json.dumps([servers.addresses, servers.pids, settings.seconds])
         return dict(json.loads(await _output(python, job_lives.__file__, arguments)))
 
 
 async def _workers(settings: Settings, subject: Subject) -> dict[str, float]:
     python = _python(subject, settings)
-    async with new_cluster(python, Security.PLAIN, settings.directory, Launch()) as servers:
+    async with new_cluster(python, Security.PLAIN, settings.directory) as servers:
         arguments = json.dumps([servers.addresses, settings.seconds])
         return dict(json.loads(await _output(python, worker_cpu.__file__, arguments)))
 

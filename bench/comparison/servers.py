@@ -139,9 +139,7 @@ async def new_cluster(python: str, security: Security, base: Path, launch: Launc
         ports = {node: first + number for number, node in enumerate(NODES)}
         log, pids = directory / "nodes.log", []
         for node in NODES:
-            settings = _settings(node, ports, directory, authentication)
-            if launch.partitions > 1:
-                settings["partitions"] = launch.partitions
+            settings = _settings(node, ports, directory, authentication) | {"partitions": launch.partitions}
             file = directory / f"{node}.toml"
             file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in settings.items()))
             arguments = "server", "--config", str(file), "--bootstrap"
