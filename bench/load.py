@@ -163,7 +163,7 @@ class Background:
         if error is not None and not self._failed.done():
             self._failed.set_exception(error)
 
-    async def until(self, work: Coroutine[Any, Any, None]) -> None:
+    async def until(self, work: Coroutine[Any, Any, object]) -> None:
         """Waits for `work`. Raises the exception of a background task that has failed."""
         waiting = asyncio.create_task(work)
         await asyncio.wait([waiting, self._failed], return_when=asyncio.FIRST_COMPLETED)
@@ -175,7 +175,7 @@ class Background:
     async def settle(self) -> None:
         """Waits until all tasks have finished."""
         while self._running:
-            await self.until(_ended(set(self._running)))
+            await self.until(asyncio.wait(set(self._running)))
 
     async def cancel(self) -> None:
         for task in self._running:
@@ -183,7 +183,3 @@ class Background:
         await asyncio.gather(*self._running, return_exceptions=True)
         if self._failed.done():
             self._failed.exception()
-
-
-async def _ended(tasks: set[asyncio.Task[None]]) -> None:
-    await asyncio.wait(tasks)

@@ -128,28 +128,23 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     ):
         for _ in range(settings.in_flight):
             load.start_run()
-        return await _window(cluster, settings, progress, load, background)
 
-
-async def _window(
-    cluster: Cluster, settings: Settings, progress: Progress, load: Load, background: Background
-) -> Report:
-    bar = progress.add_task("throughput", total=settings.seconds, now="warming up")
-    await background.until(asyncio.sleep(WARM_UP_S))
-    before = await moment(cluster)
-    load.forget()
-    while True:
-        await background.until(asyncio.sleep(SAMPLE_INTERVAL_S))
-        after = await moment(cluster)
-        tasks, passed = load.tasks, after.at - before.at
-        expected = max(settings.seconds, passed + SAMPLE_INTERVAL_S)
-        progress.update(bar, completed=passed, total=expected, now=f"{tasks / passed:.0f} tasks/s")
-        if passed >= settings.seconds and _has_checkpoints(before, after):
-            return _report(cluster, settings, load, before, after)
-        if passed >= settings.seconds_max:
-            raise NoCheckpoint(
-                f"not every node wrote a checkpoint and cut its log within {passed:.0f} s; raise --seconds-max"
-            )
+        bar = progress.add_task("throughput", total=settings.seconds, now="warming up")
+        await background.until(asyncio.sleep(WARM_UP_S))
+        before = await moment(cluster)
+        load.forget()
+        while True:
+            await background.until(asyncio.sleep(SAMPLE_INTERVAL_S))
+            after = await moment(cluster)
+            tasks, passed = load.tasks, after.at - before.at
+            expected = max(settings.seconds, passed + SAMPLE_INTERVAL_S)
+            progress.update(bar, completed=passed, total=expected, now=f"{tasks / passed:.0f} tasks/s")
+            if passed >= settings.seconds and _has_checkpoints(before, after):
+                return _report(cluster, settings, load, before, after)
+            if passed >= settings.seconds_max:
+                raise NoCheckpoint(
+                    f"not every node wrote a checkpoint and cut its log within {passed:.0f} s; raise --seconds-max"
+                )
 
 
 def _has_checkpoints(before: Moment, after: Moment) -> bool:
