@@ -1,7 +1,6 @@
 """`konik incidents` groups failed and retrying runs and resolves them."""
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import asdict
@@ -9,8 +8,7 @@ from datetime import datetime
 from typing import Annotated, Any
 
 import typer
-from rich.console import Console, RenderableType
-from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
+from rich.console import RenderableType
 from rich.table import Column, Table
 from rich.text import Text
 
@@ -19,12 +17,12 @@ from konik.api.pb.incidents_pb2 import IncidentRun
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import ListsByDefault, Reason, Yes
-from konik.sdk.cli.commands.migrate import Accept, DryRun, checked, conclude
+from konik.sdk.cli.commands.migrate import Accept, DryRun, checked, conclude, progress_bar
 from konik.sdk.cli.commands.repair import Compensate, To, Values, assignment, step_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of
-from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, Watch, as_dict, print_all, printable, watch
+from konik.sdk.cli.output import Format, Output, Watch, as_dict, print_all, printable, watch
 from konik.sdk.cli.previews import CountOnly, approved, counted
 from konik.sdk.cli.servers import ANSWER_S
 from konik.sdk.cli.spec_names import spec_name
@@ -317,17 +315,10 @@ def follow_job(
     noun: str = "run",
 ) -> None:
     """Shows a job's progress on standard error and its outcome on standard output. Exits with 1 after a refusal."""
-    errors = Console(stderr=True, highlight=False)
-    columns = (TextColumn(done), BarColumn(), MofNCompleteColumn())
-    with Progress(*columns, console=errors, transient=True, disable=not errors.is_terminal) as bar:
-        task, printed_s = bar.add_task(done, total=None), time.monotonic()
+    with progress_bar(done, noun) as update:
 
         def show(progress: Resolution) -> None:
-            nonlocal printed_s
-            bar.update(task, completed=progress.succeeded + progress.refused, total=progress.total)
-            if not errors.is_terminal and time.monotonic() - printed_s >= LINE_EVERY_S:
-                printed_s = time.monotonic()
-                errors.print(f"{progress.succeeded + progress.refused:,} of {progress.total:,} {noun}s")
+            update(progress.succeeded + progress.refused, progress.total)
 
         end = ask_cluster(server, certificates, lambda client: resolve(client, show))
     left = end.total - end.succeeded - end.refused

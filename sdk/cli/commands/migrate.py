@@ -2,14 +2,14 @@
 
 import json
 import time
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Generator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, replace
 from typing import Annotated
 
 import typer
 from rich.console import Console
-from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, ProgressColumn, TextColumn, TimeRemainingColumn
 
 from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING, LHStatus
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
@@ -117,20 +117,13 @@ async def with_progress(
         return await migrations.migrate(
             client, destinations, accept, dry_run=dry_run, from_now_on=True, on_migrated=on_migrated, reason=reason
         )
-    errors, verb = Console(stderr=True, highlight=False), "checked" if dry_run else "migrated"
-    columns = (TextColumn(verb), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
-    with Progress(*columns, console=errors, transient=True, disable=not errors.is_terminal) as bar:
-        task, printed_s = bar.add_task(verb, total=None), time.monotonic()
+    with progress_bar("checked" if dry_run else "migrated", "run", TimeRemainingColumn()) as update:
         statuses = (RUNNING, HALTED, ERROR) if failed else (RUNNING, HALTED)
         expected = sum([await _count(client, each, statuses) for each in destinations])
 
         def show(report: MigrationReport) -> None:
-            nonlocal printed_s
             done = report.moved + report.stayed
-            bar.update(task, completed=done, total=max(done, expected))
-            if not errors.is_terminal and time.monotonic() - printed_s >= LINE_EVERY_S:
-                printed_s = time.monotonic()
-                errors.print(f"{done:,} of {max(done, expected):,} runs")
+            update(done, max(done, expected))
 
         return await migrations.migrate(
             client,
@@ -142,6 +135,24 @@ async def with_progress(
             on_migrated=on_migrated,
             reason=reason,
         )
+
+
+@contextmanager
+def progress_bar(verb: str, noun: str, *more: ProgressColumn) -> Generator[Callable[[int, int], None]]:
+    """Yields the function that shows how many of a total are done. Without a terminal, it prints lines."""
+    errors = Console(stderr=True, highlight=False)
+    columns = (TextColumn(verb), BarColumn(), MofNCompleteColumn(), *more)
+    with Progress(*columns, console=errors, transient=True, disable=not errors.is_terminal) as bar:
+        task, printed_s = bar.add_task(verb, total=None), time.monotonic()
+
+        def update(done: int, total: int) -> None:
+            nonlocal printed_s
+            bar.update(task, completed=done, total=total)
+            if not errors.is_terminal and time.monotonic() - printed_s >= LINE_EVERY_S:
+                printed_s = time.monotonic()
+                errors.print(f"{done:,} of {total:,} {noun}s")
+
+        yield update
 
 
 async def notes_on_failed(client: Client, destinations: Sequence[Destination]) -> list[str]:
