@@ -221,8 +221,7 @@ async def rescue(
     client: ApiClient, incident: Incident, skip: bool, on_progress: OnProgress | None, reason: str = ""
 ) -> Resolution:
     action = pb.ResolveIncidentRequest.SKIP if skip else pb.ResolveIncidentRequest.RESCUE
-    request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action, reason=reason)
-    return await resolve(client, request, on_progress)
+    return await resolve(client, _request(incident, action, reason), on_progress)
 
 
 async def abort(
@@ -241,17 +240,13 @@ async def abort(
         return counted(0) if dry_run else replace(counted(incident.runs), refused=incident.runs, refusals=refusals)
     if dry_run:
         return await preview(client, incident)
-    action = pb.ResolveIncidentRequest.ABORT
-    request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action, reason=reason)
-    request.include_waiting = include_waiting
+    request = _request(incident, pb.ResolveIncidentRequest.ABORT, reason, include_waiting=include_waiting)
     return await resolve(client, request, on_progress)
 
 
 async def fail(client: ApiClient, incident: Incident, on_progress: OnProgress | None, reason: str = "") -> Resolution:
     await require_version(client, "letting held runs fail", needed=REPAIRS)
-    action = pb.ResolveIncidentRequest.FAIL
-    request = pb.ResolveIncidentRequest(wf_spec_name=incident.workflow, id=incident.id, action=action, reason=reason)
-    return await resolve(client, request, on_progress)
+    return await resolve(client, _request(incident, pb.ResolveIncidentRequest.FAIL, reason), on_progress)
 
 
 async def repair_action(
@@ -292,14 +287,14 @@ async def repair(
     client: ApiClient, incident: Incident, action: RepairAction, on_progress: OnProgress | None, reason: str = ""
 ) -> Resolution:
     await require_version(client, "repairing an incident", needed=REPAIRS)
-    request = pb.ResolveIncidentRequest(
-        wf_spec_name=incident.workflow,
-        id=incident.id,
-        action=pb.ResolveIncidentRequest.REPAIR,
-        repair=action,
-        reason=reason,
-    )
+    request = _request(incident, pb.ResolveIncidentRequest.REPAIR, reason, repair=action)
     return await resolve(client, request, on_progress)
+
+
+def _request(incident: Incident, action: Any, reason: str, **more: Any) -> pb.ResolveIncidentRequest:
+    return pb.ResolveIncidentRequest(
+        wf_spec_name=incident.workflow, id=incident.id, action=action, reason=reason, **more
+    )
 
 
 async def resolve(client: ApiClient, request: pb.ResolveIncidentRequest, on_progress: OnProgress | None) -> Resolution:

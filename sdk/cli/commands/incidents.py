@@ -205,12 +205,7 @@ def set_variables(
 
     action = ask_cluster(server, certificates, parse)
     if approved(f"set {', '.join(given)} in {_runs_of(incident)}", yes=yes, dry_run=dry_run):
-        follow_job(
-            "changed",
-            lambda client, show: incidents.repair(client, incident, action, show, reason),
-            server,
-            certificates,
-        )
+        _repair("changed", incident, action, reason, server, certificates)
 
 
 @app.command()
@@ -234,12 +229,7 @@ def rewind(
     action = repairs.rewinding(step_of(to), compensate, checked(accept))
     incident = ask_cluster(server, certificates, lambda client: _find(client, id, workflow))
     if approved(f"rewind {_runs_of(incident)} to {to}", yes=yes, dry_run=dry_run):
-        follow_job(
-            "rewound",
-            lambda client, show: incidents.repair(client, incident, action, show, reason),
-            server,
-            certificates,
-        )
+        _repair("rewound", incident, action, reason, server, certificates)
 
 
 @app.command()
@@ -272,9 +262,15 @@ def migrate(
     elif approved(
         f"move {_runs_of(incident)} to version {version_text(action.migrate.wf_spec_id)}", yes=yes, dry_run=dry_run
     ):
-        follow_job(
-            "moved", lambda client, show: incidents.repair(client, incident, action, show, reason), server, certificates
-        )
+        _repair("moved", incident, action, reason, server, certificates)
+
+
+def _repair(
+    done: str, incident: Incident, action: RepairAction, reason: str, server: Server, certificates: Certificates
+) -> None:
+    follow_job(
+        done, lambda client, show: incidents.repair(client, incident, action, show, reason), server, certificates
+    )
 
 
 async def unserved(client: Client) -> list[pb.Incident] | None:
