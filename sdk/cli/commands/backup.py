@@ -4,8 +4,8 @@ import asyncio
 import os
 import signal
 import threading
-from collections.abc import Callable, Generator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -117,21 +117,17 @@ def backup(
     if destination.endswith(("/", os.sep)):
         typer.echo(f"writing a file named {file}; for a directory, use `konik backups take` or --follow", err=True)
     with Transfers("a checkpoint") as transfers:
-        copying, receiving = transfers.phase("copying the state"), transfers.phase("receiving")
-        taken = ask(
-            server,
-            certificates,
-            lambda client: take_backup(
-                client,
-                file,
-                replace=force,
-                progress=receiving,
-                on_failover=transfers.note,
-                copying=copying,
-                recipients=recipients,
-            ),
-        )
+        taken = ask(server, certificates, _taking(file, recipients, transfers, replace=force))
     typer.echo(f"{file}: {describe_backup(taken)}, {decimal(file.stat().st_size)}")
+
+
+def _taking(
+    file: Path, recipients: Sequence[str], transfers: "Transfers", **options: bool
+) -> Callable[[Client], Awaitable[BackupDescription]]:
+    copying, receiving = transfers.phase("copying the state"), transfers.phase("receiving")
+    return lambda client: take_backup(
+        client, file, progress=receiving, on_failover=transfers.note, copying=copying, recipients=recipients, **options
+    )
 
 
 async def _follow(
@@ -188,29 +184,17 @@ def take(
         result = backup_report(BackupReport.SINGLE, place, restorable_ms=restorable_ms, problem=problem)
         ask(server, certificates, lambda client: send_report(client, result, transfers.note))
 
-    with (
-        _reporting_failure(lambda problem: report(problem=problem)),
-        transfers,
-        kept.new(name, transfers.phase("uploading"), transfers.phase("verifying")) as file,
-    ):
-        copying, receiving = transfers.phase("copying the state"), transfers.phase("receiving")
-        taken = ask(
-            server,
-            certificates,
-            lambda client: take_backup(
-                client,
-                file,
-                progress=receiving,
-                on_failover=transfers.note,
-                copying=copying,
-                recipients=recipients,
-                report=False,
-            ),
-        )
-        if (refusal := refusal_of(kept, name, taken)) is not None:
-            file.unlink()
-            raise backup_locations.NotStored(refusal)
-        size = decimal(file.stat().st_size)
+    try:
+        with transfers, kept.new(name, transfers.phase("uploading"), transfers.phase("verifying")) as file:
+            taken = ask(server, certificates, _taking(file, recipients, transfers, report=False))
+            if (refusal := refusal_of(kept, name, taken)) is not None:
+                file.unlink()
+                raise backup_locations.NotStored(refusal)
+            size = decimal(file.stat().st_size)
+    except (backup_locations.NotStored, NotBackedUp, OSError) as error:
+        # These are the failures of the destination. A cluster that did not serve the backup would not take a report.
+        report(problem=str(error))
+        raise
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")
     report(taken.time_ms)
     # The new backup always stays, even if a wrong clock has given others later names.
@@ -220,16 +204,6 @@ def take(
     for old in backup_locations.too_many(list(own_backups(kept, others, taken, transfers.note)), keep - 1):
         kept.remove(old)
         typer.echo(f"{old}: deleted")
-
-
-@contextmanager
-def _reporting_failure(report: Callable[[str], None]) -> Generator[None]:
-    """Reports the failures of the destination. A cluster that did not serve the backup would not take a report."""
-    try:
-        yield
-    except (backup_locations.NotStored, NotBackedUp, OSError) as error:
-        report(str(error))
-        raise
 
 
 @app.command(name="list")
