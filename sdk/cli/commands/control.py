@@ -42,7 +42,7 @@ def abort(run: Id, reason: FinalReason = "", server: Server = None, certificates
     Aborted is raised at the step where the run waits. Its branches and child workflows are aborted first, and its
     running tasks are told to stop. The command does not wait for that; `konik show RUN --watch` does.
     """
-    _end(run, "AbortWfRun", AbortWfRunRequest(wf_run_id=wf_run_id(run), reason=reason), server, certificates)
+    _end(run, AbortWfRunRequest(wf_run_id=wf_run_id(run), reason=reason), server, certificates)
 
 
 def terminate(
@@ -57,19 +57,14 @@ def terminate(
     The child workflows that it waits for end too. Running tasks are only told to stop. `--kill` ends those in child
     processes, also after an earlier termination. A thread cannot be killed.
     """
-    _end(
-        run,
-        "TerminateWfRun",
-        TerminateWfRunRequest(wf_run_id=wf_run_id(run), reason=reason, kill=kill),
-        server,
-        certificates,
-        kill=kill,
-    )
+    _end(run, TerminateWfRunRequest(wf_run_id=wf_run_id(run), reason=reason, kill=kill), server, certificates)
 
 
 def _end(
-    id: str, method: str, request: Message, server: Server, certificates: Certificates, *, kill: bool = False
+    id: str, request: AbortWfRunRequest | TerminateWfRunRequest, server: Server, certificates: Certificates
 ) -> None:
+    method, kill = ("AbortWfRun", False) if isinstance(request, AbortWfRunRequest) else ("TerminateWfRun", request.kill)
+
     async def end(client: Client) -> None:
         run = await existing(client, id)
         if kill:
@@ -145,34 +140,26 @@ def rescue(
     `konik show` says whether a run can be rescued. After steps in `finally`, it needs --accept cleanup:NAME for each.
     For a running run, it confirms that a lost worker is gone, and repeats that worker's attempts.
     """
-    if consents := checked(accept):
-        if skip or thread or compensations:
-            raise UsageError("--accept rescues the whole run, so it takes none of --skip, --thread and --compensations")
-        ask_cluster(
-            server,
-            certificates,
-            lambda client: Run[object](client, wf_run_id(run), object).rescue(accept=consents, reason=reason),
-        )
-        return
-    if compensations:
-        if skip or thread:
-            raise UsageError("--compensations repeats all that have failed, so it takes neither --skip nor --thread")
-        ask_cluster(
-            server,
-            certificates,
-            lambda client: Run[object](client, wf_run_id(run), object).rescue(compensations=True, reason=reason),
-        )
-        typer.echo(f"The compensations have started. `konik show {shlex.quote(run)}` has their outcomes.")
-        return
+    consents = checked(accept)
+    if consents and (skip or thread or compensations):
+        raise UsageError("--accept rescues the whole run, so it takes none of --skip, --thread and --compensations")
+    if compensations and (skip or thread):
+        raise UsageError("--compensations repeats all that have failed, so it takes neither --skip nor --thread")
     request = RescueThreadRunRequest(
         wf_run_id=wf_run_id(run), thread_run_number=thread, skip_current_node=skip, reason=reason
     )
 
     async def send(client: Client) -> None:
-        await require_history(client, reason)
-        await job_states.rescue(client, request)
+        if consents or compensations:
+            whole = Run[object](client, wf_run_id(run), object)
+            await whole.rescue(accept=consents, compensations=compensations, reason=reason)
+        else:
+            await require_history(client, reason)
+            await job_states.rescue(client, request)
 
     ask_cluster(server, certificates, send)
+    if compensations:
+        typer.echo(f"The compensations have started. `konik show {shlex.quote(run)}` has their outcomes.")
 
 
 def fail(run: Id, reason: Reason = "", server: Server = None, certificates: Certificates = None) -> None:
