@@ -33,7 +33,7 @@ from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
 from konik.sdk.admin.encryption import Damaged, PrivateKeys, is_encrypted
 from konik.sdk.cli.backup_verification import Verified
 from konik.sdk.cli.commands.backup import Transfers
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.transport.buckets import local_path
 from konik.statemachine.version import UnknownVersion
 
@@ -172,10 +172,8 @@ def _chain(
 
 
 def _time(text: str, members: int, catalogue: Catalogue) -> int:
-    try:
+    with as_usage_error(ValueError, about="--to"):
         time_ms = milliseconds(parse_time(text, is_end=True))
-    except ValueError as error:
-        raise UsageError(f"--to: {error}") from None
     # The backup's own times are valid even if this machine's clock is behind.
     if time_ms > max(milliseconds(now := datetime.now(UTC)), catalogue.end_ms):
         raise UsageError(

@@ -10,7 +10,6 @@ from konik.api.inputs.times import parse_time
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfSpecId
-from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import Array, InlineStructDef, Map, Struct, TypeDefinition, VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -21,6 +20,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.ids import wf_run_id
 from konik.sdk.registration.contracts import event_type
+from konik.sdk.registration.specs import latest_version, readable
 from konik.sdk.resources.input_types import InputType
 from konik.sdk.values.codec.times import parse_datetime
 from konik.sdk.values.conversion import to_value
@@ -210,10 +210,8 @@ async def event_content(client: Client, event: str, text: str | None, receiver: 
 
 
 async def _readable_spec(client: Client, receiver: WfSpecId | str) -> WfSpec | None:
-    with suppress(NotFound, PermissionDenied):  # Sending needs no permission to read the workflow.
-        if isinstance(receiver, str):
-            return await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=receiver), WfSpec)
-        return await client.call("GetWfSpec", receiver, WfSpec)
+    with suppress(PermissionDenied):  # Sending needs no permission to read the workflow.
+        return await (latest_version(client, receiver) if isinstance(receiver, str) else readable(client, receiver))
     return None
 
 

@@ -20,7 +20,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.cli.filters import refuse_doubled_equals
 from konik.sdk.cli.output import Format, Output, Watch, as_dict, print_all, print_one, watch
 from konik.sdk.cli.previews import counted, spinner
@@ -148,13 +148,11 @@ def call(
     request = request_of(found, fields or [])
     if file is not None:
         from_file = empty(found)
-        try:
+        with as_usage_error(ValueError, ParseError, about=f"{file} is not a {found.input_type.name}"):
             document = parse_json(read_text(file))
             if not isinstance(document, dict):
                 raise ValueError("it must contain one JSON object")
             ParseDict(cast(dict[str, Any], document), from_file)
-        except (ValueError, ParseError) as error:
-            raise UsageError(f"{file} is not a {found.input_type.name}: {error}") from error
         from_file.MergeFrom(request)
         request = from_file
     for warning in step_warnings(request.cron_expression) if isinstance(request, ScheduleWfRequest) else ():

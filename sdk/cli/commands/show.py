@@ -26,6 +26,7 @@ from konik.sdk.cli.values import moment, shown, took
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.recordings import Recording, record
 from konik.sdk.errors import WorkflowError
+from konik.sdk.registration.specs import version_text
 from konik.sdk.resources import repairs
 from konik.sdk.resources.failures import cause_of
 
@@ -107,7 +108,7 @@ async def _read_at(client: Client, id: str, step: str, console: Console) -> tupl
 
 def _variables_at(step: NodeRunId, found: StepVariables) -> str:
     thread = f" of thread {step.thread_run_number}" if step.thread_run_number else ""
-    version = f"{found.wf_spec_id.name} {found.wf_spec_id.major_version}.{found.wf_spec_id.revision}"
+    version = f"{found.wf_spec_id.name} {version_text(found.wf_spec_id)}"
     lines = [f"[bold]Variables at step #{step.position}{thread}[/], computed by {version}"]
     for each in found.variables:
         before, after = (
@@ -120,13 +121,12 @@ def _variables_at(step: NodeRunId, found: StepVariables) -> str:
 
 def _head(page: Page) -> str:
     run = page.run
-    version = f"{run.wf_spec_id.major_version}.{run.wf_spec_id.revision}"
     time = took(run.start_time, run.end_time)
     status = coloured(OpenCall.State.Name(page.job_state) if page.job_state else LHStatus.Name(run.status))
     status += f", {coloured('HELD')}" * bool(run.threads_held)
     delay = f", delayed until {moment(run.delayed_until)}" * run.HasField("delayed_until")
     times = f"started {moment(run.start_time)}{delay}{time and f', took {time}'}"
-    return f"{run.wf_spec_id.name} {version}  {status}  {times}"
+    return f"{run.wf_spec_id.name} {version_text(run.wf_spec_id)}  {status}  {times}"
 
 
 def _as_data(page: Page) -> dict[str, Any]:

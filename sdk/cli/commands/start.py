@@ -20,7 +20,7 @@ from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.outcomes import Timeout, ended, print_result
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import copied, sending_to, starting
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.inputs import event_content, inputs_of, typed
 from konik.sdk.cli.markers import require_markers
 from konik.sdk.cli.output import printable
@@ -134,10 +134,8 @@ def _start(
 
 def _delay(text: str) -> timedelta | datetime:
     """A duration stays one, so that the cluster's clock measures it. Raises UsageError."""
-    try:
+    with as_usage_error(ValueError, about="--delay takes a duration such as 1h30m, or a time"):
         delay = parse_duration_or_time(text)
-    except ValueError as error:
-        raise UsageError(f"--delay takes a duration such as 1h30m, or a time: {error}") from None
     if isinstance(delay, datetime) and delay < datetime.now(UTC):
         raise UsageError(f"--delay {text} is in the past; leave it out to begin now")
     return delay

@@ -17,7 +17,7 @@ import typer
 from konik.sdk.cli import django_project, loader
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.connection import Certificates, Server, ask
-from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client import environment
 from konik.sdk.client.async_client import Client
@@ -282,10 +282,8 @@ def _django_interceptors() -> list[Interceptor]:
 def _interceptor(where: str) -> Interceptor:
     found = loader.load(where).named()
     if isinstance(found, type) and issubclass(found, Interceptor):
-        try:
+        with as_usage_error(TypeError, about=f"--interceptor {where} needs arguments, so name an instance instead"):
             return found()
-        except TypeError as error:
-            raise UsageError(f"--interceptor {where} needs arguments, so name an instance instead: {error}") from None
     if not isinstance(found, Interceptor):
         raise UsageError(f"--interceptor {where} is not an Interceptor; write MODULE:NAME, such as monitoring:Sentry")
     return found

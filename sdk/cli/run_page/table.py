@@ -113,7 +113,7 @@ def _abandonment(step: Step, page: Page) -> str:
 def _repairs(step: Step) -> Iterator[tuple[str, str]]:
     """What operators have done at the step, each with its time."""
     for repair in step.node_run.repairs:
-        version = f"{repair.wf_spec_id.major_version}.{repair.wf_spec_id.revision}"
+        version = version_text(repair.wf_spec_id)
         done = {Repair.RESCUE: "rescued", Repair.SKIP: "skipped", Repair.MIGRATION: f"migrated to version {version}"}
         done[Repair.ASSIGNMENT] = escape(f"set {', '.join(repair.variables)}")
         done[Repair.REWIND] = f"rewound to #{repair.position}"
@@ -150,7 +150,7 @@ def _result(step: Step, run: WfRun) -> str:
         sent = node_run.send_event
         return shortened(f"to the run {sent.wf_run_id}" if sent.wf_run_id else f"to the key {sent.correlation_key}")
     if node_run.exit.HasField("restarted_in"):
-        return f"in version {node_run.exit.restarted_in.major_version}.{node_run.exit.restarted_in.revision}"
+        return f"in version {version_text(node_run.exit.restarted_in)}"
     if node_run.HasField("sleep") and node_run.status == RUNNING:
         return f"until {moment(node_run.sleep.maturation_time)}"
     return node_run.error_message
