@@ -15,7 +15,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.schemas_pb2 import CheckEventRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.api.pb.wf_spec_pb2 import ThreadVarDef, WfSpec
+from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.outcomes import Timeout, ended, print_result
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -152,11 +152,12 @@ async def request_of(
     request = RunWfRequest(wf_spec_name=spec.id.name)
     variables = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
     declared = {each.var_def.name: each.var_def for each in variables if each.var_def.name != TASK_OPTIONS}
-    asked = [each.var_def.name for each in variables if each.required or each.var_def.HasField("default_value")]
     parameters = await parameters_of(client, spec)
     for name, text in inputs_of(inputs).items():
         if name not in declared:
-            raise UsageError(f"{workflow} has no input {name!r}; it has {', '.join(asked or declared) or 'none'}")
+            raise UsageError(
+                f"{workflow} has no input {name!r}; it has {', '.join(_inputs(spec) or declared) or 'none'}"
+            )
         python_type, places = parameters.get(name, (None, ()))
         value = await typed(client, name, text, declared[name].type_def, python_type)
         require_markers(places, name, value)
@@ -252,9 +253,7 @@ def rerun(
         request.headers.extend(earlier.headers)
         if spec.HasField("parent_wf_spec"):
             request.parent_wf_run_id.CopyFrom(earlier.id.parent_wf_run_id)
-        entrypoint = spec.thread_specs[spec.entrypoint_thread_name]
-        asked = {each.var_def.name for each in entrypoint.variable_defs if each.required or _has_default(each)}
-        asked.add(TASK_OPTIONS)
+        asked = {*_inputs(spec), TASK_OPTIONS}
         changed = changed_variables(spec)
         for each in await assigned_variables(client, earlier.id):
             name = each.id.name
@@ -269,5 +268,7 @@ def rerun(
     _start(repeated, id, delay, wait, timeout, server, certificates)
 
 
-def _has_default(variable: ThreadVarDef) -> bool:
-    return variable.var_def.HasField("default_value")
+def _inputs(spec: WfSpec) -> list[str]:
+    """The variables that a start can or must give."""
+    variables = spec.thread_specs[spec.entrypoint_thread_name].variable_defs
+    return [each.var_def.name for each in variables if each.required or each.var_def.HasField("default_value")]
