@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from typing import Annotated, Any
 
@@ -64,29 +65,22 @@ def status(
         typer.echo("konik status: --json is deprecated; use --output json instead", err=True)
         output = Format.JSON
     if watched:
-        watch(lambda: _tables(*ask(server, certificates, _look_with_queues)))
+        watch(lambda: _tables(*ask(server, certificates, _look)))
         return
-    found, report, unserved = ask(server, certificates, _look_with_queues)
+    found, report, unserved = ask(server, certificates, _look)
     print_one(output, as_dict(found, report, unserved), lambda: _tables(found, report, unserved))
     if _unavailable(found, report):
         raise typer.Exit(FAILED)
 
 
-async def _look_with_queues(client: Client) -> tuple[ClusterStatus, HealthReport | None, list[Incident] | None]:
-    found, report = await _look(client)
-    return found, report, None if _unavailable(found, report) else await incidents.unserved(client)
-
-
-async def _look(client: Client) -> tuple[ClusterStatus, HealthReport | None]:
+async def _look(client: Client) -> tuple[ClusterStatus, HealthReport | None, list[Incident] | None]:
     """The report is None if no node can check, as in an earlier release."""
-    found = await cluster_status(client)
-    try:
+    found, report = await cluster_status(client), None
+    with suppress(Unavailable, Unimplemented):
         report = await health_of(client, found)
-    except (Unavailable, Unimplemented):
-        return found, None
     if _unavailable(found, None) != _unavailable(found, report):
         found = await cluster_status(client)  # A leader was lost or elected during the check, which can take seconds.
-    return found, report
+    return found, report, None if _unavailable(found, report) else await incidents.unserved(client)
 
 
 def _unavailable(found: ClusterStatus, report: HealthReport | None) -> set[int]:
