@@ -89,7 +89,6 @@ class DevCluster:
         Raises:
             ConfigurationError: the directory holds a cluster of another size or on other ports, or a port is taken.
         """
-        self._stopping = False
         self._directory = directory
         first = {
             "peer": peer_port or port + PEER_PORT_OFFSET,
@@ -134,7 +133,6 @@ class DevCluster:
         supervisors = [asyncio.ensure_future(self._supervise(node)) for node in self.nodes]
         announcing = asyncio.ensure_future(self._announce())
         await stop.wait()
-        self._stopping = True
         for task in (announcing, *supervisors):
             task.cancel()
         await self._stop()
@@ -143,8 +141,6 @@ class DevCluster:
         """Restarts the node a second after each exit."""
         while node.process is not None:
             code = await node.process.wait()
-            if self._stopping:
-                return
             if node.is_removed:
                 console.print(f"{node.name} was removed from the cluster, and has stopped")
                 return
@@ -163,7 +159,7 @@ class DevCluster:
         )
         if self._certificates is None:
             console.print(f"console: http://{self.nodes[0].http}", soft_wrap=True)
-        if self._certificates is not None:
+        else:
             console.print(f"for clients: export KONIK_CERTIFICATES={self._certificates}", soft_wrap=True)
         used = (f"{_span(self._ports[kind])} for {purpose} ({flag})" for kind, (flag, purpose) in PORTS.items())
         console.print(f"ports: {', '.join(used)}", soft_wrap=True)
