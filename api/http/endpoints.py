@@ -23,7 +23,8 @@ from konik.cluster.replica.metrics import Labelled, Measurements
 
 WHAT = "metrics and health"
 
-Pages = Mapping[str, Callable[[Request], Awaitable[Response]]]
+Page = Callable[[Request], Awaitable[Response]]
+Pages = Mapping[str, Page]
 """The handler of each path."""
 
 
@@ -111,14 +112,7 @@ def node_pages(monitoring: Monitoring, scrape: Scrape) -> Pages:
     async def disk_usage(_: Request) -> Response:
         return JSONResponse({"diskUsageBytes": _size(data)})
 
-    return {
-        "/metrics": show_metrics,
-        "/healthz": health,
-        "/readyz": readiness,
-        "/liveness": health,
-        "/readiness": readiness,
-        "/diskUsage": disk_usage,
-    }
+    return {"/metrics": show_metrics, **_probes(health, readiness), "/diskUsage": disk_usage}
 
 
 def waiting_pages(reason: str) -> Pages:
@@ -130,6 +124,10 @@ def waiting_pages(reason: str) -> Pages:
     async def readiness(_: Request) -> Response:
         return _verdict(reason)
 
+    return _probes(health, readiness)
+
+
+def _probes(health: Page, readiness: Page) -> Pages:
     return {"/healthz": health, "/readyz": readiness, "/liveness": health, "/readiness": readiness}
 
 
