@@ -81,10 +81,12 @@ def node_id(given: str) -> str:
 NodeId = Annotated[str, AfterValidator(node_id)]
 
 
-class MemberConfig(BaseModel):
-    """The addresses of one cluster member."""
-
+class _Table(BaseModel):
     model_config = ConfigDict(frozen=True, extra="forbid")
+
+
+class MemberConfig(_Table):
+    """The addresses of one cluster member."""
 
     peer: HostPort = Field(description="the address at which other nodes reach it")
     client: HostPort = Field(description="the address at which clients reach it")
@@ -101,24 +103,20 @@ class MemberConfig(BaseModel):
         return address
 
 
-class Tls(BaseModel):
+class Tls(_Table):
     """PEM files for connections between nodes. The certificate must name this node's id; all come from one CA."""
-
-    model_config = ConfigDict(frozen=True, extra="forbid")
 
     ca: ExistingFile = Field(description="the CA that signed the certificates of all nodes")
     certificate: ExistingFile = Field(description="this node's certificate, which must name its id")
     key: ExistingFile = Field(description="the certificate's private key")
 
 
-class OAuth(BaseModel):
+class OAuth(_Table):
     """The identity provider whose tokens authenticate callers.
 
     The node verifies signed tokens (JWT) itself. It introspects other tokens at the provider, as the client
     `client_id`.
     """
-
-    model_config = ConfigDict(frozen=True, extra="forbid")
 
     issuer: str = Field(
         pattern=r"^https?://",
@@ -165,13 +163,11 @@ class OAuth(BaseModel):
         return self
 
 
-class ListenerConfig(BaseModel):
+class ListenerConfig(_Table):
     """A TLS port for clients. It serves gRPC, or HTTP for browsers and clients without gRPC.
 
     With `client_ca`, clients authenticate with a certificate. With `oauth`, they authenticate with a token.
     """
-
-    model_config = ConfigDict(frozen=True, extra="forbid")
 
     listen: HostPort = Field(description="the address to listen on, as HOST:PORT")
     protocol: Annotated[Literal["grpc", "http"], ANY_CASE] = Field(
@@ -197,10 +193,8 @@ class ListenerConfig(BaseModel):
         return self.client_ca is not None or self.oauth is not None
 
 
-class ClientTls(BaseModel):
+class ClientTls(_Table):
     """Deprecated. TLS for the node's only client port, which is now an entry of `listeners`."""
-
-    model_config = ConfigDict(frozen=True, extra="forbid")
 
     certificate: ExistingFile = Field(description="deprecated: use `listeners.NAME.certificate`")
     key: ExistingFile = Field(description="deprecated: use `listeners.NAME.key`")
