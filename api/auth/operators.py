@@ -12,6 +12,7 @@ from konik.api.pb.security_pb2 import Principal
 from konik.api.responses import RpcContext
 from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
+from konik.cluster.operations.requests import body_of
 from konik.cluster.replica.frontend import Call
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.security import identity
@@ -28,9 +29,7 @@ async def require_operator(context: RpcContext, listener: Listener, serving: Rou
     caller = await listener.identify(context)
     name = identity.name_in(caller)
     result = await serving.query(Call(WHOAMI, DEFAULT_TENANT, caller, stale=True), b"", context.time_remaining())
-    if result.code is not Code.OK:
-        raise Rejection(result.code, result.message)
-    principal = Principal.FromString(result.body)
+    principal = Principal.FromString(body_of(result))
     if principal.id.id == ANONYMOUS and not is_loopback(context.peer()):
         raise Rejection(
             Code.PERMISSION_DENIED,

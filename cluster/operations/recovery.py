@@ -15,7 +15,7 @@ from konik.api.pb.recovery_pb2 import PartitionRecovery, RecoverPartitionRequest
 from konik.api.pb.routing_pb2 import Placement, PlacePartition
 from konik.cluster.callers.proposer import NO_LEADER
 from konik.cluster.config import Config
-from konik.cluster.operations.requests import CURRENT_TABLE, ask
+from konik.cluster.operations.requests import CURRENT_TABLE, ask, body_of
 from konik.cluster.partitions.interface import Partition, Partitions, submit
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.raft.membership import Member, Membership
@@ -152,8 +152,7 @@ async def _record(partitions: Partitions, placement: Placement, recovery: Partit
         result = await submit(partitions[DEFINITIONS], command)
         if result.code is Code.UNIMPLEMENTED:
             raise failed_precondition("one partition can be recovered once every node has been upgraded")
-        if result.code is not Code.OK:
-            raise Rejection(result.code, result.message)
+        body_of(result)
 
 
 async def _tell_survivors(partitions: Partitions, plan: RecoveryPlan, recovery: PartitionRecovery) -> None:

@@ -9,6 +9,7 @@ from google.protobuf.message import Message
 
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, no_leader
 from konik.cluster.partitions.interface import Partition, Partitions, submit
+from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.topology.routing import DEFINITIONS
 
@@ -40,30 +41,31 @@ LOG_POSITION_FORMAT: Final = Struct(">QQ")
 """The backup number and the applied index. From version 6 on, the stored `Founding` follows them."""
 
 
+def body_of(result: Result) -> bytes:
+    """Raises a refusal as a Rejection, without its retry delay."""
+    if result.code is not Code.OK:
+        raise Rejection(result.code, result.message)
+    return result.body
+
+
 async def ask(replica: Partition, name: str, request: bytes = b"", *, seconds: float) -> bytes:
     """Runs an operation and returns its answer. Raises Rejection if it is refused, or takes longer than `seconds`."""
     try:
         async with asyncio.timeout(seconds):
-            result = await replica.operate(name, request)
+            return body_of(await replica.operate(name, request))
     except TimeoutError:
         raise Rejection(
             Code.UNAVAILABLE, f"the process of partition {replica.number} did not answer within {seconds:g} s"
         ) from None
-    if result.code is not Code.OK:
-        raise Rejection(result.code, result.message)
-    return result.body
 
 
 async def run_internal(partition: Partition, request: Message) -> bytes:
     """Runs the request's internal command and returns its answer. Raises Rejection."""
     try:
         async with asyncio.timeout(HOLD_SECONDS_MAX):
-            result = await submit(partition, request)
+            return body_of(await submit(partition, request))
     except TimeoutError:
         raise no_leader() from None
-    if result.code is not Code.OK:
-        raise Rejection(result.code, result.message)
-    return result.body
 
 
 async def received(replica: Partition, name: str, request: bytes = b"") -> AsyncGenerator[bytes]:
@@ -72,9 +74,7 @@ async def received(replica: Partition, name: str, request: bytes = b"") -> Async
     try:
         async for message in stream:
             yield message
-        result = await stream.ended()
-        if result.code is not Code.OK:
-            raise Rejection(result.code, result.message)
+        body_of(await stream.ended())
     finally:
         stream.close()
 
