@@ -159,7 +159,9 @@ async def started(
         port = free_ports(nodes, partitions)
         if backup is not None:
             await _restore(backup, nodes, port, Path(directory))
-        process, addresses = await _start(nodes, port, Path(directory), options, (*under, python), variables or {})
+        options += ["--nodes", str(nodes), "--port", str(port), "--data-dir", str(Path(directory) / DATA)]
+        process = await start_konik((*under, python), Path(directory) / LOG, "dev", *options, **variables or {})
+        addresses = [f"127.0.0.1:{port + number}" for number in range(nodes)]
         try:
             async with Client(addresses, credentials=from_environment()["credentials"]) as client:
                 await _ready(client, process, Path(directory) / LOG, start_max_s)
@@ -220,19 +222,13 @@ def own_packages_only() -> dict[str, str]:
     return {**os.environ, "PYTHONSAFEPATH": "1"}
 
 
-async def _start(
-    nodes: int, port: int, directory: Path, options: Sequence[str], python: Sequence[str], variables: Mapping[str, str]
-) -> tuple[asyncio.subprocess.Process, list[str]]:
-    """Runs `konik dev` with its output in a file. Returns the process and the nodes' addresses."""
-    with (directory / LOG).open("wb") as log:
-        process = await asyncio.create_subprocess_exec(
-            *(*python, "-m", "konik.sdk.cli", "dev"),
-            *("--nodes", str(nodes), "--port", str(port), "--data-dir", str(directory / DATA), *options),
-            stdout=log,
-            stderr=log,
-            env={**own_packages_only(), **variables},
-        )
-    return process, [f"127.0.0.1:{port + number}" for number in range(nodes)]
+async def start_konik(
+    python: Sequence[str], log: Path, *arguments: str, **variables: str
+) -> asyncio.subprocess.Process:
+    """Runs `konik` with its output in a file. `variables` are added to its environment."""
+    with log.open("ab") as output:
+        command, environment = (*python, "-m", "konik.sdk.cli", *arguments), own_packages_only() | variables
+        return await asyncio.create_subprocess_exec(*command, stdout=output, stderr=output, env=environment)
 
 
 async def _ready(client: Client, process: asyncio.subprocess.Process, log: Path, start_max_s: float) -> None:

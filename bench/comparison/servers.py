@@ -20,14 +20,7 @@ from jwt.algorithms import RSAAlgorithm
 
 from konik.api.pb.security_pb2 import Principal
 from konik.bench import machine
-from konik.bench.cluster import (
-    ADMIN,
-    START_MAX_S,
-    ClusterNotWhole,
-    free_ports,
-    own_packages_only,
-    whole,
-)
+from konik.bench.cluster import ADMIN, START_MAX_S, ClusterNotWhole, free_ports, start_konik, whole
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.environment import CERTIFICATES, from_environment
 from konik.sdk.errors import KonikError, SettingError
@@ -143,7 +136,7 @@ async def new_cluster(python: str, security: Security, base: Path, launch: Launc
             file = directory / f"{node}.toml"
             file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in settings.items()))
             arguments = "server", "--config", str(file), "--bootstrap"
-            process = await _konik((*launch.under, python), log, *arguments, **variables)
+            process = await start_konik((*launch.under, python), log, *arguments, **variables)
             stack.push_async_callback(_kill, process)
             pids.append(process.pid)
 
@@ -192,16 +185,10 @@ async def _issue_certificates(python: str, directory: Path) -> Any:
     """Writes certificates for the nodes and one client, and returns the client's channel credentials."""
     log = directory / "certs.log"
     for arguments in (("node", *(f"{node}=127.0.0.1" for node in NODES)), ("client", ADMIN.id)):
-        process = await _konik([python], log, "certs", *arguments, "--directory", str(directory))
+        process = await start_konik([python], log, "certs", *arguments, "--directory", str(directory))
         if await process.wait():
             raise KonikError(f"`konik certs` failed: {log.read_text()}")
     return from_environment({CERTIFICATES: str(directory / "clients" / ADMIN.id)})["credentials"]
-
-
-async def _konik(python: Sequence[str], log: Path, *arguments: str, **variables: str) -> asyncio.subprocess.Process:
-    with log.open("ab") as output:
-        command, environment = (*python, "-m", "konik.sdk.cli", *arguments), own_packages_only() | variables
-        return await asyncio.create_subprocess_exec(*command, stdout=output, stderr=output, env=environment)
 
 
 async def _kill(process: asyncio.subprocess.Process) -> None:
