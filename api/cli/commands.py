@@ -1,8 +1,10 @@
 """The commands `konik server`, `konik check`, `konik restore`, `konik recover` and `konik dev`."""
 
+import asyncio
 import platform
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Annotated, Any
 
 import lmdb
@@ -11,7 +13,7 @@ import typer
 
 from konik.api import process
 from konik.api.cli import recovery_report
-from konik.api.cli.dev import run_cluster
+from konik.api.cli.dev import DevCluster
 from konik.api.telemetry import logs
 from konik.cluster.config import Config, ConfigurationError, load
 from konik.cluster.data_directory import BootstrapMode
@@ -241,7 +243,8 @@ def dev(
     stops it.
     """
     try:
-        run_cluster(nodes, port, data_dir, tls, peer_port, http_port, partitions)
+        with TemporaryDirectory(prefix="konik-dev-") if data_dir is None else nullcontext(data_dir) as place:
+            asyncio.run(DevCluster(nodes, port, Path(place), tls, peer_port, http_port, partitions).run())
     except _USER_ERRORS as error:
         raise _CommandError(error, 1) from error
 

@@ -4,9 +4,7 @@ import asyncio
 import json
 import signal
 import sys
-import tempfile
 import time
-from contextlib import ExitStack
 from pathlib import Path
 
 import grpc
@@ -108,8 +106,9 @@ class DevCluster:
         self.nodes = []
         for name, member in members.items():
             configuration = directory / f"{name}.toml"
-            issued = issue_for_node(directory / CERTIFICATES, name, []) if tls else None
-            text = _toml(members, name, directory, partitions) + _tls(issued, member["client"])
+            text = _toml(members, name, directory, partitions)
+            if tls:
+                text += _tls(issue_for_node(directory / CERTIFICATES, name, []), member["client"])
             configuration.write_text(text, encoding="utf-8")
             self.nodes.append(DevNode(name, configuration, member["client"], member["http"]))
 
@@ -258,10 +257,8 @@ def _toml(members: dict[str, dict[str, str]], name: str, directory: Path, partit
     return "\n".join(lines)
 
 
-def _tls(issued: Path | None, client: str) -> str:
-    """Returns the TLS sections of a node's configuration, or an empty string without certificates."""
-    if issued is None:
-        return ""
+def _tls(issued: Path, client: str) -> str:
+    """Returns the TLS sections of a node's configuration."""
     files = {file.name: json.dumps(str(file), ensure_ascii=False) for file in issued.iterdir()}
     return f"""
 [tls]
@@ -284,18 +281,3 @@ def run_node() -> None:
 
     visitors.are_allowed = True
     main()
-
-
-def run_cluster(
-    nodes: int,
-    port: int,
-    directory: Path | None,
-    tls: bool,
-    peer_port: int | None,
-    http_port: int | None,
-    partitions: int = 1,
-) -> None:
-    """Runs the cluster. Without `directory`, it uses a temporary one that is deleted afterwards."""
-    with ExitStack() as stack:
-        place = directory or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="konik-dev-")))
-        asyncio.run(DevCluster(nodes, port, place, tls, peer_port, http_port, partitions).run())
