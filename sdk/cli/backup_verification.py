@@ -18,7 +18,7 @@ from konik.sdk.admin.continuous_backup.catalogue import shown
 from konik.sdk.admin.encryption import PrivateKeys
 from konik.sdk.cli.backup_keys import KeyFiles
 from konik.sdk.cli.connection import Certificates, ask
-from konik.sdk.cli.output import Format, Output, print_all, printable
+from konik.sdk.cli.output import Format, Output, print_all, print_note
 from konik.sdk.cli.previews import counted
 from konik.sdk.client import environment
 from konik.sdk.errors import KonikError
@@ -66,7 +66,7 @@ def verify(
     def report(restorable_ms: int = 0, problem: str = "") -> None:
         if server and to is None:
             result = backup_report(BackupReport.VERIFICATION, source, restorable_ms=restorable_ms, problem=problem)
-            ask(server, certificates, lambda client: send_report(client, result, _note))
+            ask(server, certificates, lambda client: send_report(client, result, print_note))
 
     if server or certificates:  # This calls nobody. A wrong option must not fail only after a long replay.
         ask(server, certificates, lambda _: asyncio.sleep(0))
@@ -101,10 +101,6 @@ def _exit_at_sigterm() -> Generator[None]:
         yield
     finally:
         signal.signal(signal.SIGTERM, previous)
-
-
-def _note(line: str) -> None:
-    typer.echo(printable(line), err=True)
 
 
 def _fields(verified: Verified) -> dict[str, object]:

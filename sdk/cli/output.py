@@ -125,6 +125,10 @@ def print_all(output: Format, found: Iterable[dict[str, Any]], table: Callable[[
             typer.echo("---\n".join(map(_yaml, found)), nl=False)
 
 
+def print_note(line: str) -> None:
+    typer.echo(printable(line), err=True)
+
+
 def _yaml(found: dict[str, Any]) -> str:
     import yaml  # Imported late, because it is slow to import and rarely needed.
 

@@ -15,7 +15,7 @@ from types import FrameType
 import typer
 
 from konik.sdk.cli.errors import in_one_line
-from konik.sdk.cli.output import printable
+from konik.sdk.cli.output import print_note
 from konik.sdk.errors import KonikError
 from konik.sdk.worker.signals import SIGNALS
 
@@ -52,7 +52,7 @@ def run_reloading(function: Callable[[], None], folders: Iterable[Path], stop_s:
     try:
         for changes in watched:  # The first child starts after the watch has, so that no change is missed.
             if changes:
-                typer.echo(printable(f"{min(path for _, path in changes)} has changed; restarting"), err=True)
+                print_note(f"{min(path for _, path in changes)} has changed; restarting")
             if changes or child is None:
                 if child is not None:
                     child.stop()

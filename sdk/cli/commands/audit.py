@@ -13,7 +13,7 @@ from rich.table import Table
 from konik.api.pb.cluster_pb2 import AuditRecord, AuditRequest
 from konik.sdk.admin.audit import read_audit
 from konik.sdk.cli.connection import Certificates, Server, ask
-from konik.sdk.cli.output import Format, Output, print_all, printable
+from konik.sdk.cli.output import Format, Output, print_all, print_note, printable
 from konik.sdk.cli.requests import METHODS
 from konik.sdk.cli.searches import period
 from konik.sdk.client.async_client import Client
@@ -100,9 +100,7 @@ def _ms(moment: datetime | None) -> int | None:
 
 def _on_member_failure(node: str, error: RequestError | None) -> None:
     if isinstance(error, PermissionDenied):
-        typer.echo(
-            printable(f"{node} refused: the audit trail covers all tenants, and needs an administrator"), err=True
-        )
+        print_note(f"{node} refused: the audit trail covers all tenants, and needs an administrator")
         return
     why = "cannot be reached" if error is None else f"returned an incomplete trail: {error.message}"
-    typer.echo(printable(f"{node} {why}; records that only it has are missing"), err=True)
+    print_note(f"{node} {why}; records that only it has are missing")

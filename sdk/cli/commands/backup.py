@@ -34,7 +34,7 @@ from konik.sdk.cli.backup_keys import EncryptTo, keygen
 from konik.sdk.cli.backup_verification import verify
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.output import Format, Output, print_all, printable
+from konik.sdk.cli.output import Format, Output, print_all, print_note, printable
 from konik.sdk.client.async_client import Client
 from konik.sdk.transport.buckets import looks_like_url
 
@@ -98,12 +98,17 @@ def backup(
     if follow:
         if force:
             raise UsageError("--force replaces a single file, and cannot be combined with --follow")
-        kept = backup_locations.place(destination)
-        ask(
-            server,
-            certificates,
-            partial(_follow, kept, destination, recipients, keep or 7 * DAY_S, base_every or DAY_S),
+        archiver_of = partial(
+            Archiver,
+            place=backup_locations.place(destination),
+            destination=destination,
+            recipients=recipients,
+            keep_s=keep or 7 * DAY_S,
+            base_every_s=base_every or DAY_S,
+            on_stored=typer.echo,
+            note=print_note,
         )
+        ask(server, certificates, lambda client: _follow(archiver_of(client)))
         return
     if keep or base_every:
         raise UsageError("--keep and --base-every need --follow")
@@ -130,27 +135,7 @@ def _taking(
     )
 
 
-async def _follow(
-    place: backup_locations.Place,
-    destination: str,
-    recipients: Sequence[str],
-    keep_s: float,
-    base_every_s: float,
-    client: Client,
-) -> None:
-    def note(line: str) -> None:
-        typer.echo(printable(line), err=True)
-
-    archiver = Archiver(
-        client,
-        place,
-        destination=destination,
-        recipients=recipients,
-        keep_s=keep_s,
-        base_every_s=base_every_s,
-        on_stored=typer.echo,
-        note=note,
-    )
+async def _follow(archiver: Archiver) -> None:
     running = asyncio.create_task(archiver.run())
     with suppress(NotImplementedError):  # Windows has no such handlers.
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, running.cancel)

@@ -18,7 +18,7 @@ from konik.sdk.cli.commands.forms import Fields, parsed_fields
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.inputs import inputs_of
-from konik.sdk.cli.output import Format, Output, console, print_all, print_one, printable
+from konik.sdk.cli.output import Format, Output, console, print_all, print_note, print_one, printable
 from konik.sdk.cli.previews import CountOnly, approved, counted
 from konik.sdk.cli.values import actor, as_json, moment
 from konik.sdk.client import inbox, open_forms
@@ -156,7 +156,7 @@ def move(
                 continue  # Its run was deleted meanwhile.
             except (FailedPrecondition, PermissionDenied) as error:
                 refused += 1
-                typer.echo(printable(f"not moved: {form.id}: {error.message}"), err=True)
+                print_note(f"not moved: {form.id}: {error.message}")
         return moved, refused
 
     action = f"move {counted(len(forms), 'form')} of {user} to {_assignee(to_user, to_group) or 'their groups'}"

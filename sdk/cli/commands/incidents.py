@@ -22,7 +22,7 @@ from konik.sdk.cli.commands.repair import Compensate, To, Values, assignment, st
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import inputs_of
-from konik.sdk.cli.output import Format, Output, Watch, as_dict, print_all, printable, watch
+from konik.sdk.cli.output import Format, Output, Watch, as_dict, print_all, print_note, watch
 from konik.sdk.cli.previews import CountOnly, approved, counted
 from konik.sdk.cli.servers import ANSWER_S
 from konik.sdk.cli.spec_names import spec_name
@@ -321,7 +321,7 @@ def follow_job(
     others = [f"{count:,} {what}" for count, what in ((end.refused, "refused"), (left, "no longer in it")) if count > 0]
     typer.echo(", ".join((f"{end.succeeded:,} of {counted(end.total, noun)} {done}", *others)))
     for run, reason in end.refusals.items():
-        typer.echo(printable(f"{run}: {reason}"), err=True)
+        print_note(f"{run}: {reason}")
     if end.refused:
         raise typer.Exit(1)
 

@@ -17,7 +17,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.arguments import Reason
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import RUNS_STAY, UsageError, as_usage_error
-from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, print_one, printable
+from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, print_note, print_one, printable
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied, WorkflowError
 from konik.sdk.registration.specs import latest_version, versions
@@ -205,7 +205,7 @@ def conclude(
     elif shown is None or _uncounted(shown) != _uncounted(report):
         print_report(report, dry_run=dry_run)
     for note in notes:
-        typer.echo(printable(note), err=True)
+        print_note(note)
     if report.stayed:
         raise typer.Exit(RUNS_STAY)
 
