@@ -73,12 +73,12 @@ lint: setup ## ruff: lint and format
 	$(V)/ruff format --check .
 
 types: setup ## mypy, strict
-	$(V)/mypy
+	$(NICE) $(V)/mypy
 
 layers: setup ## import-linter: the order of packages
 	$(V)/lint-imports
 
-# Markers select the tests, and folders decide which run together. These only compute, and would starve a real node.
+# Markers select the tests, and folders decide which run together. These only compute.
 SIMULATED := $(addprefix tests/,contract engine explorer hazards limits linearisability migrations mutants scenarios sim \
 	straight unit/statemachine unit/values workflows)
 # These run on the libraries that LittleHorse's client pins, against nodes on Konik's own.
@@ -87,32 +87,47 @@ LH_TESTS := tests/processes/test_published_client.py tests/processes/test_publis
 REAL := tests $(addprefix --ignore=,$(SIMULATED) $(LH_TESTS))
 # Chromium drops its requests whenever another test adds a network interface.
 BROWSER := tests/console
+ALONE = $(shell grep -rl --include='test_*.py' mark.alone tests)
 
-PYTEST := $(V)/pytest -q -rfEs --timeout 900
-LH_PYTEST := env KONIK_TEST_PYTHON="$(CURDIR)/$(V)/python" $(LH)/bin/pytest -q -rfEs
+# With FILE_TIMES=PATH, each test file's time is appended to that table.
+REPORT := -q -rfEs $(if $(FILE_TIMES),--times="$(FILE_TIMES)")
+PYTEST := $(V)/pytest $(REPORT) --timeout 900
+LH_PYTEST := env KONIK_TEST_PYTHON="$(CURDIR)/$(V)/python" $(LH)/bin/pytest $(REPORT)
 BY_FILE := --dist loadfile --no-loadscope-reorder
+
+# What only computes runs beside the real nodes, at a priority at which it cannot starve them.
+NICE := nice -n 10
+simulated = $(NICE) $(PYTEST) $(1) -o cache_dir=.pytest_cache/simulated -n auto $(BY_FILE) $(SIMULATED)
+CONCURRENTLY := --no-print-directory -j
 
 # $(call real,PYTEST,ARGUMENTS). With REPEAT=1, it names each failed test and runs it once more, alone.
 real = $(1) --cache-clear $(2) $(if $(REPEAT),|| { test $$? = 1 && echo "Repeating the failed tests" && \
 	$(1) $(2) -n 0 -vv --last-failed --last-failed-no-failures none; })
 
 test: lint layers ## Lint, types and the quick tests; needs only Python
-	@$(MAKE) --no-print-directory -j types test-simulated
-	$(call real,$(PYTEST),-n 3 $(BY_FILE) $(REAL))
+	@$(MAKE) $(CONCURRENTLY) types test-simulated test-real
 
 test-simulated: setup ## The quick tests that only compute
-	$(PYTEST) -n auto $(BY_FILE) $(SIMULATED)
+	$(call simulated)
+
+test-real: setup ## The quick tests with real processes, sockets or timers
+	$(call real,$(PYTEST),-n 2 $(BY_FILE) $(REAL))
 
 test-all: test ## `test`, and then `test-slow`
 	@$(MAKE) --no-print-directory test-slow
 
 test-slow: setup ## The slow tests, with fixed seeds; needs the git history and `make programs`
 	@$(V)/python -m tests.programs --check
-	$(call real,$(PYTEST),-m "alone and not fuzz" $(REAL))
+	$(call real,$(PYTEST),-m "alone and not fuzz" $(ALONE))
+	@$(MAKE) $(CONCURRENTLY) test-slow-simulated test-slow-real
+
+test-slow-simulated: setup ## The slow tests that only compute
+	$(call simulated,-m "slow and not fuzz")
+
+test-slow-real: setup ## The other slow tests, except those that run alone
 	$(call real,$(LH_PYTEST),-m "not fuzz" $(LH_TESTS))
 	$(call real,$(PYTEST),-m "slow and not fuzz and not alone" -n 3 $(BY_FILE) $(BROWSER))
 	$(call real,$(PYTEST),-m "slow and not fuzz and not alone" -n 4 $(BY_FILE) $(REAL) --ignore=$(BROWSER))
-	$(PYTEST) -m "slow and not fuzz" -n auto $(BY_FILE) $(SIMULATED)
 
 # Each of the six searches gets a sixth of the time.
 fuzz: export KONIK_FIRST_SEED := $(or $(SEED),$(shell date +%s | cut -c 2-))

@@ -5,12 +5,13 @@ import os
 import signal
 import socket
 from functools import cache
+from pathlib import Path
 
 import pytest
 import typer.testing
 from hypothesis import HealthCheck, settings
 
-from tests import fuzzing, properties, samples
+from tests import fuzzing, properties, samples, timings
 from tests.ports import free_ports
 
 # The same examples for the same seed, and no limit on the time of one: a busy machine is no failure.
@@ -27,8 +28,15 @@ settings.load_profile("steady")
 for variable in ("grpc_proxy", "https_proxy", "http_proxy"):
     os.environ.pop(variable, None)
 
+# A test that runs `make` must not inherit the option -j.
+os.environ.pop("MAKEFLAGS", None)
+
 # Tests wait for the lines that their child processes print into pipes.
 os.environ["PYTHONUNBUFFERED"] = "1"
+
+# Child processes start faster with this folder's `sitecustomize.py`.
+STARTUP = str(Path(__file__).parent / "startup")
+os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), STARTUP]))
 
 # In a background job SIGINT is ignored, also by whatever it starts; tests send it, and mean it.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -39,7 +47,7 @@ typer.testing._get_command = cache(typer.testing._get_command)
 
 
 def pytest_addoption(pluginmanager):
-    for plugin in (fuzzing, properties, samples):
+    for plugin in (fuzzing, properties, samples, timings):
         pluginmanager.register(plugin)
 
 
