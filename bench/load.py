@@ -166,7 +166,8 @@ class Background:
     async def until(self, work: Coroutine[Any, Any, object]) -> None:
         """Waits for `work`. Raises the exception of a background task that has failed."""
         waiting = asyncio.create_task(work)
-        await asyncio.wait([waiting, self._failed], return_when=asyncio.FIRST_COMPLETED)
+        either: list[asyncio.Future[Any]] = [waiting, self._failed]
+        await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
         if self._failed.done():
             waiting.cancel()
             self._failed.result()

@@ -81,11 +81,11 @@ def node_id(given: str) -> str:
 NodeId = Annotated[str, AfterValidator(node_id)]
 
 
-class _Table(BaseModel):
+class _Settings(BaseModel):
     model_config = ConfigDict(frozen=True, extra="forbid")
 
 
-class MemberConfig(_Table):
+class MemberConfig(_Settings):
     """The addresses of one cluster member."""
 
     peer: HostPort = Field(description="the address at which other nodes reach it")
@@ -103,7 +103,7 @@ class MemberConfig(_Table):
         return address
 
 
-class Tls(_Table):
+class Tls(_Settings):
     """PEM files for connections between nodes. The certificate must name this node's id; all come from one CA."""
 
     ca: ExistingFile = Field(description="the CA that signed the certificates of all nodes")
@@ -111,7 +111,7 @@ class Tls(_Table):
     key: ExistingFile = Field(description="the certificate's private key")
 
 
-class OAuth(_Table):
+class OAuth(_Settings):
     """The identity provider whose tokens authenticate callers.
 
     The node verifies signed tokens (JWT) itself. It introspects other tokens at the provider, as the client
@@ -163,7 +163,7 @@ class OAuth(_Table):
         return self
 
 
-class ListenerConfig(_Table):
+class ListenerConfig(_Settings):
     """A TLS port for clients. It serves gRPC, or HTTP for browsers and clients without gRPC.
 
     With `client_ca`, clients authenticate with a certificate. With `oauth`, they authenticate with a token.
@@ -193,7 +193,7 @@ class ListenerConfig(_Table):
         return self.client_ca is not None or self.oauth is not None
 
 
-class ClientTls(_Table):
+class ClientTls(_Settings):
     """Deprecated. TLS for the node's only client port, which is now an entry of `listeners`."""
 
     certificate: ExistingFile = Field(description="deprecated: use `listeners.NAME.certificate`")
