@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 from google.protobuf.message import Message
 
 from konik.api.pb.wf_spec_pb2 import Node
-from konik.api.programs.steps.kinds import Kind, kind_of
+from konik.api.programs.steps.kinds import Kind, kind_of, require_all
 from konik.api.programs.steps.traits import TRAITS
 
 
@@ -193,7 +193,7 @@ FIELDS: Final[Mapping[Kind, Sequence[StepField]]] = {
     Kind.UNKNOWN: [],
 }
 
-assert FIELDS.keys() == set(Kind), "each Kind needs a row in FIELDS"
+require_all(FIELDS, "FIELDS")
 
 ANNOTATIONS: Final = tuple(field.path for field in COMMON if field.role is ANNOTATION)
 

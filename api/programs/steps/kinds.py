@@ -1,5 +1,6 @@
 """The kinds of graph nodes."""
 
+from collections.abc import Iterable
 from enum import StrEnum
 
 from konik.api.pb.node_run_pb2 import NodeRun
@@ -44,6 +45,15 @@ def kind_of(node: Node | NodeRun) -> Kind:
 
 
 _KINDS = {kind.value: kind for kind in Kind}
-assert _KINDS.keys() == {"", *(case.name for case in Node.DESCRIPTOR.oneofs_by_name["node"].fields)}, (
-    "each case of Node needs a member of Kind"
+
+
+def require_all(described: Iterable[str], place: str, without: Iterable[Kind] = ()) -> None:
+    """Fails the import unless `place` has exactly the members of Kind, apart from `without`."""
+    odd = set(described) ^ (set(Kind) - set(without))
+    assert not odd, f"each of these must be in both Kind and {place}: {', '.join(sorted(odd))}"
+
+
+require_all((case.name for case in Node.DESCRIPTOR.oneofs_by_name["node"].fields), "Node", [Kind.UNKNOWN])
+require_all(
+    (case.name for case in NodeRun.DESCRIPTOR.oneofs_by_name["node_type"].fields), "NodeRun", [Kind.UNKNOWN, Kind.NOP]
 )

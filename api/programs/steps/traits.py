@@ -1,4 +1,4 @@
-"""What each kind of graph node is like. Code asks for a trait, and lists no kinds of its own.
+"""What each kind of graph node is like. Code asks for a trait, and names a kind only to read that kind's fields.
 
 `apply` reads this table, so changing a value needs a new version of the state machine.
 """
@@ -10,7 +10,7 @@ from typing import Final
 from konik.api.pb.incidents_pb2 import Step
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.wf_spec_pb2 import Node
-from konik.api.programs.steps.kinds import Kind, kind_of
+from konik.api.programs.steps.kinds import Kind, kind_of, require_all
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -267,7 +267,7 @@ TRAITS: Final[Mapping[Kind, StepTraits]] = {
     ),
 }
 # fmt: on
-assert TRAITS.keys() == set(Kind), "each Kind needs a row in TRAITS"
+require_all(TRAITS, "TRAITS")
 
 
 def traits_of(node: Node | NodeRun) -> StepTraits:

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from konik.api.programs.steps.kinds import Kind
+from konik.api.programs.steps.kinds import Kind, require_all
 from konik.statemachine.plan.nodes import child_wf, permits, plain, task, threads, user_task, waits
 from konik.statemachine.plan.scope import NodeRules
 
@@ -20,4 +20,4 @@ RULES: Mapping[Kind, NodeRules] = {
     Kind.ACQUIRE: permits.ACQUIRE,
     **waits.RULES,
 }
-assert RULES.keys() == set(Kind) - {Kind.UNKNOWN}, "each Kind needs its NodeRules"
+require_all(RULES, "RULES", without=[Kind.UNKNOWN])

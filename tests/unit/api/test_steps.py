@@ -29,15 +29,15 @@ def import_without(module, start, end="\n"):
 @pytest.mark.parametrize(
     ("module", "start", "end", "message"),
     [
-        ("api.programs.steps.kinds", "    SLEEP = ", "\n", "each case of Node needs a member of Kind"),
-        ("api.programs.steps.traits", "    Kind.SLEEP: ", "    ),\n", "each Kind needs a row in TRAITS"),
+        ("api.programs.steps.kinds", "    SLEEP = ", "\n", "Kind and Node: sleep"),
+        ("api.programs.steps.traits", "    Kind.SLEEP: ", "    ),\n", "Kind and TRAITS: sleep"),
         ("api.programs.steps.traits", "can_lapse=True", ",", "can_lapse"),
-        ("api.programs.steps.fields", "    Kind.SLEEP: ", "    ],\n", "each Kind needs a row in FIELDS"),
+        ("api.programs.steps.fields", "    Kind.SLEEP: ", "    ],\n", "Kind and FIELDS: sleep"),
         ("api.programs.steps.fields", '        StepField("title"', "\n", r"UserTaskNode .* \['title'\]"),
         ("api.programs.steps.fields", '        StepField("group.first"', "\n", r"ThreadGroup .* \['first'\]"),
         ("api.programs.steps.fields", '    StepField("deadline"', "\n", r"Node .* \['deadline'\]"),
-        ("statemachine.plan.nodes", "    Kind.ACQUIRE: ", "\n", "each Kind needs its NodeRules"),
-        ("statemachine.engines.python.live.steps", "    Kind.ACQUIRE: ", "\n", "each Kind needs a StepType"),
+        ("statemachine.plan.nodes", "    Kind.ACQUIRE: ", "\n", "Kind and RULES: acquire"),
+        ("statemachine.engines.python.live.steps", "    Kind.ACQUIRE: ", "\n", "Kind and STEPS: acquire"),
         ("statemachine.engines.python.kernel.requests", " iso_date", " ", "needs code in `_add_work`"),
     ],
 )

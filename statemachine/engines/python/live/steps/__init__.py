@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from konik.api.programs.steps.kinds import Kind
+from konik.api.programs.steps.kinds import Kind, require_all
 from konik.api.programs.steps.traits import TRAITS
 from konik.statemachine.engines.python.live.steps import acquire, child_wf, group, send, simple, task, waits
 from konik.statemachine.engines.python.live.steps.step import StepType
@@ -20,6 +20,4 @@ STEPS: Final[Mapping[Kind, StepType]] = {
     Kind.START_MULTIPLE_THREADS: group.GROUP,
     **waits.STEPS,
 }
-assert all(kind in STEPS or TRAITS[kind].is_builder_only for kind in Kind if kind and kind != Kind.NOP), (
-    "each Kind needs a StepType"
-)
+require_all(STEPS, "STEPS", without=[Kind.UNKNOWN, Kind.NOP, *(kind for kind in Kind if TRAITS[kind].is_builder_only)])

@@ -24,7 +24,10 @@ class StepType:
     arrive: Callable[[At], None] = _nothing
     """Starts the work."""
     proceed: Callable[[At], bool] = lambda at: True
-    """Returns whether the work has succeeded. Work that has stopped because of `cancel` returns False."""
+    """Returns whether the work has succeeded. Work that has stopped because of `cancel` returns False.
+
+    A paused thread asks late, so a wait must compare the time of its success with its time limit (`waits.py`).
+    """
     output: Callable[[At], VariableValue | None] = _nothing
     """Called directly after `proceed` has returned True."""
     cancel: Callable[[At], bool] = lambda at: True
