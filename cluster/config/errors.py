@@ -2,6 +2,7 @@
 
 import inspect
 import os
+import re
 import typing
 from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
@@ -72,7 +73,9 @@ def misspelt_variables(model: type[BaseModel]) -> Iterator[str]:
 def refuse_misspelt_hold(held: int | None) -> None:
     """Raises ValueError for a variable that resembles the hold of the machine version, and has another value."""
     meant = f"{PREFIX}MAX_MACHINE_VERSION"
+    wanted = meant.replace("_", "")
     for variable, value in sorted(os.environ.items()):
-        is_close = get_close_matches(variable.upper().replace("_", ""), [meant.replace("_", "")], cutoff=0.85)
+        letters = variable.upper().replace("_", "")
+        is_close = re.fullmatch("KONIK.*MAX.*VERSION", letters) or get_close_matches(letters, [wanted], cutoff=0.85)
         if is_close and variable.upper() != meant and value not in ("", str(held or "")):
             raise ValueError(f"{variable} is not a setting, and an upgrade is permanent: write {meant}, or unset it")

@@ -106,7 +106,7 @@ def duration(*flags: str, help: str, least_s: float = 0, least_bare_s: float = 0
         except ValueError as error:
             raise typer.BadParameter(str(error)) from None
         if seconds < least_bare_s and not has_unit(str(given)):
-            problem = f"{given} has no unit; write {seconds:g}d for days, or use h, m or s"
+            problem = f"{given} has no unit; write {seconds:g}s for seconds or {seconds:g}d for days, or use m or h"
             if seconds < least_s:
                 raise typer.BadParameter(problem)
             typer.echo(f"warning: {problem}. Until then nothing is deleted", err=True)

@@ -289,7 +289,8 @@ def test_a_misspelt_variable_gets_a_warning(file: Path, monkeypatch: pytest.Monk
     """
     KONIK_MAX_MACHINE_VERISON konik_max_machine_verison KONIK_MAXMACHINEVERSION KONIK_MACHINE_VERSION
     KONIK_MAX_MACHINE__VERSION KONIK__MAX_MACHINE_VERSION KONIK_MAX_MACHINE_VERSION__N1 KONIK_MAX-MACHINE-VERSION
-    KONIK_MAX_STATE_MACHINE_VERSION KONIC_MAX_MACHINE_VERSION MAX_MACHINE_VERSION
+    KONIK_MAX_STATE_MACHINE_VERSION KONIC_MAX_MACHINE_VERSION MAX_MACHINE_VERSION KONIK_MAX_VERSION
+    KONIK_SETTINGS__MAX_MACHINE_VERSION
     """.split(),
 )
 def test_a_variable_that_misses_the_hold_of_the_version_is_refused(name: str, file: Path, monkeypatch) -> None:
