@@ -190,10 +190,12 @@ class Machine:
         yield from self._deliveries.deliver_deferred(progress)
         progress.begin_phase()
         transactions.budget.begin_phase()
+        results = dedup.Results(transactions.view, entry.time_ms)
         for command in entry.commands:
             transactions.budget.begin_command()
             progress.begin_cause()
-            yield from self._calls.run(progress, command)
+            yield from self._calls.run(progress, command, results)
+        results.flush()
         if progress.counted:
             self.changes.update([change for _, change, _ in progress.counted])
             self.failing_tasks.add(progress.counted)

@@ -13,10 +13,10 @@ from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.tasks import revision_of
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
-from konik.statemachine.runs.tasks import revisions
+from konik.statemachine.runs.tasks import revisions, tickets
 from konik.statemachine.runs.tasks.task_sets import queue_prefix
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import TASK_DEFS, TICKETS, task_def_key, wf_spec_prefix
+from konik.statemachine.storage.tables import TASK_DEFS, task_def_key, wf_spec_prefix
 from konik.testing.engine import NODE, NONCE, Engine
 
 
@@ -40,8 +40,8 @@ def revision_for(engine: Engine, task: Task[Any], call: TaskRun) -> int | None:
 def withdraw_tickets(engine: Engine, task: str) -> None:
     request, prefix = WithdrawTickets(node=NODE, nonce=NONCE), queue_prefix(keys.TICKET, engine.tenant, task)
     for _, raw in engine.view.scan(prefix, keys.after(prefix)):
-        ticket = TICKETS.parse(raw).ticket
-        request.tickets.add(stream=ticket.stream, number=ticket.number)
+        for ticket in tickets.in_row(raw):
+            request.tickets.add(stream=ticket.stream, number=ticket.number)
     engine.call("konik.WithdrawTickets", request)
 
 

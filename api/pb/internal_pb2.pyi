@@ -186,14 +186,16 @@ class RaiseVersion(_message.Message):
     def __init__(self, version: _Optional[int] = ...) -> None: ...
 
 class WaitingTicket(_message.Message):
-    __slots__ = ("ticket", "node", "nonce")
+    __slots__ = ("ticket", "node", "nonce", "following")
     TICKET_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     NONCE_FIELD_NUMBER: _ClassVar[int]
+    FOLLOWING_FIELD_NUMBER: _ClassVar[int]
     ticket: Ticket
     node: str
     nonce: bytes
-    def __init__(self, ticket: _Optional[_Union[Ticket, _Mapping]] = ..., node: _Optional[str] = ..., nonce: _Optional[bytes] = ...) -> None: ...
+    following: int
+    def __init__(self, ticket: _Optional[_Union[Ticket, _Mapping]] = ..., node: _Optional[str] = ..., nonce: _Optional[bytes] = ..., following: _Optional[int] = ...) -> None: ...
 
 class LostAttempt(_message.Message):
     __slots__ = ("attempt", "node")

@@ -25,6 +25,7 @@ from konik.cluster.store.library_check import require_known_layout
 from konik.cluster.store.pages import MetaPage, PageFile
 from konik.cluster.store.seals import seal, unseal
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
+from konik.statemachine.storage.keys import WF_RUN
 
 DATA_FILE = "data.mdb"  # LMDB's name for it
 
@@ -58,7 +59,10 @@ SLICE_KEYS = 250
 PROGRESS_KEYS = 10_000
 
 CACHED_VALUES_MAX, CACHED_VALUE_BYTES_MAX = 1_000, 256
-"""The limits of the cache of verified values. Every command reads a few small ones, such as its principal."""
+"""The limits of the cache of verified values. Every command reads a few small ones, such as its principal.
+
+The keys of runs are not cached, because each is read once and would only displace the others.
+"""
 
 PAGE_BYTES = os.sysconf("SC_PAGESIZE")
 """The page size of this machine, and of the files that it creates. For an existing file, see `Image.page_bytes`."""
@@ -156,7 +160,7 @@ class Image:
         except DAMAGE as error:
             raise _corrupt(key, error) from error
         value = None if record is None else unseal(key, record)
-        if value is None or len(value) <= CACHED_VALUE_BYTES_MAX:
+        if not key.startswith(WF_RUN) and (value is None or len(value) <= CACHED_VALUE_BYTES_MAX):
             if len(self.cached) >= CACHED_VALUES_MAX:
                 self.cached.clear()
             self.cached[key] = value

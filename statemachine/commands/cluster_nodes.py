@@ -26,6 +26,7 @@ from konik.api.pb.internal_pb2 import (
 from konik.statemachine import dedup, messages, meta, version
 from konik.statemachine.commands.definitions import limit_defs
 from konik.statemachine.context import Context
+from konik.statemachine.dedup import ledger
 from konik.statemachine.entry import Process, ProcessLost
 from konik.statemachine.limits import ENDED_PROCESS_KEPT_MS
 from konik.statemachine.meta import signatures
@@ -82,6 +83,8 @@ def _begin_changes(context: Context, before: int) -> None:
         job_queue.restart_all(context)
     if version.PARTIAL_PAUSES.is_active(context.txn) and not version.PAUSED_LIMITS.is_in(before):
         limit_defs.keep_partial_pauses(context)
+    if version.COMMAND_LEDGER.is_active(context.txn) and not version.COMMAND_LEDGER.is_in(before):
+        ledger.begin(context.txn)
 
 
 @internal("konik.SetRandomSecret", SetRandomSecret, since=version.RANDOM_IDS)

@@ -1,23 +1,21 @@
 """Deduplication: each command runs once, however often it is sent.
 
-A node numbers its commands, and resends an unanswered one under the same number. The result of each command is stored
-in the session of the node's process, so a duplicate gets the first result. Each batch carries the process's floor: the
-lowest number that it still waits for. Results below the floor are deleted, and such a number is rejected from then on,
-because its command may already have run.
+A node numbers its commands, and resends an unanswered one under the same number. The result of each command is recorded
+in the session of the node's process (`ledger.py`), so a duplicate gets the first result. Each batch carries the
+process's floor: the lowest number that it still waits for. Results below the floor are deleted, and such a number is
+rejected from then on, because its command may already have run.
 
 Request ids that clients choose work in the same way, also across nodes. They are kept for a limited time and up to a
 limited number for each tenant. Their floor is a creation time.
 """
 
-from collections.abc import Iterable
-
 from google.protobuf.empty_pb2 import Empty
 from xxhash import xxh3_64_digest
 
 from konik.api.pb.internal_pb2 import Timer
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
-from konik.statemachine.dedup import idempotency
+from konik.statemachine.dedup import idempotency, ledger
 from konik.statemachine.entry import DONE, ClientId, Command, CommandId, Process, Result, refused
 from konik.statemachine.partitions import surveys
 from konik.statemachine.rejection import Code
@@ -31,13 +29,11 @@ NONCE_BYTES = 16
 
 TOO_OLD = refused(Code.ABORTED, "the request id is too old: whether it was run is no longer known")
 
-_COMPUTED_KEYS_MAX = 10_000
+_FORGOTTEN = refused(Code.ABORTED, "the outcome of this command is no longer known; look before you repeat it")
+
+_NUMBER_MAX = 2**64 - 1
 
 _PACKED_DONE = bytes([DONE.code]) + keys.number(0)
-
-
-def _result_key(id: CommandId) -> bytes:
-    return keys.of_process(keys.SESSION_RESULT, id.node, id.nonce) + keys.long(id.number)
 
 
 def _client_key(command: Command, id: ClientId) -> bytes:
@@ -66,29 +62,73 @@ def _unpack(command: Command, raw: bytes) -> Result:
     return Result(Code(raw[8]), raw[13:end].decode(), raw[end:])
 
 
-def recall(view: View, command: Command, now_ms: int) -> Result | None:
-    """Returns the stored result of a duplicate, a rejection if the outcome is unknown, or None for a new command."""
-    known = view.get(_result_key(command.id))
-    if known is not None:
-        return _unpack(command, known)
-    if _is_forgotten(view, command.id):
-        return refused(Code.ABORTED, "the outcome of this command is no longer known; look before you repeat it")
-    if command.client_id is None:
-        return None
-    known_to_client = _recall_client(view, command, command.client_id, now_ms)
-    if known_to_client is not None:
-        # Store this answer too. An id that is rejected as being from the future could be valid when the node resends
-        # the command, and the first answer must stand.
-        view.put(_result_key(command.id), _pack(command, known_to_client))
-    return known_to_client
+class Results:
+    """Recalls and remembers the results of one entry's commands. It keeps their pages in memory until `flush`."""
+
+    def __init__(self, view: View, now_ms: int) -> None:
+        self._view, self._now_ms = view, now_ms
+        self._pages: dict[tuple[str, bytes, int], ledger.Page] = {}
+
+    def recall(self, command: Command) -> Result | None:
+        """Returns the result of a duplicate, a rejection if the outcome is unknown, or None for a new command."""
+        view, id = self._view, command.id
+        page, bit = self._page(id), ledger.bit_of(id)
+        if page.ran & bit:
+            return _unpack(command, view.get(ledger.result_key(id)) or b"") if page.with_result & bit else DONE
+        if id.number < page.floor:
+            return _FORGOTTEN
+        if command.client_id is None:
+            return None
+        known_to_client = _recall_client(view, command, command.client_id, self._now_ms)
+        if known_to_client is not None:
+            # Store this answer too. An id that is rejected as being from the future could be valid when the node
+            # resends the command, and the first answer must stand.
+            self._remember_number(command, known_to_client)
+        return known_to_client
+
+    def remember(self, command: Command, result: Result) -> None:
+        """Stores the result under every id with which the command may be sent again.
+
+        The wrong partition's refusal is not stored under the client's id, with which the command must still run.
+        """
+        self._remember_number(command, result)
+        if (id := command.client_id) is None or routing.refused_slot(result) is not None:
+            return
+        if not id.created_ms and (key := idempotency.key_of(self._view, command)):
+            idempotency.remember(self._view, command, key, result, self._now_ms)
+        else:
+            _remember_client(self._view, command, id, _pack(command, result), self._now_ms)
+
+    def flush(self) -> None:
+        """Writes the pages. Call it at the entry's end, and before a command that can end a session."""
+        if self._pages:
+            self._view.write({page.key: page.stored() for page in self._pages.values() if page.ran})
+            self._pages.clear()
+
+    def _remember_number(self, command: Command, result: Result) -> None:
+        page, bit = self._page(command.id), ledger.bit_of(command.id)
+        page.ran |= bit
+        if result is not DONE or not page.key:
+            page.with_result |= bit
+            self._view.put(ledger.result_key(command.id), _pack(command, result))
+
+    def _page(self, id: CommandId) -> ledger.Page:
+        name = id.node, id.nonce, id.number // ledger.NUMBERS_PER_PAGE
+        if (page := self._pages.get(name)) is not None:
+            return page
+        if not version.COMMAND_LEDGER.is_active(self._view):
+            return _legacy_page(self._view, id)
+        page = self._pages[name] = ledger.read(self._view, id)
+        page.floor = _floor(self._view, id)
+        return page
 
 
-def _is_forgotten(view: View, id: CommandId) -> bool:
-    """Returns whether the number is below its process's floor, or the process's session has ended."""
-    floor = view.get(keys.of_process(keys.SESSION, id.node, id.nonce))
-    if floor is None:
-        return has_ended(view, Process(id.node, id.nonce))
-    return id.number < int.from_bytes(floor, "big")
+def _floor(view: View, id: CommandId) -> int:
+    """Returns the lowest number of the process that may run. None may after its session has ended."""
+    stored = view.get(keys.of_process(keys.SESSION, id.node, id.nonce))
+    if stored is None:
+        return _NUMBER_MAX if has_ended(view, Process(id.node, id.nonce)) else 0
+    return int.from_bytes(stored, "big")
 
 
 def _recall_client(view: View, command: Command, id: ClientId, now_ms: int) -> Result | None:
@@ -107,21 +147,6 @@ def _recall_client(view: View, command: Command, id: ClientId, now_ms: int) -> R
     return None
 
 
-def remember(view: View, command: Command, result: Result, now_ms: int) -> None:
-    """Stores the result under every id with which the command may be sent again.
-
-    The wrong partition's refusal is not stored under the client's id, with which the command must still be able to run.
-    """
-    packed = _pack(command, result)
-    if command.client_id is None or routing.refused_slot(result) is not None:
-        view.put(_result_key(command.id), packed)
-    elif not command.client_id.created_ms and (key := idempotency.key_of(view, command)):
-        view.put(_result_key(command.id), packed)
-        idempotency.remember(view, command, key, result, now_ms)
-    else:
-        _remember_client(view, command, command.client_id, packed, now_ms)
-
-
 def raise_floor(view: View, floor: CommandId) -> None:
     """Deletes the process's results below `floor.number`, which it no longer waits for."""
     process = Process(floor.node, floor.nonce)
@@ -130,25 +155,18 @@ def raise_floor(view: View, floor: CommandId) -> None:
     # A late floor must not reopen an ended session, whose stored floor was deleted.
     if floor.number <= lowest or (lowest == 0 and has_ended(view, process)):
         return
-    view.write(dict.fromkeys(_result_keys(view, process, lowest, floor.number)) | {session: keys.long(floor.number)})
+    view.write(_forget(view, process, lowest, floor.number) | {session: keys.long(floor.number)})
 
 
-def _result_keys(view: View, process: Process, start: int, stop: int) -> Iterable[bytes]:
-    """Returns the keys that may hold the results with start <= number < stop.
-
-    Most numbers have a result, so computing the keys is cheaper than a scan. A large range is scanned instead: a
-    process that could not reach a leader for an hour may have skipped a million numbers.
-    """
-    prefix = keys.of_process(keys.SESSION_RESULT, *process)
-    if stop - start <= _COMPUTED_KEYS_MAX:
-        return [prefix + keys.long(number) for number in range(start, stop)]
-    return [key for key, _ in view.scan(prefix + keys.long(start), prefix + keys.long(stop))]
+def _forget(view: View, process: Process, start: int, stop: int) -> dict[bytes, bytes | None]:
+    if not version.COMMAND_LEDGER.is_active(view):
+        return _legacy_forget(view, process, start, stop)
+    return ledger.forget(view, process, start, stop)
 
 
 def end_session(view: View, process: Process) -> None:
     """Deletes the results of a process that has ended, and leaves a tombstone that rejects its late commands."""
-    for key in _result_keys(view, process, 0, 2**64 - 1):
-        view.delete(key)
+    view.write(_forget(view, process, 0, _NUMBER_MAX))
     view.delete(keys.of_process(keys.SESSION, *process))
     view.put(keys.of_process(keys.ENDED_SESSION, *process), b"")
 
@@ -187,7 +205,7 @@ def _remember_client(view: View, command: Command, id: ClientId, packed: bytes, 
     tenant, key = command.tenant, _client_key(command, id)
     by_age, count = _by_age(tenant), _number(view, _count_key(tenant)) + 1
     age_key = by_age + keys.long(id.created_ms) + key
-    view.write({_result_key(command.id): packed, key: packed, age_key: b"", _count_key(tenant): keys.long(count)})
+    view.write({key: packed, age_key: b"", _count_key(tenant): keys.long(count)})
     if count == 1:
         _start_expiry_timer(view, tenant, now_ms)
     _expire_client_ids(view, tenant, now_ms, limits.CLIENT_IDS_EXPIRED_PER_COMMAND)
@@ -242,3 +260,17 @@ def sessions(view: View) -> list[Process]:
     for key, _ in view.scan(keys.SESSION, keys.after(keys.SESSION)):
         found.append(Process(key[1 : -NONCE_BYTES - 1].decode(), key[-NONCE_BYTES:]))
     return found
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_page(view: View, id: CommandId) -> ledger.Page:
+    """Every result is stored. The page has no key, and is only valid for this command."""
+    bit = 0 if view.get(ledger.result_key(id)) is None else ledger.bit_of(id)
+    return ledger.Page(b"", bit, bit, _floor(view, id))
+
+
+def _legacy_forget(view: View, process: Process, start: int, stop: int) -> dict[bytes, bytes | None]:
+    found = view.scan(ledger.result_key(CommandId(*process, start)), ledger.result_key(CommandId(*process, stop)))
+    return {key: None for key, _ in found}

@@ -30,6 +30,9 @@ class CallRunner:
         self._transactions = transactions
         self._deliveries = deliveries
         self._audited = audit.audited(transactions.release.methods)
+        self._internal = {
+            name for name, each in transactions.release.methods.items() if each.kind is MethodKind.INTERNAL
+        }
         self._read = Requests(transactions.release.fields).read
 
     def admit(
@@ -80,11 +83,12 @@ class CallRunner:
             return ok()
         return ok(self._stored(answer) if isinstance(answer, StoredAnswer) else answer.SerializeToString())
 
-    def run(self, progress: EntryProgress, command: Command) -> Iterator[TransactionOutput]:
-        known = dedup.recall(self._transactions.view, command, progress.time_ms)
-        if known is not None:
+    def run(self, progress: EntryProgress, command: Command, results: dedup.Results) -> Iterator[TransactionOutput]:
+        if (known := results.recall(command)) is not None:
             yield TransactionOutput(command.id, known, ())
             return
+        if command.method in self._internal:
+            results.flush()
         context = self._transactions.context(progress, command.tenant, command.principal)
         effects: tuple[Effect, ...] = ()
         try:
@@ -103,7 +107,7 @@ class CallRunner:
                 effects = (*effects, done)
         except Rejection as rejection:
             result = rejected(rejection)
-        dedup.remember(self._transactions.view, command, result, progress.time_ms)
+        results.remember(command, result)
         yield TransactionOutput(command.id, result, effects)
 
     def _execute(self, progress: EntryProgress, context: Context, command: Command) -> bytes | StoredAnswer:

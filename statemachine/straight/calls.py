@@ -18,7 +18,7 @@ from konik.statemachine.entry import Delivery, Process
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.meta import signatures
 from konik.statemachine.runs.permits import claims
-from konik.statemachine.runs.tasks import attempts, parking, queue
+from konik.statemachine.runs.tasks import attempts, parking, queue, tickets
 from konik.statemachine.runs.tasks.revisions import Pair
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.tasks.task_sets import POSITION
@@ -120,10 +120,8 @@ class FirstAttempt(Struct, eq=False):
         writes: dict[bytes, bytes | None] = {route.any_status + self.suffix: self.id}
         if (found := route.oldest_ticket(context)) is not None:
             waiting = WaitingTicket.FromString(found[1])
-            holder = self._assign(
-                writes, timer, offered.SerializeToString(), waiting.node, waiting.nonce, waiting.ticket
-            )
-            writes[found[0]] = writes[keys.TICKET_PLACE + holder[1:]] = None
+            self._assign(writes, timer, offered.SerializeToString(), waiting.node, waiting.nonce, waiting.ticket)
+            writes |= tickets.without_first(found[0], waiting)
         else:
             task_run.is_fresh = True
             writes[self.key] = self._remember(self._to_write())
@@ -150,8 +148,8 @@ class FirstAttempt(Struct, eq=False):
 
     def _assign(
         self, writes: dict[bytes, bytes | None], timer: Timer, offered: bytes, node: str, nonce: bytes, ticket: Ticket
-    ) -> bytes:
-        """Starts the attempt, and returns its key in ASSIGNED. `offered` is the AttemptRef that `timer` has too."""
+    ) -> None:
+        """Starts the attempt. `offered` is the AttemptRef that `timer` has too."""
         context, route, task_run, attempt, key = self.context, self.route, self.task_run, self.attempt, self.key
         now_ms, stream, number = context.now_ms, ticket.stream, ticket.number
         task_run.status = attempt.status = TASK_RUNNING
@@ -169,16 +167,14 @@ class FirstAttempt(Struct, eq=False):
         timers.start(context, now_ms + task_run.timeout_seconds * 1000, key + _FIRST_ATTEMPT, timer)
         if route.permits:
             claims.set_started(context, task_run.id)
-        holder = keys.of_process(keys.ASSIGNED, node, nonce) + queue.TICKET_ID.pack(stream, number)
-        writes[holder] = offered
+        writes[keys.of_process(keys.ASSIGNED, node, nonce) + tickets.ID.pack(stream, number)] = offered
         writes[route.running + self.suffix] = self.id
         writes[key] = self._remember(self._to_write())
         context.counted.append((route.subject, "taskattempt_scheduled_to_running", now_ms - self.created_ms))
-        secret = signatures.secret(context.txn)
+        secret = route.secret or signatures.secret(context.txn)
         classes = route.plan.programs.class_names if task_run.non_retryable or task_run.retry_on else None
         delivery = Delivery(node, nonce, stream, number, 0, task_run, key, secret, True, route.permits, True, classes)
         context.effects.append(delivery)
-        return holder
 
     def succeed(self, report: ReportTaskRun) -> VariableValue:
         """Ends the running attempt, and returns its result as it is stored."""

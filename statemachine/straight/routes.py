@@ -9,6 +9,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine.context import Context
 from konik.statemachine.entry import QueueChanged
 from konik.statemachine.indexing import call_lists, indexes
+from konik.statemachine.meta import signatures as signing
 from konik.statemachine.runs.tasks import presence, queue_pauses, revisions, task_sets
 from konik.statemachine.runs.tasks.revisions import Pair
 from konik.statemachine.runs.tasks.task_sets import LINES_COMPARED_MAX, POSITION
@@ -29,6 +30,8 @@ class CallRoute:
             raise Declined("deleted definition")
         self.plan, self.task, self.queue, self.signature = plan, task, queue, signatures.of(revision)
         self.declared_result = plan.programs.typed.declared_result(task)
+        self.secret = signing.secret(context.txn)
+        """Signs the calls' tokens. It never changes once it is not empty."""
         self.subject = tenant, TASK_METRIC, task
         self.supervised = presence.attempts_of(tenant, b"") if plan.semantics.supervises_attempts else None
         """The prefix of all workers' lists of attempts, if these calls are listed there."""

@@ -454,6 +454,10 @@ LOWER_FUEL: Final = Change(6)
 
 UNREAD_KEYS: Final = Change(7)
 """A declared task's result can have another spelling of a key that the notes list as unread."""
+TICKET_ROWS: Final = Change(7)
+"""Consecutive tickets of one stream share a row."""
+COMMAND_LEDGER: Final = Change(7)
+"""A ledger records which commands of a process have run, and an empty result is not stored."""
 
 
 class UnknownVersion(Exception):

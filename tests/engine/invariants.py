@@ -105,7 +105,7 @@ def check_tickets(view: MemoryView) -> None:
     for key, raw in _table(view, keys.TICKET):
         waiting = WaitingTicket.FromString(raw)
         process = keys.of_process(keys.TICKET_PLACE, waiting.node, waiting.nonce)
-        named[process + keys.long(waiting.ticket.stream) + keys.long(waiting.ticket.number)] = key
+        named[process + keys.long(waiting.ticket.stream) + keys.long(waiting.ticket.number + waiting.following)] = key
     assert dict(_table(view, keys.TICKET_PLACE)) == named
 
 

@@ -8,6 +8,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.api.pb.internal_pb2 import ForgetNode, LoseNode, OfferTickets, WithdrawTickets
 from konik.statemachine import dedup, meta
 from konik.statemachine.entry import Batch, Process, ProcessLost, TransactionOutput
+from konik.statemachine.runs.tasks.tickets import in_row
 from konik.statemachine.storage import keys
 from konik.statemachine.version import KNOWN
 from konik.testing.engine import NODE, NONCE
@@ -32,7 +33,7 @@ def offer(cluster: Cluster, node: str, *streams: int) -> None:
 
 
 def tickets(cluster: Cluster) -> int:
-    return sum(1 for _ in cluster.view.scan(keys.TICKET, keys.after(keys.TICKET)))
+    return sum(len(in_row(raw)) for _, raw in cluster.view.scan(keys.TICKET, keys.after(keys.TICKET)))
 
 
 @pytest.mark.parametrize("request_type", [LoseNode, ForgetNode])

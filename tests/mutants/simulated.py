@@ -144,15 +144,15 @@ _COMMANDS_AND_READS = (
     Mutant(
         "a command that has run is answered with its result",
         "konik.statemachine.dedup",
-        "def recall(view: View, command: Command, now_ms: int) -> Result | None:\n",
-        "def recall(view: View, command: Command, now_ms: int) -> Result | None:\n    return None\n",
+        "        view, id = self._view, command.id\n",
+        "        return None\n",
         NODES,
     ),
     Mutant(
         "a command runs once (told by histories alone)",
         "konik.statemachine.dedup",
-        "def recall(view: View, command: Command, now_ms: int) -> Result | None:\n",
-        "def recall(view: View, command: Command, now_ms: int) -> Result | None:\n    return None\n",
+        "        view, id = self._view, command.id\n",
+        "        return None\n",
         HISTORIES,
     ),
     Mutant(

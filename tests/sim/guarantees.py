@@ -15,6 +15,7 @@ from konik.cluster.callers.polls import PollStream
 from konik.statemachine.entry import Process, Result
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code
+from konik.statemachine.runs.tasks.tickets import in_row
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TICKETS
 from konik.statemachine.storage.transaction import Readable
@@ -142,7 +143,7 @@ class Guarantees:
         waiting = Counter[tuple[str, bytes, int, int]]()
         for _, raw in node.store.scan(keys.TICKET, keys.after(keys.TICKET)):
             found = TICKETS.parse(raw)
-            waiting[found.node, found.nonce, found.ticket.stream, found.ticket.number] += 1
+            waiting.update((found.node, found.nonce, each.stream, each.number) for each in in_row(raw))
         if held != waiting:
             raise Violation(f"lost tickets: {held - waiting}, extra tickets: {waiting - held}")
 

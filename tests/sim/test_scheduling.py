@@ -41,11 +41,11 @@ def test_a_schedule_that_ignores_its_runs_is_noticed(tmp_path):
 
 @pytest.mark.slow
 def test_a_trigger_that_runs_twice_is_noticed(tmp_path):
-    recall = dedup.recall
+    recall = dedup.Results.recall
 
-    def forgetful(view, command, now_ms):
-        return None if command.method == "TriggerSchedule" else recall(view, command, now_ms)
+    def forgetful(results, command):
+        return None if command.method == "TriggerSchedule" else recall(results, command)
 
-    with patch.object(dedup, "recall", forgetful), pytest.raises(SimulationFailure, match="answered|triggered"):
+    with patch.object(dedup.Results, "recall", forgetful), pytest.raises(SimulationFailure, match="answered|triggered"):
         for seed in range(5):
             run_with_schedules(seed, SECONDS, tmp_path / str(seed))

@@ -27,8 +27,8 @@ def plant(machine, fault):
     """Calls `fault` at the end of each command, with the machine, the entry's progress and the command's outputs."""
     run = machine._calls.run
 
-    def faulty(progress, command):
-        outputs = list(run(progress, command))
+    def faulty(progress, command, results):
+        outputs = list(run(progress, command, results))
         fault(machine, progress, outputs)
         return outputs
 

@@ -13,7 +13,7 @@ A *shared* ticket waits for several queues at once (`task_sets.py`), and takes t
 
 A ticket is in one of two states:
 
-* Waiting, in TICKET. It leaves when it is matched, when its node withdraws it, when its process is lost, or when a new
+* Waiting, in TICKET (`tickets.py`). It leaves when it is matched or withdrawn, when its process is lost, or when a new
   term starts. Nodes then submit the tickets of their open streams again.
 * Assigned, in ASSIGNED. It leaves when its node confirms the delivery (`confirm_delivery`), returns the attempt because
   no worker saw it (`requeue`), or is lost (`pop_assignments`).
@@ -30,10 +30,9 @@ among its WfRun's keys, so that it leaves the queue when the WfRun is deleted.
 from collections.abc import Callable, Collection, Iterable
 from itertools import groupby
 from operator import attrgetter
-from struct import Struct
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
-from konik.api.pb.internal_pb2 import AttemptRef, RemainingKeys, Ticket, TicketRef, WaitingTicket
+from konik.api.pb.internal_pb2 import AttemptRef, RemainingKeys, Ticket, TicketRef
 from konik.api.pb.task_requests_pb2 import TaskSet
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
@@ -49,6 +48,7 @@ from konik.statemachine.runs.tasks import (
     revisions,
     task_runs,
     task_sets,
+    tickets,
 )
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.tasks.task_sets import DIGEST_BYTES, POSITION, queue_name, queue_prefix
@@ -58,9 +58,6 @@ from konik.statemachine.storage.tables import ASSIGNED, TASK_QUEUE, TICKETS
 from konik.statemachine.topology import routing, slots
 
 _WANTED = attrgetter("tenant", "task_def", "queue", "task_def_revision", "shared")
-TICKET_ID = Struct(">QQ")
-"""Encodes a ticket's stream and request number in a key."""
-
 
 Take = Callable[[Context, revisions.Pair, Process, Ticket], None]
 """Takes an attempt out of its queue, and assigns it to the ticket."""
@@ -79,34 +76,21 @@ def offer(task: Task, *, first: bool) -> None:
     offer_at(task, attempt)
 
 
-def connect(context: Context, process: Process, tickets: Iterable[Ticket], sets: Iterable[TaskSet]) -> None:
+def connect(context: Context, process: Process, connections: Iterable[Ticket], sets: Iterable[TaskSet]) -> None:
     """Stores tickets that are connections (`presence.py`). Switches the context to the tenant of each."""
     by_digest = {task_sets.digest_of(each): each for each in sets}
-    for ticket in tickets:
+    for ticket in connections:
         context.enter(ticket.tenant)
         line = presence.connect(context, ticket, by_digest[ticket.shared.worker[:DIGEST_BYTES]])
-        _enqueue(context, process, [ticket], line)
+        tickets.enqueue(context, process, [ticket], line)
 
 
-def _enqueue(context: Context, process: Process, tickets: Iterable[Ticket], line: bytes) -> None:
-    waiting, places = (
-        WaitingTicket(node=process.node, nonce=process.nonce),
-        keys.of_process(keys.TICKET_PLACE, *process),
-    )
-    stored_ticket, writes = waiting.ticket, {}
-    for ticket in tickets:
-        stored_ticket.CopyFrom(ticket)
-        writes[places + TICKET_ID.pack(ticket.stream, ticket.number)] = key = line + _next_position(context)
-        writes[key] = waiting.SerializeToString(deterministic=True)
-    context.txn.write(writes)
-
-
-def poll(context: Context, process: Process, tickets: Iterable[Ticket], take: Take) -> None:
+def poll(context: Context, process: Process, offered: Iterable[Ticket], take: Take) -> None:
     """Assigns the first queued attempt to each new ticket, or enqueues the ticket if no attempt waits.
 
     Switches the context to the tenant of each attempt.
     """
-    for (tenant, name, queue, revision, shared), group in groupby(tickets, _WANTED):
+    for (tenant, name, queue, revision, shared), group in groupby(offered, _WANTED):
         context.enter(tenant)
         alike = list(group)
         if not shared.worker:
@@ -121,7 +105,7 @@ def poll(context: Context, process: Process, tickets: Iterable[Ticket], take: Ta
         for found, ticket in zip(attempts, alike, strict=False):
             take(context, found, process, ticket)
         if unserved := alike[len(attempts) :]:
-            _enqueue(context, process, unserved, line)
+            tickets.enqueue(context, process, unserved, line)
 
 
 def _attempts_for(context: Context, ticket: Ticket, count: int) -> list[revisions.Pair]:
@@ -199,11 +183,7 @@ def forget(task: Task) -> None:
 
 def withdraw(context: Context, process: Process, ticket: TicketRef) -> None:
     """Removes a waiting ticket. Does nothing if it has already been assigned or dropped."""
-    key = _ticket_key(keys.TICKET_PLACE, process, ticket)
-    queue_key = context.txn.get(key)
-    if queue_key is not None:
-        context.txn.delete(queue_key)
-        context.txn.delete(key)
+    if (queue_key := tickets.remove(context, process, ticket)) is not None:
         presence.on_ticket_removed(context, queue_key, has_left=True)
 
 
@@ -231,11 +211,11 @@ def recall_unread(context: Context) -> None:
     context.effects += map(ProcessLost, sorted(processes))
 
 
-def confirm_delivery(context: Context, process: Process, tickets: Iterable[TicketRef]) -> None:
+def confirm_delivery(context: Context, process: Process, delivered: Iterable[TicketRef]) -> None:
     """Deletes the tickets' assignments, because their node has written the tasks to the workers' streams."""
     assigned = keys.of_process(keys.ASSIGNED, *process)
-    for ticket in tickets:
-        context.txn.delete(assigned + TICKET_ID.pack(ticket.stream, ticket.number))
+    for ticket in delivered:
+        context.txn.delete(assigned + tickets.ID.pack(ticket.stream, ticket.number))
 
 
 def requeue(context: Context, process: Process, ticket: TicketRef) -> AttemptRef | None:
@@ -280,7 +260,7 @@ def drop_stale_assignments(context: Context, process: Process) -> None:
 
 def pop_assignment(context: Context, process: Process, ticket: TicketRef) -> AttemptRef | None:
     """Deletes and returns the ticket's assignment, if it is unconfirmed."""
-    key = _ticket_key(keys.ASSIGNED, process, ticket)
+    key = _assignment_key(process, ticket)
     raw = context.txn.get(key)
     if raw is None:
         return None
@@ -288,11 +268,11 @@ def pop_assignment(context: Context, process: Process, ticket: TicketRef) -> Att
     return ASSIGNED.parse(raw)
 
 
-def pop_moved(context: Context, process: Process, tickets: Collection[TicketRef]) -> list[AttemptRef]:
+def pop_moved(context: Context, process: Process, chosen: Collection[TicketRef]) -> list[AttemptRef]:
     """Deletes and returns the assignments whose attempts a split has moved: of these tickets, or of all if none."""
     if context.routing is routing.SINGLE:
         return []
-    named, moved = {_ticket_key(keys.ASSIGNED, process, ticket) for ticket in tickets}, []
+    named, moved = {_assignment_key(process, ticket) for ticket in chosen}, []
     for key, assigned in _assignments(context, process):
         slot = slots.of_wf_run(assigned.tenant, assigned.task_run_id.wf_run_id)
         if (key in named or not named) and not routing.owns(context.txn, slot):
@@ -322,7 +302,7 @@ def undelivered(context: Context, process: Process) -> list[Delivery]:
     for key, attempt in _assignments(context, process):
         task = running(context, attempt)
         if task is not None:
-            stream, number = TICKET_ID.unpack(key[-TICKET_ID.size :])
+            stream, number = tickets.ID.unpack(key[-tickets.ID.size :])
             found.append(_delivery(task, process, stream, number))
     return found
 
@@ -344,9 +324,8 @@ def offer_at(task: Task, attempt: AttemptRef) -> None:
         task.task_run.is_fresh = is_fresh and version.CALL_STATES.is_active(context.txn)
         return
     waiting = TICKETS.parse(found[1])
-    context.txn.delete(found[0])
-    assignment = _assign(task, attempt, (waiting.node, waiting.nonce), waiting.ticket)
-    context.txn.delete(keys.TICKET_PLACE + assignment[1:])
+    _assign(task, attempt, (waiting.node, waiting.nonce), waiting.ticket)
+    context.txn.write(tickets.without_first(found[0], waiting))
 
 
 def _oldest_ticket(task: Task, name: str, lane: revisions.Lane) -> revisions.Pair | None:
@@ -362,8 +341,8 @@ def _oldest_ticket(task: Task, name: str, lane: revisions.Lane) -> revisions.Pai
     return found
 
 
-def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket: Ticket) -> bytes:
-    """Starts the attempt. Returns its key in ASSIGNED, which differs from that in TICKET_PLACE only in the table."""
+def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket: Ticket) -> None:
+    """Starts the attempt."""
     attempt, context = task.attempt, task.context
     (node, nonce), stream, number = process, ticket.stream, ticket.number
     task.set_status(TASK_RUNNING)
@@ -378,10 +357,9 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
     task.start_timeout(assigned)
     task.set_started(True)
     task.save()
-    key = keys.of_process(keys.ASSIGNED, node, nonce) + TICKET_ID.pack(stream, number)
+    key = keys.of_process(keys.ASSIGNED, node, nonce) + tickets.ID.pack(stream, number)
     context.txn.put(key, assigned.SerializeToString(deterministic=True))
     context.effects.append(_delivery(task, process, stream, number))
-    return key
 
 
 def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) -> Delivery:
@@ -423,5 +401,5 @@ def _next_position(context: Context) -> bytes:
     return POSITION.pack(context.index, context.next_number())
 
 
-def _ticket_key(table: bytes, process: Process, ticket: Ticket | TicketRef) -> bytes:
-    return keys.of_process(table, *process) + TICKET_ID.pack(ticket.stream, ticket.number)
+def _assignment_key(process: Process, ticket: TicketRef) -> bytes:
+    return keys.of_process(keys.ASSIGNED, *process) + tickets.ID.pack(ticket.stream, ticket.number)

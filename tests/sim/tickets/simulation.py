@@ -16,8 +16,9 @@ from structlog.testing import capture_logs
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.statemachine.runs.tasks.task_sets import queue_prefix
+from konik.statemachine.runs.tasks.tickets import in_row
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import TICKETS, WF_RUNS, wf_run_key
+from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from tests.sim.tickets.gateway import Gateway
 from tests.sim.tickets.partition import TASK_DEFS, Partition
 from tests.sim.tickets.worker import Worker
@@ -165,7 +166,7 @@ class Simulation:
     def _leftovers(self) -> dict[str, int]:
         """Returns the unconfirmed assignments, and each worker's tickets minus its polls. Zeros are left out."""
         stored = (raw for partition in self.partitions for _, raw in partition.stored(keys.TICKET))
-        found = Counter(TICKETS.parse(raw).ticket.worker_id for raw in stored)
+        found = Counter(ticket.worker_id for raw in stored for ticket in in_row(raw))
         found.subtract({worker.name: worker.tickets for worker in self._workers})
         found["assignments"] = sum(len(partition.stored(keys.ASSIGNED)) for partition in self.partitions)
         return {name: number for name, number in found.items() if number}

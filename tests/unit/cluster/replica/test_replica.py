@@ -12,6 +12,7 @@ from konik.cluster.data_directory import make_data_directory
 from konik.cluster.replica.replica import Replica
 from konik.cluster.store.errors import CorruptState
 from konik.cluster.store.store import Store
+from konik.statemachine.runs.tasks.tickets import in_row
 from konik.statemachine.storage import keys
 
 pytestmark = pytest.mark.asyncio
@@ -26,7 +27,7 @@ def config(tmp_path: Path, unused_tcp_port: int) -> Config:
 
 
 def tickets(store: Store) -> int:
-    return sum(1 for _ in store.scan(keys.TICKET, keys.after(keys.TICKET)))
+    return sum(len(in_row(raw)) for _, raw in store.scan(keys.TICKET, keys.after(keys.TICKET)))
 
 
 async def test_a_node_that_stops_waits_for_its_streams_to_end_and_their_tickets_to_be_withdrawn(config: Config) -> None:

@@ -82,6 +82,8 @@ def _store(run: Run, thread: int, name: str, value: VariableValue) -> Variable:
         raise AssertionError(f"thread {thread} has no variable {name}")
     if thread == 0 and name in run.plan.programs.module.definitions.inputs:
         recording.keep_first_input(run, variable)
+    if not size and variable.HasField("value") and not variable.value.ByteSize():
+        return variable  # As for each further assignment of a collection.
     variable.value.CopyFrom(value if size <= limits.MIRRORED_BYTES_MAX else VariableValue())
     run.context.save(VARIABLES, key, variable)
     return variable
