@@ -196,6 +196,9 @@ chaos: setup ## Inject faults into real nodes: MINUTES=5, or 0 for each kind onc
 split-pause: setup ## Measure how long a split makes callers wait: RUNS="20000 200000"
 	$(V)/python -m tests.chaos.split_pause $(RUNS)
 
+distance: setup ## Measure three nodes behind delayed, thin links
+	$(V)/python -m tests.chaos.distance
+
 failovers: setup ## Measure five ways to lose the leader: TIMES=50; WRITE=--write updates it too
 	$(V)/python -m tests.chaos.failover --times $(or $(TIMES),50) $(WRITE)
 

@@ -10,7 +10,7 @@ from starlette.routing import BaseRoute, Route
 
 from konik.api.auth import visitors
 from konik.api.auth.callers import Identify, Listener, as_anonymous, by_certificate
-from konik.api.auth.certificate_uses import CertificateUses
+from konik.api.auth.certificate_uses import Authorities, CertificateUses
 from konik.api.auth.certificates import KEY_ADVICE, Certificates, key_problem
 from konik.api.auth.token_gate import TokenInterceptor
 from konik.api.grpc.admin import AdminService
@@ -123,7 +123,9 @@ def _identify(settings: ListenerConfig, uses: CertificateUses) -> Identify:
         from konik.api.auth.tokens import Tokens  # its dependencies take 0.3 s to import
 
         return Tokens(settings.oauth).identify
-    return as_anonymous if settings.client_ca is None else partial(by_certificate, on_use=uses.on_use)
+    if settings.client_ca is None:
+        return as_anonymous
+    return partial(by_certificate, on_use=partial(uses.on_use, authorities=Authorities(settings.client_ca)))
 
 
 def _login(settings: ListenerConfig) -> list[Route]:

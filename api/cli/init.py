@@ -1,13 +1,14 @@
 """`konik init`: writes the configuration and certificates for all machines of a new cluster."""
 
+import json
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
-from konik.api.pki.ca import issue_for_client, issue_for_node
+from konik.api.pki.ca import has_cas, issue_for_client, issue_for_node
 from konik.cluster.config import node_id
 from konik.cluster.config.address import Address
 from konik.cluster.partitions.layout import PORT_STEP
@@ -21,6 +22,7 @@ OPERATOR = "operator"
 _CLUSTER_ID = re.compile(r"""^cluster_id\s*=\s*["'](.+?)["']""", re.MULTILINE)
 _PARTITIONS = re.compile(r"^partitions = (\d{1,2})$", re.MULTILINE)
 _REPLICAS = re.compile(r"^replicas = (\d)$", re.MULTILINE)
+_PREFERRED = re.compile(r'^preferred_leaders = \["(.+)"\]$', re.MULTILINE)
 _MEMBER = re.compile(r'^\[members\.(.+)\]\npeer = "(.+):\d+"$', re.MULTILINE)
 """Matches the id and the host of a member as `configuration` writes them."""
 
@@ -41,31 +43,46 @@ def init(
     replicas: Annotated[
         int | None, typer.Option(help="How many replicas each partition has: 3, 5 or 7; by default 3.")
     ] = None,
+    prefer: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="NODE", help="A node that should lead, such as one near the workers. Repeat it, best first."
+        ),
+    ] = None,
 ) -> None:
     """Write the configuration and the certificates for the machines of a new cluster.
 
     Writes one directory for each node, to be copied to /etc/konik on its machine, and one with the operator's
-    certificate. The certificates expire after a year. Run the command again to renew them: it uses the same certificate
-    authorities and never overwrites a konik.toml that you have edited.
+    certificate. The certificates expire after a year. Run the command again with the same --directory to renew them: it
+    uses the certificate authorities in that directory, and never overwrites a konik.toml that you have edited.
     """
     hosts = dict(_parse_node(given) for given in nodes)
     if len(hosts) < len(nodes):
         raise typer.BadParameter("two nodes have the same id")
+    if unknown := [each for each in prefer or () if each not in hosts]:
+        raise typer.BadParameter(f"--prefer names {unknown[0]}, which is not among the nodes: {', '.join(hosts)}")
     _require_one_cluster_id([directory / node / "konik.toml" for node in hosts], cluster_id)
     try:
         if replicas is not None and replica_count(replicas) > len(hosts):
             typer.echo(f"warning: {replicas} replicas need {replicas} nodes; until then, there are fewer", err=True)
-        certificates = directory / "certificates"
+        is_renewal = has_cas(certificates := directory / "certificates")
         for node, host in hosts.items():
             place = directory / node
             _move(issue_for_node(certificates, node, [host]), place / "tls")
             typer.echo(f"{place}/: for /etc/konik on {host}")
-            _write_configuration(place / "konik.toml", cluster_id, node, hosts, partitions, replicas)
+            _write_configuration(place / "konik.toml", cluster_id, node, hosts, partitions, replicas, prefer)
         own = directory / OPERATOR
         _move(issue_for_client(certificates, OPERATOR), own)
     except ValueError as error:
         raise typer.BadParameter(str(error)) from error
     typer.echo(f"{own}/: for you; export KONIK_CERTIFICATES={own}")
+    if is_renewal:
+        typer.echo(f"Signed by the existing certificate authorities in {certificates}/.")
+    else:
+        typer.echo(
+            f"Created new certificate authorities in {certificates}/. The nodes and clients of an existing cluster do "
+            "not trust them: to renew its certificates, pass the --directory of its first `konik init`."
+        )
 
 
 def _require_one_cluster_id(files: list[Path], cluster_id: str) -> None:
@@ -80,18 +97,27 @@ def _require_one_cluster_id(files: list[Path], cluster_id: str) -> None:
 
 
 def _write_configuration(
-    file: Path, cluster_id: str, node: str, hosts: Mapping[str, str], partitions: int | None, replicas: int | None
+    file: Path,
+    cluster_id: str,
+    node: str,
+    hosts: Mapping[str, str],
+    partitions: int | None,
+    replicas: int | None,
+    prefer: Sequence[str] | None,
 ) -> None:
     """Writes a node's configuration. If the file was edited, or has another cluster id, it goes into FILE.new.
 
-    Without `partitions` or `replicas`, the file keeps the number that it has.
+    Without `partitions`, `replicas` or `prefer`, the file keeps the value that it has.
     """
     existing = file.read_text(errors="replace") if file.exists() else None
     had = int(found[1]) if (found := _PARTITIONS.search(existing or "")) else 1
     had_replicas = int(found[1]) if (found := _REPLICAS.search(existing or "")) else REPLICAS_DEFAULT
-    content = configuration(cluster_id, node, hosts, partitions or had, replicas or had_replicas)
+    had_preferred = found[1].split('", "') if (found := _PREFERRED.search(existing or "")) else []
+    content = configuration(
+        cluster_id, node, hosts, partitions or had, replicas or had_replicas, prefer or had_preferred
+    )
     proposed = file.with_name(f"{file.name}.new")
-    unedited = configuration(cluster_id, node, dict(_MEMBER.findall(existing or "")), had, had_replicas)
+    unedited = configuration(cluster_id, node, dict(_MEMBER.findall(existing or "")), had, had_replicas, had_preferred)
     if existing not in (None, unedited):
         proposed.write_text(content)
         typer.echo(f"  kept {file}, which was edited or has another cluster_id; compare it with {proposed}")
@@ -127,7 +153,12 @@ def _parse_node(given: str) -> tuple[str, str]:
 
 
 def configuration(
-    cluster_id: str, node: str, hosts: Mapping[str, str], partitions: int = 1, replicas: int = REPLICAS_DEFAULT
+    cluster_id: str,
+    node: str,
+    hosts: Mapping[str, str],
+    partitions: int = 1,
+    replicas: int = REPLICAS_DEFAULT,
+    preferred: Sequence[str] = (),
 ) -> str:
     """Returns the konik.toml of one node. `hosts` maps every node's id to its host."""
     members = "\n".join(
@@ -135,6 +166,7 @@ def configuration(
     )
     several = "" if partitions == 1 else SEVERAL.format(count=partitions, step=PORT_STEP, peers=PEERS)
     several += "" if replicas == REPLICAS_DEFAULT else REPLICAS.format(count=replicas)
+    several += PREFERRED.format(nodes=json.dumps(list(preferred))) if preferred else ""
     return FILE.format(cluster_id=cluster_id, node=node, members=members, several=several, peers=PEERS, clients=CLIENTS)
 
 
@@ -146,6 +178,11 @@ partitions = {count}
 REPLICAS = """
 # The number of replicas of each partition of a new cluster. `konik partition replicas` changes it later.
 replicas = {count}
+"""
+
+PREFERRED = """
+# The nodes or zones that should lead, best first.
+preferred_leaders = {nodes}
 """
 
 

@@ -31,6 +31,7 @@ from konik.sdk.admin.continuous_backup.catalogue import (
 from konik.sdk.admin.continuous_backup.retrieval import missing_parts, only_until, plain_file, retrieve
 from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
 from konik.sdk.admin.encryption import Damaged, PrivateKeys, is_encrypted
+from konik.sdk.admin.encryption_lapses import lapse_in
 from konik.sdk.cli.backup_verification import Verified
 from konik.sdk.cli.commands.backup import Transfers
 from konik.sdk.cli.errors import UsageError, as_usage_error
@@ -73,7 +74,7 @@ def verify_backups(source: str, to: str | None, keys: PrivateKeys) -> Iterator[V
             started, kept = monotonic(), place(source, transfers.note)
             singles = kept.names() if to is None else []
             owner, catalogue, until_ms = _select(kept, to, members=1)
-            for line in missing_parts(catalogue):
+            for line in filter(None, (*missing_parts(catalogue), lapse_in(owner, catalogue))):
                 transfers.note(line)
             if catalogue.bases:
                 with _scratch() as directory, _chain(owner, catalogue, until_ms, directory, keys, transfers) as files:
@@ -100,7 +101,9 @@ def _verify(files: _Files, started: float, transfers: Transfers) -> Verified:
     with _scratch() as directory:
         taken, runs = try_restore(files.base, files.segments, directory, transfers.phase)
     time_ms = files.end_ms or taken.time_ms
-    return Verified(files.base.name, len(files.segments), taken.cluster_id, time_ms, runs, monotonic() - started)
+    return Verified(
+        files.base.name, len(files.segments), taken.cluster_id, time_ms, runs, monotonic() - started, taken.founding.id
+    )
 
 
 def _single_file(source: str, to: str | None) -> Path | None:

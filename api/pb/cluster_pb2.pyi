@@ -330,7 +330,7 @@ class AuditRecord(_message.Message):
     def __init__(self, index: _Optional[int] = ..., step: _Optional[int] = ..., time_ms: _Optional[int] = ..., tenant: _Optional[str] = ..., principal: _Optional[str] = ..., method: _Optional[str] = ..., about: _Optional[str] = ..., wf_run_id: _Optional[str] = ..., request: _Optional[bytes] = ..., partition: _Optional[int] = ...) -> None: ...
 
 class Member(_message.Message):
-    __slots__ = ("node", "address", "votes", "behind", "connected", "directory", "silent", "round_trip_ms", "asks_to_rejoin")
+    __slots__ = ("node", "address", "votes", "behind", "connected", "directory", "silent", "round_trip_ms", "asks_to_rejoin", "saturated_bits_per_s")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     VOTES_FIELD_NUMBER: _ClassVar[int]
@@ -340,6 +340,7 @@ class Member(_message.Message):
     SILENT_FIELD_NUMBER: _ClassVar[int]
     ROUND_TRIP_MS_FIELD_NUMBER: _ClassVar[int]
     ASKS_TO_REJOIN_FIELD_NUMBER: _ClassVar[int]
+    SATURATED_BITS_PER_S_FIELD_NUMBER: _ClassVar[int]
     node: str
     address: str
     votes: bool
@@ -349,7 +350,8 @@ class Member(_message.Message):
     silent: bool
     round_trip_ms: float
     asks_to_rejoin: bool
-    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: bool = ..., behind: _Optional[int] = ..., connected: bool = ..., directory: _Optional[str] = ..., silent: bool = ..., round_trip_ms: _Optional[float] = ..., asks_to_rejoin: bool = ...) -> None: ...
+    saturated_bits_per_s: float
+    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: bool = ..., behind: _Optional[int] = ..., connected: bool = ..., directory: _Optional[str] = ..., silent: bool = ..., round_trip_ms: _Optional[float] = ..., asks_to_rejoin: bool = ..., saturated_bits_per_s: _Optional[float] = ...) -> None: ...
 
 class PartitionStatus(_message.Message):
     __slots__ = ("partition", "slots", "nodes", "replica", "first_slot")
@@ -366,7 +368,7 @@ class PartitionStatus(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., slots: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., replica: _Optional[_Union[NodeStatus, _Mapping]] = ..., first_slot: _Optional[int] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys", "restorable_ms", "is_paused", "transfers", "growth", "disk_reserve_bytes", "write_stall", "max_machine_version", "backups", "is_restored")
+    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys", "restorable_ms", "is_paused", "transfers", "growth", "disk_reserve_bytes", "write_stall", "max_machine_version", "backups", "is_restored", "founding_id", "state_keys")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -408,6 +410,8 @@ class NodeStatus(_message.Message):
     MAX_MACHINE_VERSION_FIELD_NUMBER: _ClassVar[int]
     BACKUPS_FIELD_NUMBER: _ClassVar[int]
     IS_RESTORED_FIELD_NUMBER: _ClassVar[int]
+    FOUNDING_ID_FIELD_NUMBER: _ClassVar[int]
+    STATE_KEYS_FIELD_NUMBER: _ClassVar[int]
     node: str
     role: Role
     leader: str
@@ -449,7 +453,9 @@ class NodeStatus(_message.Message):
     max_machine_version: int
     backups: _continuous_backup_pb2.BackupRecords
     is_restored: bool
-    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ..., transfers: _Optional[_Iterable[_Union[StateTransfer, _Mapping]]] = ..., growth: _Optional[_Union[StateGrowth, _Mapping]] = ..., disk_reserve_bytes: _Optional[int] = ..., write_stall: _Optional[str] = ..., max_machine_version: _Optional[int] = ..., backups: _Optional[_Union[_continuous_backup_pb2.BackupRecords, _Mapping]] = ..., is_restored: bool = ...) -> None: ...
+    founding_id: str
+    state_keys: int
+    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ..., transfers: _Optional[_Iterable[_Union[StateTransfer, _Mapping]]] = ..., growth: _Optional[_Union[StateGrowth, _Mapping]] = ..., disk_reserve_bytes: _Optional[int] = ..., write_stall: _Optional[str] = ..., max_machine_version: _Optional[int] = ..., backups: _Optional[_Union[_continuous_backup_pb2.BackupRecords, _Mapping]] = ..., is_restored: bool = ..., founding_id: _Optional[str] = ..., state_keys: _Optional[int] = ...) -> None: ...
 
 class StateGrowth(_message.Message):
     __slots__ = ("occupied_bytes", "reusable_bytes", "bytes_per_day", "observed_s", "days_until_full")

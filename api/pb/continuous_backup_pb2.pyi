@@ -105,7 +105,7 @@ class RecordContinuousBackup(_message.Message):
     def __init__(self, restorable_ms: _Optional[int] = ..., report: _Optional[_Union[BackupReport, _Mapping]] = ...) -> None: ...
 
 class BackupReport(_message.Message):
-    __slots__ = ("destination", "kind", "restorable_ms", "problem")
+    __slots__ = ("destination", "kind", "restorable_ms", "problem", "is_encrypted")
     class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         SINGLE: _ClassVar[BackupReport.Kind]
@@ -118,14 +118,16 @@ class BackupReport(_message.Message):
     KIND_FIELD_NUMBER: _ClassVar[int]
     RESTORABLE_MS_FIELD_NUMBER: _ClassVar[int]
     PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    IS_ENCRYPTED_FIELD_NUMBER: _ClassVar[int]
     destination: str
     kind: BackupReport.Kind
     restorable_ms: int
     problem: str
-    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ...) -> None: ...
+    is_encrypted: bool
+    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ..., is_encrypted: bool = ...) -> None: ...
 
 class BackupRecord(_message.Message):
-    __slots__ = ("destination", "kind", "restorable_ms", "problem", "first_ms", "reported_ms", "interval_ms")
+    __slots__ = ("destination", "kind", "restorable_ms", "problem", "first_ms", "reported_ms", "interval_ms", "was_encrypted", "has_lost_encryption")
     DESTINATION_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     RESTORABLE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -133,6 +135,8 @@ class BackupRecord(_message.Message):
     FIRST_MS_FIELD_NUMBER: _ClassVar[int]
     REPORTED_MS_FIELD_NUMBER: _ClassVar[int]
     INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    WAS_ENCRYPTED_FIELD_NUMBER: _ClassVar[int]
+    HAS_LOST_ENCRYPTION_FIELD_NUMBER: _ClassVar[int]
     destination: str
     kind: BackupReport.Kind
     restorable_ms: int
@@ -140,7 +144,9 @@ class BackupRecord(_message.Message):
     first_ms: int
     reported_ms: int
     interval_ms: int
-    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ..., first_ms: _Optional[int] = ..., reported_ms: _Optional[int] = ..., interval_ms: _Optional[int] = ...) -> None: ...
+    was_encrypted: bool
+    has_lost_encryption: bool
+    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ..., first_ms: _Optional[int] = ..., reported_ms: _Optional[int] = ..., interval_ms: _Optional[int] = ..., was_encrypted: bool = ..., has_lost_encryption: bool = ...) -> None: ...
 
 class BackupRecords(_message.Message):
     __slots__ = ("records",)

@@ -73,16 +73,18 @@ class Presence(_message.Message):
     def __init__(self, restarting: _Optional[_Iterable[str]] = ..., gateway_is_silent: bool = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...
 
 class CertificateUse(_message.Message):
-    __slots__ = ("principal", "expires_ms", "used_ms", "is_due")
+    __slots__ = ("principal", "expires_ms", "used_ms", "is_due", "is_untrusted")
     PRINCIPAL_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_MS_FIELD_NUMBER: _ClassVar[int]
     USED_MS_FIELD_NUMBER: _ClassVar[int]
     IS_DUE_FIELD_NUMBER: _ClassVar[int]
+    IS_UNTRUSTED_FIELD_NUMBER: _ClassVar[int]
     principal: str
     expires_ms: int
     used_ms: int
     is_due: bool
-    def __init__(self, principal: _Optional[str] = ..., expires_ms: _Optional[int] = ..., used_ms: _Optional[int] = ..., is_due: bool = ...) -> None: ...
+    is_untrusted: bool
+    def __init__(self, principal: _Optional[str] = ..., expires_ms: _Optional[int] = ..., used_ms: _Optional[int] = ..., is_due: bool = ..., is_untrusted: bool = ...) -> None: ...
 
 class Announcement(_message.Message):
     __slots__ = ("node", "is_stopping", "callers")

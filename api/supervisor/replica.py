@@ -106,8 +106,9 @@ class HostedReplica:
         self.partitions[partition].submit_internal(method, request, done)
 
     async def _keep_placing(self) -> None:
-        """Runs the placement duties, from the time that the cluster has a routing table."""
-        await self.partitions.newer_than(SINGLE.version)
+        """Runs the placement duties, from the time that the cluster has a routing table or a preferred leader."""
+        if not self._config.preferred_leaders:
+            await self.partitions.newer_than(SINGLE.version)
         placing = duties.PlacementDuties(
             self._config,
             self.local.number,

@@ -36,8 +36,10 @@ entry is spread over fewer commands.
 """
 FRAME_COMMANDS_MAX = 1_000
 """The most commands in one frame to the leader."""
-BATCH_BYTES_MAX = 4 << 20
-"""The size limit of one entry, and of one frame to the leader."""
+BATCH_BYTES_MAX = 1 << 20
+"""The size limit of one entry, and of one frame to the leader. On a thin link, a larger one delays all its calls."""
+FORWARDED_BYTES_MAX = 8 << 20
+"""A follower forwards nothing while this much has no result. On a thin link, more would overflow the connection."""
 ENTRIES_IN_FLIGHT_MAX = 2
 """The most entries that are proposed but not applied. Commands that arrive meanwhile share the next entry."""
 INBOX_COMMANDS_MAX = 20_000
@@ -193,6 +195,9 @@ class Proposer:
         """Whether the last `flush` could not send, so that `before_flush` has not been called for it."""
         self._forward_at = 0.0
         """The earliest time for the next frame to the leader, if many calls are waiting."""
+        self._forwarded: dict[int, int] = {}
+        """The sizes of the calls that the current connection to the leader has taken, by number."""
+        self._forwarded_bytes = 0
         self._sweeper: Timer | None = None
         self.statistics = ProposerStatistics()
         self.before_flush: Callable[[], None] = lambda: None
@@ -265,6 +270,7 @@ class Proposer:
     def _drop(self, number: int) -> PendingCommand | None:
         """Removes a call that has its result, or that was never sent and is no longer wanted."""
         call = self._calls.pop(number, None)
+        self._forwarded_bytes -= self._forwarded.pop(number, 0)
         if call is not None:
             self._call_capacity.give_back(call.command.tenant)
             self._byte_capacity.give_back(call.command.tenant, len(call.command.request))
@@ -340,7 +346,7 @@ class Proposer:
 
     def resend(self) -> None:
         """Resends all commands that have no result, in order, because the leader or the connection to it changed."""
-        self._paused = False
+        self._paused, self._forwarded, self._forwarded_bytes = False, {}, 0
         self.statistics.resent += sum(call.sent for call in self._calls.values())
         self._unsent.clear()
         for call in self._calls.values():
@@ -358,6 +364,7 @@ class Proposer:
             if call is None:
                 continue
             call.send_count -= 1
+            self._forwarded_bytes -= self._forwarded.pop(number, 0)
             # The busy leader did not take the command. If no other send counts, it is in no log and is safe to drop.
             if not call.sent and not call.is_wanted:
                 self._drop(number)
@@ -496,10 +503,10 @@ class Proposer:
         return True
 
     def _forward(self, leader: str) -> None:
-        """Forwards all unsent commands to the leader."""
+        """Forwards unsent commands to the leader. `on_applied` continues with those that exceed the window."""
         floor = self._floor()
         self._forward_at = self._clock.monotonic() + FORWARD_SECONDS
-        while self._unsent:
+        while self._unsent and self._forwarded_bytes < FORWARDED_BYTES_MAX:
             batch: list[PendingCommand] = []
             size = 0
             while self._unsent and len(batch) < FRAME_COMMANDS_MAX and size < BATCH_BYTES_MAX:
@@ -515,6 +522,8 @@ class Proposer:
                 return
             for call in batch:
                 call.send_count += 1
+                self._forwarded[call.command.id.number] = len(call.command.request)
+            self._forwarded_bytes += size
             self.statistics.forwarded += len(batch)
 
     # -- timeouts ---------------------------------------------------------------------------------------------------

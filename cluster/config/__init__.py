@@ -42,6 +42,7 @@ from konik.cluster.config.types import (
     Flag,
     HeldVersion,
     HostPort,
+    Names,
     Number,
     Origins,
     Seconds,
@@ -274,6 +275,11 @@ class Config(BaseSettings):
         "",
         max_length=ZONE_LETTERS_MAX,
         description="this node's availability zone or rack; a partition's replicas are placed in different zones",
+    )
+    preferred_leaders: Names = Field(
+        (),
+        description="the nodes or zones that should lead, best first, such as the zone of the workers. Set it on all "
+        "nodes",
     )
     fail_at_thread_limit: Flag = Field(
         False,

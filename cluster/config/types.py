@@ -69,6 +69,9 @@ def _origin(given: str) -> str:
     return found[0].removesuffix({"http": ":80", "https": ":443"}.get(found[1], ""))
 
 
+Names = Annotated[
+    tuple[Annotated[str, AfterValidator(str.strip)], ...], _parsed(lambda text: [*filter(str.strip, text.split(","))])
+]
 Origins = Annotated[tuple[Annotated[str, AfterValidator(_origin)], ...], _parsed(lambda text: text.split(","))]
 """A list, or a string with commas, as in an environment variable."""
 

@@ -195,6 +195,10 @@ class Driver:
         """Called by the network when a frame arrives from `peer`."""
         self.later(partial(self._on_frame, peer, frame))
 
+    def receiving(self, peer: str) -> None:
+        """Called by the network when bytes arrive from `peer` that complete no frame."""
+        self.later(partial(self.core.receiving, peer))
+
     def connected(self, peer: str, up: bool) -> None:
         """Called by the network when the connection to `peer` is established, reset, refused or closed."""
         self.later(partial(self._on_connection, peer, up))

@@ -17,7 +17,7 @@ from konik.cluster.consensus.network import Peer
 from konik.cluster.peers import frames
 
 LAG_SECONDS_MAX: Final = 0.6
-"""A follower must have applied what was committed this long ago. That covers the leader's last two probes."""
+"""A follower must have applied what was committed this long ago. That covers two probes, without their round trip."""
 
 LAG_ENTRIES_MAX: Final = 200
 """A replica with more committed entries to apply is catching up, and callers are better served by another one."""
@@ -48,7 +48,9 @@ class ApplyLag:
         commit: Callable[[], int],
         when_applied: Callable[[int, Callable[[], None]], None],
         is_log_full: Callable[[], bool] = lambda: False,
+        round_trip: Callable[[str], float] = lambda name: 0.0,
     ) -> None:
+        self._round_trip = round_trip
         self._clock, self._send, self._peer = clock, send, peer
         self._commit, self._when_applied, self._is_log_full = commit, when_applied, is_log_full
         self._followers: dict[str, _Probed] = {}
@@ -60,7 +62,7 @@ class ApplyLag:
         if peer.protocol < frames.LAG_PROBE_SINCE:
             return True
         self.probe(name)
-        return self._clock.monotonic() - self._followers[name].applied_until <= LAG_SECONDS_MAX
+        return self._clock.monotonic() - self._followers[name].applied_until <= LAG_SECONDS_MAX + self._round_trip(name)
 
     def probe(self, name: str) -> None:
         """Sends a probe, unless the follower is known to have applied everything."""

@@ -40,6 +40,11 @@ class MemberView:
         """Returns how many members this replica is connected to, itself included."""
         return 1 + sum(self.peer(name) is not None for name in self.peers())
 
+    def round_trip(self, name: str) -> float:
+        """Returns the seconds that a peer takes to answer a heartbeat, or 0 if this replica is not the leader."""
+        follower = self._driver.core.progress.get(name)
+        return 0.0 if follower is None else follower.round_trip
+
     def note_addresses(self) -> None:
         """Reads the addresses again. A new membership or a new connection may have changed them."""
         members = self._driver.core.membership.members

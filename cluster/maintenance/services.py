@@ -76,6 +76,7 @@ class MaintenanceServices:
             lambda: driver.core.commit,
             applier.when_applied,
             lambda: driver.core.is_log_full,
+            view.round_trip,
         )
         self.members = Members(
             node, lambda: driver, view.peer, ahead, met, lambda: machine.version, self.apply_lag.may_vote, clock, state

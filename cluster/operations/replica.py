@@ -86,6 +86,7 @@ class _Operations:
         if version.BACKUP_REPORTS.is_active(self._replica.store):
             status.backups.CopyFrom(backup_records.stored(self._replica.store))
             status.is_restored = bool(restores.origin(self._replica.store))
+        status.founding_id = meta.founding(self._replica.store).id
         status.is_paused = restores.is_paused(self._replica.store)
         return ok(status.SerializeToString())
 

@@ -101,5 +101,8 @@ class ClusterDiscovery:
     def on_frame(self, connection: PeerConnection, frame: Frame) -> None:
         raise AssertionError("a connection must not deliver frames before its peer is accepted")
 
+    def on_partial_frame(self, connection: PeerConnection) -> None:
+        """Does nothing: only a Hello can arrive."""
+
     def on_close(self, connection: PeerConnection, reason: str) -> None:
         """Does nothing: the other node will reconnect."""

@@ -9,12 +9,14 @@ import socket
 import struct
 import sys
 from collections.abc import Callable
+from time import monotonic
 from typing import Protocol, cast
 
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
 from konik.cluster.peers import frames
 from konik.cluster.peers.admission import Admission
+from konik.cluster.peers.saturation import Saturation
 from konik.cluster.peers.tls import TlsFiles, certified_names
 from konik.cluster.peers.wire import Splitter, Wire, WireError
 
@@ -42,8 +44,8 @@ SOCKET_OPTIONS = (
     ),
 )
 
-_TCP_INFO = struct.Struct("68xI")
-"""Linux's `struct tcp_info` up to `tcpi_rtt`, the smoothed round-trip time in microseconds."""
+_TCP_INFO = struct.Struct("=68xI48xQ")
+"""`tcpi_rtt`, the smoothed round-trip time in microseconds, and `tcpi_bytes_acked` of Linux's `struct tcp_info`."""
 
 
 class Owner(Protocol):
@@ -60,6 +62,9 @@ class Owner(Protocol):
 
     def on_frame(self, connection: "PeerConnection", frame: Frame) -> None:
         """A frame has arrived from `connection.peer`."""
+
+    def on_partial_frame(self, connection: "PeerConnection") -> None:
+        """Bytes have arrived that complete no frame."""
 
     def on_close(self, connection: "PeerConnection", reason: str) -> None:
         """The connection is closed, for that reason."""
@@ -82,6 +87,7 @@ class PeerConnection(asyncio.Protocol):
         """Set when the connection is closed."""
         self.removal: tuple[bytes, int] | None = None
         """The fields of `frames.removed`, if the other side has sent that. It counts only from a dialled node."""
+        self.saturation = Saturation()
         self._owner, self._wire, self._hello = owner, wire, hello
         self._splitter = Splitter()
         self._has_switched = False
@@ -126,10 +132,13 @@ class PeerConnection(asyncio.Protocol):
     @property
     def round_trip_ms(self) -> float:
         """The kernel's estimate, which a busy process does not inflate. 0 where the system has none."""
+        return self._tcp_info()[0] / 1000
+
+    def _tcp_info(self) -> tuple[int, ...]:
         if sys.platform != "linux" or self._transport.is_closing():
-            return 0.0
+            return 0, 0
         info = self._transport.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
-        return float(_TCP_INFO.unpack(info)[0]) / 1000
+        return _TCP_INFO.unpack(info.ljust(_TCP_INFO.size, b"\0"))
 
     # asyncio.Protocol
 
@@ -144,16 +153,31 @@ class PeerConnection(asyncio.Protocol):
             self.send_hello()
 
     def data_received(self, data: bytes) -> None:
+        has_frame = False
         try:
             for body in self._splitter.feed(data):
                 if self._transport.is_closing():
                     return
+                has_frame = True
                 self._dispatch(self._wire.decode(body))
         except WireError as error:
             self.close(str(error))
+            return
+        self.saturation.on_read(len(data), monotonic(), is_within_frame=self._splitter.is_within_frame)
+        if not has_frame:
+            self._owner.on_partial_frame(self)
 
     def pause_writing(self) -> None:
-        self._set_deadline("the peer has read nothing", UNREAD_SECONDS_MAX)
+        self._cancel_deadline()
+        loop = asyncio.get_running_loop()
+        self._deadline = loop.call_later(UNREAD_SECONDS_MAX, self._require_reading, self._tcp_info()[1])
+
+    def _require_reading(self, acknowledged: int) -> None:
+        """A thin link can take long to drain the buffer, so any progress is enough."""
+        if self._tcp_info()[1] > acknowledged:
+            self.pause_writing()
+        else:
+            self.close(f"the peer has read nothing for {UNREAD_SECONDS_MAX} s")
 
     def resume_writing(self) -> None:
         self._cancel_deadline()

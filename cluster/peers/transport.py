@@ -129,6 +129,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """Returns what to do about a peer that is not a member, if `konik member add` would not help."""
         self.on_lost: Callable[[Hello], None] = lambda hello: None
         """Called with the Hello of each accepted peer whose connection is lost."""
+        self.on_bytes: Callable[[str], None] = lambda peer: None
+        """Called when a part of a frame arrives from a member."""
         self.removed_at: Callable[[Hello], int | None] = lambda hello: None
         """See `Members.removed_at`."""
         self.on_removed: Callable[[str, bytes, int], None] = lambda peer, directory, index: None
@@ -234,6 +236,11 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """See `PeerConnection.round_trip_ms`. 0 if the peer is not connected."""
         connection = self._connections.get(peer)
         return 0.0 if connection is None else connection.round_trip_ms
+
+    def saturated_bits_per_s(self, peer: str) -> float:
+        """The rate of the link from the peer if that link is the bottleneck, or else 0."""
+        connection = self._connections.get(peer)
+        return 0.0 if connection is None else connection.saturation.bits_per_s(monotonic())
 
     def disconnect(self, peer: str, reason: str) -> None:
         """Close the connection to `peer`, if there is one."""
@@ -403,6 +410,11 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
                 self._probations[connection].held.append(frame)
         elif self._connections.get(connection.peer) is connection and counts(frame, connection.admission):
             self.fence.on_frame(connection.peer, frame)
+
+    def on_partial_frame(self, connection: PeerConnection) -> None:
+        peer = connection.peer or ""
+        if self._connections.get(peer) is connection and connection.admission is Admission.MEMBER:
+            self.on_bytes(peer)
 
     def on_close(self, connection: PeerConnection, reason: str) -> None:
         self._greeting.pop(connection, None)

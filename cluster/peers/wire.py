@@ -245,6 +245,10 @@ class Splitter:
         self._rest = bytearray()
         self._bytes_max = HELLO_BYTES_MAX
 
+    @property
+    def is_within_frame(self) -> bool:
+        return bool(self._rest)
+
     def feed(self, received: bytes) -> Iterator[memoryview]:
         """The bodies of all frames that these bytes complete.
 

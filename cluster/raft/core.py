@@ -72,6 +72,7 @@ class PeerProgress(NamedTuple):
     next: int
     mode: Mode
     heard: float
+    round_trip: float = 0.0
 
 
 class Core:
@@ -181,6 +182,14 @@ class Core:
             leader.on_connection(role, role.progress[peer], up)
         elif isinstance(role, Follower) and peer == role.leader:
             election.on_connection(self._state, role, up)
+
+    def receiving(self, peer: str) -> None:
+        """Report that a part of a long frame has arrived from `peer`. A peer whose bytes flow is not silent."""
+        role = self._state.role
+        if isinstance(role, Leader) and peer in role.progress:
+            role.progress[peer].heard = self._state.now
+        elif isinstance(role, Follower) and peer == role.leader:
+            follower.on_receiving(self._state, role)
 
     def synced(self, number: int) -> None:
         """Report that write `number` and all earlier writes are durable."""
@@ -371,12 +380,21 @@ class Core:
         return isinstance(role, Leader) and role.transfer is not None
 
     @property
+    def is_successor(self) -> bool:
+        """Whether this replica leads because the previous leader has transferred its leadership."""
+        role = self._state.role
+        return isinstance(role, Leader) and role.is_successor
+
+    @property
     def progress(self) -> dict[str, PeerProgress]:
         """The replication progress of each peer. Empty unless this replica is the leader."""
         role = self._state.role
         if not isinstance(role, Leader):
             return {}
-        return {peer: PeerProgress(p.match, p.next, p.mode, p.heard) for peer, p in role.progress.items()}
+        return {
+            peer: PeerProgress(p.match, p.next, p.mode, p.heard, p.round_trip.seconds)
+            for peer, p in role.progress.items()
+        }
 
     @property
     def handicap(self) -> bool:

@@ -33,6 +33,29 @@ class Inflight(NamedTuple):
     bytes: int
 
 
+class RoundTrip:
+    """Times one heartbeat at a time, as TCP does with its segments."""
+
+    __slots__ = ("_previous", "seconds", "timed")
+
+    SECONDS_MAX = 1.0
+    """A longer time is a queue or a pause, and not a distance."""
+
+    def __init__(self) -> None:
+        self.seconds = self._previous = 0.0
+        """The shorter of the last two times."""
+        self.timed: tuple[int, float] | None = None
+        """The number of the heartbeat that is being timed, and when it was sent."""
+
+    def on_sent(self, number: int, now: float) -> None:
+        self.timed = self.timed or (number, now)
+
+    def on_answer(self, number: int, now: float) -> None:
+        if self.timed is not None and number >= self.timed[0]:
+            latest = min(now - self.timed[1], self.SECONDS_MAX)
+            self.seconds, self._previous, self.timed = min(latest, self._previous), latest, None
+
+
 class Progress:
     """The replication state of one peer. A new leader starts with new instances.
 
@@ -50,6 +73,7 @@ class Progress:
         "mode",
         "next",
         "resend",
+        "round_trip",
         "pin",
         "pin_until",
         "is_fetching",
@@ -68,6 +92,7 @@ class Progress:
         """When the peer last answered. A leader that has not heard from a majority for long enough steps down."""
         self.heartbeat_acked = 0
         """The number of the latest heartbeat that the peer has answered. Reads wait for this on a majority."""
+        self.round_trip = RoundTrip()
         self.sent_commit = 0
         """The highest commit index sent to the peer. When `match` allows a higher one, a Commit is sent."""
         self.pin: int | None = None

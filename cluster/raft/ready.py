@@ -81,7 +81,7 @@ class Settings:
     retry_max: float = 0.15
     """The longest such delay."""
     transfer: float = 0.2
-    """How long a leadership transfer may take before it is aborted and proposals are accepted again."""
+    """How long a transfer may take before proposals are accepted again. A distant successor gets three round trips."""
     batch_bytes: int = 1 << 20
     """An Append takes entries until they reach this size."""
     window_bytes: int = 8 << 20

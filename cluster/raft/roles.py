@@ -35,6 +35,9 @@ class Follower:
     """When to campaign. Each message from the leader postpones it."""
     has_declined: bool = False
     """Whether it has ignored a TimeoutNow of this leader, because of a handicap."""
+    answered: int = 0
+    """The number of the last heartbeat that it has answered."""
+    answered_at: float = 0.0
 
     @property
     def name(self) -> Role:
@@ -51,6 +54,8 @@ class Candidate:
     """When to start another election if this one is still undecided."""
     votes: dict[str, bool] = field(default_factory=dict)
     """Whether each voter that answered, including this replica, granted its vote. Duplicate answers count once."""
+    is_asked: bool = False
+    """Whether the leader has asked it to take over."""
 
     @property
     def name(self) -> Role:
@@ -98,6 +103,8 @@ class Leader:
     """The pending reads, in order of arrival. Neither `round` nor `commit` decreases along the queue."""
     transfer: Transfer | None = None
     """The leadership transfer in progress, if any."""
+    is_successor: bool = False
+    """Whether the previous leader has transferred its leadership to this replica."""
 
     @property
     def name(self) -> Role:

@@ -14,6 +14,8 @@ from konik.cluster.raft.ready import HardState, Outbox, Settings
 from konik.cluster.raft.roles import Candidate, Follower, Leader
 from konik.cluster.raft.writes import Writes
 
+BACKOFF_DOUBLINGS_MAX = 2
+
 
 class State:
     """The fields of one replica that outlive a change of role. What belongs to a role is in `roles`.
@@ -23,6 +25,7 @@ class State:
 
     __slots__ = (
         "applied",
+        "barren_terms",
         "_directories",
         "_memberships",
         "chance",
@@ -63,6 +66,8 @@ class State:
         """The random number, from 0 to 1, that the driver gave with the latest tick. It spreads election timeouts."""
         self.handicap = False
         """Whether this replica leaves the leadership to others if it can; see `Core.handicap`."""
+        self.barren_terms = 0
+        """How many terms this replica has entered since its commit index last rose."""
         self.term = hard_state.term
         """The highest term that this replica has entered. Never decreases; only `enter` changes it."""
         self.vote = hard_state.vote
@@ -172,6 +177,16 @@ class State:
         """A random time `low` to `high` seconds from now."""
         return self.now + low + (high - low) * self.chance
 
+    @property
+    def backoff(self) -> int:
+        """The factor for election timeouts. It grows from the third term that commits nothing, so not in a failover."""
+        return 1 << min(max(self.barren_terms - 2, 0), BACKOFF_DOUBLINGS_MAX)
+
+    def election_deadline(self) -> float:
+        """A random time one election timeout from now."""
+        backoff = self.backoff
+        return self.campaign_at(backoff * self.settings.min_timeout, backoff * self.settings.max_timeout)
+
     def campaign_due(self, role: Follower | Candidate) -> float:
         """The role's deadline, plus `max_timeout` for as long as this replica has a handicap."""
         return role.deadline + (self.settings.max_timeout if self.handicap else 0.0)
@@ -182,6 +197,7 @@ class State:
             raise BrokenInvariant(f"vote for {vote} in term {term} after one for {self.vote} in term {self.term}")
         if term > self.term:
             self.leader_of_term = None
+            self.barren_terms += 1
         self.term, self.vote, self.writes.hard_state_changed = term, vote, True
 
     def follow(self, leader: str | None, deadline: float | None = None) -> None:
@@ -190,7 +206,7 @@ class State:
             self.outbox.reads += [(read.token, None) for read in self.role.reads]
             self.outbox.snapshots.clear()
         if deadline is None:
-            deadline = self.campaign_at(self.settings.min_timeout, self.settings.max_timeout)
+            deadline = self.election_deadline()
         self.role = Follower(leader, self.now, leader is not None, deadline)
 
     def advance_term(self, term: int) -> None:
@@ -243,4 +259,5 @@ class State:
         """Raise the commit index to `index`, unless it is higher already."""
         if index > self.log.last:
             raise BrokenInvariant(f"entry {index} is committed, the log ends at {self.log.last}")
-        self.commit = max(self.commit, index)
+        if index > self.commit:
+            self.commit, self.barren_terms = index, 0

@@ -448,6 +448,7 @@ class Replica:
             max_machine_version=self.config.max_machine_version,
             log_bytes=core.log.bytes,
             state_bytes=self.store.occupancy().used_bytes,
+            state_keys=self.store.image.keys,
             disk_free_bytes=disk.free,
             disk_bytes=disk.total,
             growth=self.growth.read(),
@@ -469,6 +470,7 @@ class Replica:
             )
             listed.connected = member.name == self.config.node or self._peer(member.name) is not None
             listed.directory, listed.round_trip_ms = member.directory, self.transport.round_trip_ms(member.name)
+            listed.saturated_bits_per_s = self.transport.saturated_bits_per_s(member.name)
             listed.asks_to_rejoin = self.transport.asks_to_rejoin(member.name)
             if member.name in followers:
                 listed.silent = now - followers[member.name].heard > SILENT_SECONDS_MAX

@@ -58,6 +58,7 @@ class SyncObjAdapter(SyncObj):  # type: ignore[misc]  # pysyncobj has no types
         check_library(self)
         self._set("raftLog", journal)
         transport.setOnMessageReceivedCallback(self._on_frame)
+        transport.on_bytes = driver.receiving
         transport.setOnNodeConnectedCallback(self._on_connected)
         transport.setOnNodeDisconnectedCallback(self._on_disconnected)
 

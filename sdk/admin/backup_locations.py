@@ -6,6 +6,7 @@ A backup is named after the time when it was taken. It appears under that name o
 import os
 import re
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
@@ -200,6 +201,7 @@ class Bucket:
         self._url, self._errors = url.rstrip("/"), (exceptions.BaseError, FileNotFoundError)
         self._folder = ""
         """The path below the stores' prefix. Unless it is empty, it ends with a slash."""
+        self._needs_checksums = threading.Event()
         self._outages = None if on_retry is None else Outages(on_retry)
         connect: Any = partial(from_url, url, retry_config={"max_retries": RETRIES_MAX})
         try:
@@ -207,6 +209,11 @@ class Bucket:
             self._store = connect(client_options=options | {"timeout": DOWNLOAD_TIMEOUT, "read_timeout": STALL_TIMEOUT})
             # The read timeout also runs while a request is being sent, so uploads need a client without it.
             self._uploads = connect(client_options=options | {"timeout": PART_TIMEOUT})
+            self._with_checksums: Any = None
+            """For uploads to S3 under Object Lock. Not every other store accepts them, so it is the second choice."""
+            if parse_scheme(url) == "s3":
+                uploads = options | {"timeout": PART_TIMEOUT}
+                self._with_checksums = connect(client_options=uploads, config={"checksum_algorithm": "SHA256"})
         except (ValueError, exceptions.BaseError) as error:
             raise SettingError(f"{url} is not a valid backup location: {first_line(error)}") from error
 
@@ -292,9 +299,20 @@ class Bucket:
             raise NotStored(f"{self._url}/{name} differed from what was uploaded, and was deleted; try again")
 
     def _upload(self, name: str, source: BinaryIO, progress: OnProgress) -> None:
+        if not self._needs_checksums.is_set():
+            try:
+                self._put(self._store if _rewind(source) < SMALL_FILE_BYTES else self._uploads, name, source, progress)
+                return
+            except self._errors as error:
+                if self._with_checksums is None or "status code: 400" not in str(error):
+                    raise
+        self._put(self._with_checksums, name, source, progress)
+        self._needs_checksums.set()
+
+    def _put(self, store: Any, name: str, source: BinaryIO, progress: OnProgress) -> None:
         size = _rewind(source)
         part = part_bytes(size)
-        (self._store if size < SMALL_FILE_BYTES else self._uploads).put(
+        store.put(
             self._folder + name,
             _chunks(source, size, progress),
             use_multipart=size > part,

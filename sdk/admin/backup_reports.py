@@ -36,15 +36,23 @@ def destination_name(written: str) -> str:
 
 
 def backup_report(
-    kind: "BackupReport.Kind", destination: str, *, restorable_ms: int = 0, problem: str = ""
+    kind: "BackupReport.Kind",
+    destination: str,
+    *,
+    restorable_ms: int = 0,
+    problem: str = "",
+    is_encrypted: bool | None = None,
 ) -> BackupReport:
     """Builds a report that every caller of the cluster may read. `destination` is as the user wrote it, or empty."""
-    return BackupReport(
+    report = BackupReport(
         kind=kind,
         destination=destination and destination_name(destination),
         restorable_ms=restorable_ms,
         problem=_shortened(_without_credentials(_STORE_ERROR.sub(_only_status, problem))),
     )
+    if is_encrypted is not None:
+        report.is_encrypted = is_encrypted
+    return report
 
 
 async def send_report(client: Client, report: BackupReport, note: Callable[[str], None]) -> None:

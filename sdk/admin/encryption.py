@@ -19,6 +19,7 @@ from queue import Queue
 from struct import Struct
 from typing import Any, BinaryIO, Final, NamedTuple, Protocol
 
+from konik.api.inputs.documents import read_text
 from konik.sdk.errors import KonikError, SettingError
 
 _MAGIC: Final = b"KONIKBAK" + (4).to_bytes(4, "big")
@@ -108,11 +109,11 @@ class PrivateKeys:
 def _keys_in(file: Path) -> list[object]:
     age = _age()
     try:
-        lines = map(str.strip, file.expanduser().read_text("utf-8-sig", "replace").splitlines())
+        lines = map(str.strip, read_text(file.expanduser()).splitlines())
         keys = [age.x25519.Identity.from_str(line) for line in lines if line and not line.startswith("#")]
     except OSError as error:
         raise SettingError(f"--key-file names {file}, which cannot be read: {error.strerror}") from None
-    except age.IdentityError:
+    except (age.IdentityError, ValueError):
         keys = []
     if not keys:
         raise SettingError(f"{file} is not a file of private keys; name one that `konik backups keygen` has written")
@@ -134,7 +135,11 @@ def _age() -> Any:
 
 def is_encrypted(path: Path) -> bool:
     with path.open("rb") as file:
-        return file.read(len(_MAGIC)) == _MAGIC
+        return has_encrypted_start(file.read(len(_MAGIC)))
+
+
+def has_encrypted_start(start: bytes) -> bool:
+    return start.startswith(_MAGIC)
 
 
 def is_encrypted_to(start: bytes, recipients: Sequence[str]) -> bool:

@@ -34,7 +34,8 @@ from konik.sdk.transport.diagnosis import no_answer
 from konik.sdk.transport.discovery import HEALTH_CHECK
 
 STATUS = "/konik.v1.Cluster/Status"
-TIMEOUT_S = 2.0
+TIMEOUT_S = 4.0
+"""A first call needs about six round trips, and a distant node must not count as unreachable."""
 
 ROUNDS_MAX = 2
 """How often the members are asked. A removed node names former members, and these name the current ones."""

@@ -1,13 +1,15 @@
 """The keys of encrypted backups: their options, and `konik backups keygen`."""
 
+import os
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from konik.sdk.admin.backup import atomic_file
-from konik.sdk.admin.encryption import new_key
+from konik.sdk.admin.encryption import new_key, public_keys
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.cli.output import print_note
 
 EncryptTo = Annotated[
     list[str] | None,
@@ -18,6 +20,14 @@ EncryptTo = Annotated[
         help="Encrypt to this key from `konik backups keygen`. With several, each private key opens the backup.",
     ),
 ]
+RequireEncryption = Annotated[
+    bool,
+    typer.Option(
+        "--require-encryption",
+        envvar="KONIK_BACKUP_REQUIRE_ENCRYPTION",
+        help="Refuse to run without --encrypt-to.",
+    ),
+]
 KeyFiles = Annotated[
     list[Path] | None,
     typer.Option(
@@ -26,6 +36,17 @@ KeyFiles = Annotated[
         help="A file with private keys of an encrypted backup. Repeatable.",
     ),
 ]
+
+
+def recipients_of(encrypt_to: list[str] | None, *, is_required: bool) -> list[str]:
+    """Returns the public keys to encrypt to. Raises UsageError if there must be one, and there is none."""
+    if not encrypt_to and is_required:
+        raise UsageError(
+            "--require-encryption is set, but there is no key; add --encrypt-to or KONIK_BACKUP_ENCRYPT_TO"
+        )
+    if not encrypt_to and "KONIK_BACKUP_ENCRYPT_TO" in os.environ:
+        print_note("warning: KONIK_BACKUP_ENCRYPT_TO is empty, so the backup is not encrypted")
+    return public_keys(encrypt_to or ())
 
 
 def keygen(file: Annotated[Path, typer.Argument(dir_okay=False, help="The new file for the private key.")]) -> None:

@@ -4,7 +4,7 @@ import asyncio
 import signal
 import sys
 import threading
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager
 from importlib.metadata import entry_points
 from typing import Annotated, NamedTuple
@@ -15,13 +15,15 @@ from rich.text import Text
 from konik.api.pb.continuous_backup_pb2 import BackupReport
 from konik.sdk.admin.backup_reports import backup_report, send_report
 from konik.sdk.admin.continuous_backup.catalogue import shown
-from konik.sdk.admin.encryption import PrivateKeys
+from konik.sdk.admin.encryption import MissingKey, PrivateKeys
+from konik.sdk.admin.status import node_status
 from konik.sdk.cli.backup_keys import KeyFiles
 from konik.sdk.cli.connection import Certificates, ask
 from konik.sdk.cli.output import Format, Output, print_all, print_note
 from konik.sdk.cli.previews import counted
 from konik.sdk.client import environment
-from konik.sdk.errors import KonikError
+from konik.sdk.client.async_client import Client
+from konik.sdk.errors import KonikError, SettingError
 
 
 class Verified(NamedTuple):
@@ -33,6 +35,7 @@ class Verified(NamedTuple):
     time_ms: int
     runs: int
     restore_s: float
+    founding_id: str = ""
 
 
 Verifier = Callable[[str, str | None, PrivateKeys], Iterator[Verified]]
@@ -73,11 +76,25 @@ def verify(
     try:
         with _exit_at_sigterm():
             found = list(_verifier()(source, to, PrivateKeys(key_file or ())))
+    except (MissingKey, SettingError):  # They say nothing about the backup.
+        raise
     except Exception as error:  # A bug in the replay would stop a restore too.
         report(problem=str(error) or repr(error))
         raise
     print_all(output, map(_fields, found), lambda: Text("\n".join(map(_summary, found))))
+    if server and to is None and not ask(server, certificates, lambda client: _is_origin(client, found)):
+        print_note(f"the backup is not of the cluster at {server}, so the result was not reported to it")
+        return
     report(max(each.time_ms for each in found))
+
+
+async def _is_origin(client: Client, found: Sequence[Verified]) -> bool:
+    """A server that does not say which cluster it belongs to gets the report."""
+    for address in client.servers.addresses:
+        if (status := await node_status(client, address)) is not None:
+            name, id = status.cluster_id, status.founding_id
+            return any(name in ("", each.cluster_id) and (not id or each.founding_id in ("", id)) for each in found)
+    return True
 
 
 def _verifier() -> Verifier:

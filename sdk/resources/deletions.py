@@ -5,14 +5,15 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Final
 
 from konik.api.pb.bulk_job_pb2 import BulkDeleteWfRun, BulkJob, CreateBulkJobRequest
-from konik.api.pb.queries_pb2 import SearchWfRunRequest
-from konik.sdk.resources import jobs
+from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.sdk.resources.machine_version import require_history
-from konik.sdk.resources.searches import count_runs, search_request
+from konik.sdk.resources.searches import count_runs, pages, search_request
+from konik.sdk.resources.timelines import OnProgress, Timeline, follow, no_progress
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
+_PAGE_RUNS: Final = 1_000
 _STATUSES: Final = ("completed", "failed", "error", "exception", "paused", "halted")
 
 
@@ -32,24 +33,43 @@ def select(workflow: str, status: str, since: datetime | None, until: datetime) 
     ]
 
 
+def _search(operation: BulkDeleteWfRun) -> SearchWfRunRequest:
+    """The search reads the same range of the same index as the job."""
+    return SearchWfRunRequest(
+        wf_spec_name=operation.wf_spec_name,
+        status=operation.wf_run_status,
+        earliest_start=operation.earliest_start,
+        latest_start=operation.latest_start,
+        limit=_PAGE_RUNS,
+    )
+
+
 async def count(client: "ApiClient", operations: Sequence[BulkDeleteWfRun]) -> int:
-    """Returns how many runs match now. The search reads the same range of the same index as the job."""
-    total = 0
+    """Returns how many runs match now."""
+    return sum([await count_runs(client, _search(each)) for each in operations])
+
+
+async def survey(client: "ApiClient", operations: Sequence[BulkDeleteWfRun], progress: OnProgress) -> list[Timeline]:
+    """Like `count`, with a timeline for each operation."""
+    found = list[Timeline]()
     for each in operations:
-        search = SearchWfRunRequest(
-            wf_spec_name=each.wf_spec_name,
-            status=each.wf_run_status,
-            earliest_start=each.earliest_start,
-            latest_start=each.latest_start,
-        )
-        total += await count_runs(client, search)
-    return total
+        before = sum(earlier.total for earlier in found)
+        found.append(timeline := Timeline())
+        async for page in pages(client, "SearchWfRun", _search(each), WfRunIdList):
+            await timeline.add(client, page.results)
+            progress(before + timeline.total, before + timeline.expected(each.latest_start.ToMilliseconds()))
+    return found
 
 
-async def delete(client: "ApiClient", operations: Sequence[BulkDeleteWfRun], reason: str = "") -> None:
+async def delete(
+    client: "ApiClient",
+    operations: Sequence[BulkDeleteWfRun],
+    reason: str = "",
+    surveyed: Sequence[Timeline] = (),
+    progress: OnProgress = no_progress,
+) -> None:
     """Starts all jobs before it waits for them, so that none depends on the caller. Raises WorkflowError."""
     await require_history(client, reason)
     requests = [CreateBulkJobRequest(bulk_delete_wf_run=each, reason=reason) for each in operations]
-    for job in [await client.call("CreateBulkJob", request, BulkJob) for request in requests]:
-        async for _ in jobs.follow(client, job):
-            pass
+    started = [await client.call("CreateBulkJob", request, BulkJob) for request in requests]
+    await follow(client, list(zip(started, surveyed or [Timeline()] * len(started), strict=True)), progress)

@@ -1,5 +1,6 @@
 """Reads and sets retentions, and applies them to the runs that have already finished."""
 
+import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -16,9 +17,9 @@ from konik.api.pb.retention_pb2 import (
     RetentionChangeList,
 )
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.resources import jobs
 from konik.sdk.resources.machine_version import RETENTION_RULES, require_version
 from konik.sdk.resources.searches import every_page, pages
+from konik.sdk.resources.timelines import OnProgress, Timeline, follow, no_progress
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
@@ -27,10 +28,10 @@ _PAGE_RUNS: Final = 1_000
 
 
 class Preview(NamedTuple):
-    """How many finished runs an operation would change, and how many of those are older than its retention."""
+    """The finished runs that an operation would change, and how many of those are older than its retention."""
 
     operation: BulkRetention
-    changed: int
+    changed: Timeline
     expired: int
 
 
@@ -51,18 +52,18 @@ async def put(client: "ApiClient", name: str, retention: Retention | None) -> No
     await client.call("PutRetention", PutRetentionRequest(wf_spec_name=name, retention=retention), Empty)
 
 
-async def preview(client: "ApiClient", name: str) -> Preview:
+async def preview(client: "ApiClient", name: str, progress: OnProgress = no_progress) -> Preview:
     operation = BulkRetention(wf_spec_name=name, retention=await get(client, name))
-    request, changed, expired = ListRetentionChangesRequest(operation=operation, limit=_PAGE_RUNS), 0, 0
+    request, changed, expired = ListRetentionChangesRequest(operation=operation, limit=_PAGE_RUNS), Timeline(), 0
     async for page in pages(client, "ListRetentionChanges", request, RetentionChangeList):
-        changed += len(page.results)
+        await changed.add(client, [each.wf_run_id for each in page.results])
         expired += sum(each.has_expired for each in page.results)
+        progress(changed.total, changed.expected(int(time.time() * 1000)))
     return Preview(operation, changed, expired)
 
 
-async def apply(client: "ApiClient", previews: Sequence[Preview]) -> None:
+async def apply(client: "ApiClient", previews: Sequence[Preview], progress: OnProgress = no_progress) -> None:
     """Starts all jobs before it waits for them, so that none depends on the caller. Raises WorkflowError."""
-    requests = [CreateBulkJobRequest(bulk_retention=each.operation) for each in previews]
-    for job in [await client.call("CreateBulkJob", request, BulkJob) for request in requests]:
-        async for _ in jobs.follow(client, job):
-            pass
+    requests = [(CreateBulkJobRequest(bulk_retention=each.operation), each.changed) for each in previews]
+    started = [(await client.call("CreateBulkJob", request, BulkJob), changed) for request, changed in requests]
+    await follow(client, started, progress)

@@ -5,6 +5,9 @@ import re
 from pathlib import Path
 
 from konik.sdk.errors import SettingError
+from konik.sdk.logs import logger
+
+log = logger(__name__)
 
 _VARIABLE_PREFIXES = {"s3": "AWS", "gcs": "GOOGLE", "azure": "AZURE"}
 _ENDPOINT_VARIABLES = {
@@ -72,6 +75,8 @@ def client_options(url: str, provider: str) -> dict[str, object]:
             "AWS_ENDPOINT_URL, with AWS_ALLOW_HTTP=true"
         )
     prefix = _VARIABLE_PREFIXES.get(provider)
+    if provider == "s3" and os.environ.get("AWS_PROFILE") and not os.environ.get("AWS_ACCESS_KEY_ID"):
+        log.warning("AWS_PROFILE is ignored; set its keys with `eval $(aws configure export-credentials --format env)`")
     if name := next(filter(os.environ.get, _ENDPOINT_VARIABLES.get(provider, ())), None):
         _check_endpoint(name, f"{prefix}_ALLOW_HTTP")
     return {option: value for option in _CLIENT_OPTIONS if (value := os.environ.get(f"{prefix}_{option.upper()}"))}

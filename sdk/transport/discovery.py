@@ -87,6 +87,21 @@ class Discovery:
                 return None
         return None if self._is_own(address) else self._foreign(address)
 
+    async def learn_cluster(self, timeout_s: float) -> None:
+        """Asks the configured addresses until one answers, for a client that has made no ordinary call yet."""
+        probes = (
+            []
+            if self.cluster
+            else [asyncio.ensure_future(self._probe(each, timeout_s)) for each in self._servers.configured]
+        )
+        try:
+            for probe in asyncio.as_completed(probes):
+                if await probe and self.cluster:
+                    return
+        finally:
+            for each in probes:
+                each.cancel()
+
     def _is_confirmed(self, address: str) -> bool:
         id, seen_at = self._seen.get(address, (None, 0.0))
         return id == self.cluster and self._clock.monotonic() - seen_at < ID_MAX_AGE_S

@@ -125,7 +125,10 @@ SPLIT_KEYS_PER_BATCH = 1_000
 """Keys that the census or the sweep of a split reads in one entry."""
 
 SWEPT_KEYS_WHILE_BUSY = 150
-"""Both halves sweep on the same nodes, and their pages are rarely in memory. Callers would wait for full batches."""
+"""Also for the census. A split's pages are rarely in memory, so callers would wait for full batches."""
+
+SPLIT_BYTES_PER_KEY = 1_000
+"""A batch of a split also ends when its values exceed this average."""
 
 SPLIT_SILENT_MS_MAX = 60_000
 """A split that has not forked is rolled back if one of the partition's replicas is silent for this long."""

@@ -19,6 +19,9 @@ def add(found: BackupRecords, report: BackupReport, now_ms: int) -> None:
     """Updates the record of the report's destination and kind."""
     record = _record_for(found, report, now_ms)
     record.interval_ms, record.reported_ms, record.problem = now_ms - record.reported_ms, now_ms, report.problem
+    if report.HasField("is_encrypted"):
+        record.was_encrypted |= report.is_encrypted
+        record.has_lost_encryption = record.was_encrypted and not report.is_encrypted
     is_first_success = report.restorable_ms > 0 and not record.restorable_ms
     # A time in the future would hide every later failure.
     record.restorable_ms = max(record.restorable_ms, min(report.restorable_ms, now_ms))

@@ -6,13 +6,12 @@ when an object before the cursor changes. Invariant: the tally covers exactly th
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import islice
 from typing import Final
 
 from konik.api.pb.forks_pb2 import SplitPlan, SplitState
-from konik.statemachine import limits
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.splits import records
+from konik.statemachine.splits.pace import Allowance
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, NODE_RUNS, TASK_RUNS
 from konik.statemachine.storage.transaction import View
@@ -32,12 +31,12 @@ _COUNTED_PARTS: Final = frozenset(
 )
 
 
-def run_batch(stored: View, split: SplitState) -> None:
+def run_batch(stored: View, split: SplitState, allowance: Allowance) -> None:
     """Adds the next keys to the tally, and moves the cursor. It is END after the last batch."""
-    batch = list(islice(stored.scan(split.cursor, END), limits.SPLIT_KEYS_PER_BATCH))
+    batch, left = allowance.take(stored.scan(split.cursor, END))
     _add(stored, Counter(name for key, raw in _tallied(batch, split.plan) for name in _counted_in(key, raw)))
     split.keys_read += len(batch)
-    split.cursor = batch[-1][0] + b"\0" if len(batch) == limits.SPLIT_KEYS_PER_BATCH else END
+    split.cursor = batch[-1][0] + b"\0" if left.is_spent else END
 
 
 def take(stored: View) -> Counter[bytes]:

@@ -6,11 +6,11 @@ The sweep deletes only hidden keys, so its progress changes no result.
 """
 
 from collections.abc import Iterator, Mapping
-from itertools import islice
 from typing import Final
 
 from konik.api.pb.forks_pb2 import SplitState
 from konik.statemachine.splits.belonging import DIVIDED, Half
+from konik.statemachine.splits.pace import Allowance
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.gaps import Gaps
 from konik.statemachine.storage.transaction import View
@@ -82,16 +82,15 @@ class Hiding:
 START: Final = DIVIDED[0]
 
 
-def run_batch(stored: View, split: SplitState, size: int) -> None:
+def run_batch(stored: View, split: SplitState, left: Allowance) -> None:
     """Deletes the foreign keys among the next ones, and moves the cursor. It is empty after the last batch."""
-    half, left = Half(split), size
-    while split.cursor and left:
+    half = Half(split)
+    while split.cursor and not left.is_spent:
         table = split.cursor[:1]
-        batch = list(islice(stored.scan(split.cursor, keys.after(table)), left))
+        batch, left = left.take(stored.scan(split.cursor, keys.after(table)))
         stored.write({key: None for key, value in batch if half.is_foreign(key, value)})
         split.keys_read += len(batch)
-        left -= len(batch)
-        split.cursor = _table_after(table) if left else batch[-1][0] + b"\0"
+        split.cursor = batch[-1][0] + b"\0" if left.is_spent else _table_after(table)
 
 
 def _table_after(table: bytes) -> bytes:

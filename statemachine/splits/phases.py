@@ -12,12 +12,11 @@ Commands only record facts. The steps run at the end of an entry, where the stat
 
 from konik.api.pb.forks_pb2 import AdvanceSplit, Founder, ReportCopy, SplitState
 from konik.api.pb.splits_pb2 import Split
-from konik.statemachine import limits, meta, version
+from konik.statemachine import limits, meta
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.splits import census, fork, hiding, records
+from konik.statemachine.splits import census, fork, hiding, pace, records
 from konik.statemachine.splits.plans import FINISHED
-from konik.statemachine.timing import batches
 from konik.statemachine.topology import routing
 
 
@@ -57,23 +56,17 @@ def step(context: Context, split: SplitState) -> None:
     if split.phase == Split.PREPARING:
         _prepare(context, split)
     else:
-        hiding.run_batch(context.txn, split, _sweep_size(context))
+        hiding.run_batch(context.txn, split, pace.allowance(context, is_sweep=True))
         if not split.cursor:
             split.phase, split.due_ms = Split.DONE, 0
     records.save(context.txn, split)
-
-
-def _sweep_size(context: Context) -> int:
-    if version.PACED_SWEEPS.is_active(context.txn) and batches.is_busy(context):
-        return min(limits.SWEPT_KEYS_WHILE_BUSY, limits.SPLIT_KEYS_PER_BATCH)
-    return limits.SPLIT_KEYS_PER_BATCH
 
 
 def _prepare(context: Context, split: SplitState) -> None:
     if reason := _obstacle(context, split):
         roll_back(context, split, reason)
     elif split.cursor != census.END:
-        census.run_batch(context.txn, split)
+        census.run_batch(context.txn, split, pace.allowance(context, is_sweep=False))
     elif all(_is_ready(context, founder) for founder in split.founders):
         fork.run(context, split)
     else:  # Only a report, or the lack of one, can change anything now.

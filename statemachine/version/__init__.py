@@ -458,6 +458,8 @@ TICKET_ROWS: Final = Change(7)
 """Consecutive tickets of one stream share a row."""
 COMMAND_LEDGER: Final = Change(7)
 """A ledger records which commands of a process have run, and an empty result is not stored."""
+PACED_SPLITS: Final = Change(7)
+"""The census of a split is paced like its sweep, and the batches of both have a limit in bytes."""
 
 
 class UnknownVersion(Exception):

@@ -196,10 +196,16 @@ _ADDED_IN_6: Final = {
     "PutStandaloneTaskRequest": "types",
 }
 
+_ADDED_IN_7: Final = {
+    "BackupReport": "is_encrypted",
+}
+
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(
     {
         f"konik.v1.{message}.{field}": number
-        for number, added in ((2, _ADDED_IN_2), (3, _ADDED_IN_3), (4, _ADDED_IN_4), (5, _ADDED_IN_5), (6, _ADDED_IN_6))
+        for number, added in enumerate(
+            (_ADDED_IN_2, _ADDED_IN_3, _ADDED_IN_4, _ADDED_IN_5, _ADDED_IN_6, _ADDED_IN_7), 2
+        )
         for message, fields in added.items()
         for field in fields.split()
     }

@@ -11,9 +11,11 @@ from littlehorse.model import GetLatestWfSpecRequest, LHStatus, RunWfRequest
 from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.api.pki import ca
 from konik.sdk import SyncClient, task
+from konik.sdk.client.environment import from_environment
 from tests.operations.machines import Machines, blocks
 from tests.polling import eventually
 from tests.processes import defective_server
+from tests.processes.health import health
 from tests.processes.partitioned import children_of, wait_for_exit
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER
@@ -239,3 +241,27 @@ def test_backup(machines: Machines, tmp_path: Path) -> None:
     [block] = blocks("backup")
     assert machines.follow(block).count("konik-") >= 3
     assert (tmp_path / "konik.backup").stat().st_size > 0
+
+
+@pytest.mark.slow
+def test_new_authority(machines: Machines, tmp_path: Path) -> None:
+    def connected(directory: Path) -> SyncClient:
+        options = from_environment({"KONIK_CERTIFICATES": str(directory), "LHC_API_HOST": machines.host("konik-1")})
+        return SyncClient(**options)
+
+    forgotten = ca.issue_for_client(tmp_path / "cluster" / "certificates", "billing")
+    with connected(forgotten) as billing:
+        billing.subscriptions()
+        for block, name in zip(blocks("new-authority"), ("konik-2", "konik-3", "konik-2"), strict=True):
+            machines.follow(block)
+            machines.follow(f"# on {name}\nsystemctl stop konik\nsystemctl start konik")
+            machines.whole(3)
+            with connected(tmp_path / "cluster" / "operator") as operator:
+                operator.subscriptions()
+
+        def untrusted() -> list[str]:
+            billing.subscriptions()
+            problems = health([machines.nodes["konik-1"].client]).problems
+            return [each.subject for each in problems if each.kind == "caller-untrusted"]
+
+        assert eventually(untrusted, "health names the forgotten caller", 60) == ["billing"]

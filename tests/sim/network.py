@@ -7,9 +7,10 @@ seeds also lose, duplicate and reorder single Raft messages, which the protocol 
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
+from math import inf
 
 from konik.cluster.consensus.network import Frame
-from konik.cluster.raft.messages import Message
+from konik.cluster.raft.messages import Append, Message
 from tests.sim.world import World
 
 Pair = tuple[str, str]
@@ -28,6 +29,11 @@ class Conditions:
     notice: float = 1.0
     """The probability that each side notices a broken connection at once."""
     redial: float = 0.05
+    bytes_per_s: float = inf
+    """The bandwidth of each direction. It counts the entries of Appends, which arrive in pieces."""
+
+
+PIECE_BYTES = 16 << 10
 
 
 class SimNetwork:
@@ -39,12 +45,13 @@ class SimNetwork:
         connected: Callable[[str, str, bool], None],
         counts: Counter[str],
         accepts: Callable[[str, str], bool] = lambda one, other: True,
+        receiving: Callable[[str, str], None] = lambda to, sender: None,
     ) -> None:
-        """The callbacks are `deliver(to, sender, frame)` and `connected(name, peer, up)`.
+        """The callbacks are `deliver(to, sender, frame)`, `receiving(to, sender)` and `connected(name, peer, up)`.
 
         `accepts(one, other)` returns whether the two nodes admit each other. Faults are counted in `counts`.
         """
-        self._accepts = accepts
+        self._accepts, self._receiving = accepts, receiving
         self._counts = counts
         self.conditions = Conditions()
         self._world, self._names, self._deliver, self._connected = world, names, deliver, connected
@@ -157,9 +164,23 @@ class SimNetwork:
                 delay += self._world.random.choice((0.05, 0.3, 2.0)) * self._world.random.random()
             time = self._world.now + delay
             if not (is_raft and self.conditions.lose + self.conditions.double > 0):
-                self._clear_at[sender, to] = time = max(time, self._clear_at[sender, to])
+                time = max(time, self._clear_at[sender, to])
+                self._clear_at[sender, to] = time = self._transmit(connection, sender, to, frame, time)
             self._world.at(time, lambda: self._arrive(connection, sender, to, frame))
         return True
+
+    def _transmit(self, connection: int, sender: str, to: str, frame: Frame, start: float) -> float:
+        """Announces the pieces of a frame, and returns when its last one arrives."""
+        rate = self.conditions.bytes_per_s
+        size = sum(len(entry.data) for entry in frame.entries) if rate < inf and isinstance(frame, Append) else 0
+
+        def on_piece() -> None:
+            if self._connection.get(_pair(sender, to)) == connection and not self._is_blocked(sender, to):
+                self._receiving(to, sender)
+
+        for sent in range(PIECE_BYTES, size, PIECE_BYTES):
+            self._world.at(start + sent / rate, on_piece)
+        return start + size / rate
 
     def _arrive(self, connection: int, sender: str, to: str, frame: Frame) -> None:
         if self._connection.get(_pair(sender, to)) != connection:

@@ -188,7 +188,9 @@ class Cluster:
         self.nodes = {name: Replica(self, name) for name in self.names}
         self.corruption = Corruption(seed, self._may_lose_a_disk, self.counts)
         self.invariants = RaftInvariants({name: node.disk for name, node in self.nodes.items()})
-        self.network = SimNetwork(world, self.names, self._deliver, self._connected, self.counts)
+        self.network = SimNetwork(
+            world, self.names, self._deliver, self._connected, self.counts, receiving=self._receiving
+        )
         short_timeouts = {
             "min_timeout": 0.04,
             "max_timeout": 0.08,
@@ -247,6 +249,11 @@ class Cluster:
         node = self.nodes[to]
         if (driver := node.driver) is not None:
             node.time.call_soon(lambda: driver.received(sender, frame))
+
+    def _receiving(self, to: str, sender: str) -> None:
+        node = self.nodes[to]
+        if (driver := node.driver) is not None:
+            node.time.call_soon(lambda: driver.receiving(sender))
 
     def _connected(self, name: str, peer: str, up: bool) -> None:
         node = self.nodes[name]

@@ -27,6 +27,9 @@ def problems(survey: Survey) -> Iterator[Problem]:
     for record in followers:
         yield from _of_follower(record, now_ms)
     for record in destinations(survey):
+        if record.has_lost_encryption:
+            message = f"the backups in {record.destination} were encrypted, and the latest are not"
+            yield kinds.BACKUP_UNENCRYPTED(message, subject=record.destination)
         if record.kind == BackupReport.SINGLE:
             yield from _of_single_backups(record, now_ms)
         elif record.kind == BackupReport.VERIFICATION:

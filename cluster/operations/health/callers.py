@@ -1,4 +1,4 @@
-"""Warns before the certificate of a caller expires. Afterwards TLS refuses the caller, and no node learns its name.
+"""Warns before TLS refuses the certificate of a caller. Afterwards no node learns its name.
 
 A gateway tells its node's replica of partition 0 which certificates are in use. Nothing is stored or replicated.
 """
@@ -38,7 +38,13 @@ def merged(uses: Iterable[CertificateUse], now_ms: int) -> list[CertificateUse]:
 def problems(uses: Iterable[CertificateUse], now_ms: int) -> Iterator[Problem]:
     """`uses` are those of all nodes, because a caller may show its renewed certificate to another node."""
     for use in merged(uses, now_ms)[:PROBLEMS_MAX]:
-        if use.is_due:
+        if use.is_untrusted:
+            yield kinds.CALLER_UNTRUSTED(
+                f"the certificate of the caller {use.principal} is from an authority that `client_ca` no longer has, "
+                f"so it cannot connect again; it was last used at {timestamp(use.used_ms)}",
+                subject=use.principal,
+            )
+        elif use.is_due:
             when = f"{'expires' if use.expires_ms > now_ms else 'expired'} at {timestamp(use.expires_ms)}"
             yield kinds.CALLER_CERTIFICATE_EXPIRES(
                 f"the certificate of the caller {use.principal} {when}; it was last used at {timestamp(use.used_ms)}",

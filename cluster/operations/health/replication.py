@@ -62,6 +62,7 @@ def _running(survey: Survey) -> set[str]:
     running = set(survey.facts)
     for facts in survey.facts.values():
         for replica in facts.replicas.values():
+            running.update(each.node for each in replica.status.members if each.saturated_bits_per_s)
             if replica.is_current:
                 running.add(replica.status.leader)
                 if replica.status.role == LEADER:
@@ -91,9 +92,17 @@ class _Partition:
         self._voters = _voters(latest)
         self._holders = [node for node in survey.holders(number) if not self._is_newcomer(node)]
         self._name = f"partition {number}" if len(survey.table.placements) > 1 else "the cluster"
-        self._is_available = any(each.is_current for each in self._replicas.values()) or any(
-            facts.is_complete and number not in facts.unserved and self._holders_are_out_of_sight()
-            for facts in survey.facts.values()
+        self._is_slowed = any(each.status.role == LEADER for each in self._replicas.values()) and any(
+            member.saturated_bits_per_s for each in self._replicas.values() for member in each.status.members
+        )
+        """Whether a thin link delays the check of `is_current`, which then says nothing about the replicas."""
+        self._is_available = (
+            self._is_slowed
+            or any(each.is_current for each in self._replicas.values())
+            or any(
+                facts.is_complete and number not in facts.unserved and self._holders_are_out_of_sight()
+                for facts in survey.facts.values()
+            )
         )
         self._leaders = {each.status.leader for each in self._replicas.values() if each.is_current}
         self._faults = {node: fault for node in self._holders if (fault := self._fault(node)) is not None}
@@ -129,7 +138,7 @@ class _Partition:
             return _Fault(kinds.REPLICA_WITHOUT_VOTE, f"the replica on {node} {state} and has no vote")
         if replica.disk_trouble and not replica.is_current:
             return _Fault(kinds.DISK_FULL, f"the disk of {node} is full")
-        if replica.is_current or not self._is_available:
+        if replica.is_current or self._is_slowed or not self._is_available:
             return None
         if any(each.node in self._leaders and not each.connected for each in status.members):
             return _Fault(kinds.LINK_DOWN, f"{node} has no connection to the leader")

@@ -1,5 +1,6 @@
 """Derives all problems from a survey, and has the rules that are not about replication or backups."""
 
+from collections import defaultdict
 from collections.abc import Iterator
 from math import inf
 from statistics import median
@@ -38,6 +39,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_suspended_keys(survey),
         *_disks(survey),
         *_slow_links(survey, 1000 * min_election_timeout_s * ROUND_TRIP_SHARE_MAX),
+        *_thin_links(survey),
         *_clocks(survey),
         *_time_offsets(survey),
         *_certificates(survey),
@@ -131,6 +133,19 @@ def _slow_links(survey: Survey, round_trip_ms_max: float) -> Iterator[Problem]:
                 if member.round_trip_ms > round_trip_ms_max and not member.silent:
                     message = f"a round trip between {node} and {member.node} takes {member.round_trip_ms:.0f} ms"
                     yield kinds.LINK_SLOW(message, *sorted((node, member.node)))
+
+
+def _thin_links(survey: Survey) -> Iterator[Problem]:
+    """The connections of several partitions share a link, so their rates add up."""
+    for node, facts in survey.facts.items():
+        rates = defaultdict[str, float](float)
+        for replica in facts.replicas.values():
+            for member in replica.status.members:
+                rates[member.node] += member.saturated_bits_per_s
+        for sender, rate in sorted(rates.items()):
+            if rate:
+                message = f"the link from {sender} to {node} is saturated at {rate / 1e6:,.1f} Mbit/s, and delays calls"
+                yield kinds.LINK_THIN(message, sender, node)
 
 
 def _clocks(survey: Survey) -> Iterator[Problem]:

@@ -2,7 +2,7 @@
 
 The leader of partition 0 keeps the table's list of nodes current, marks the dead ones, and starts moves. The leader of
 any other partition initialises it, and makes its Raft membership follow its placement. Both transfer leadership to the
-preferred node.
+preferred node (`preference.py`).
 
 The simulation runs this module too, so it must not use files, sockets or asyncio.
 """
@@ -31,18 +31,13 @@ from konik.cluster.courier import Send
 from konik.cluster.partitions.interface import method_of
 from konik.cluster.partitions.placement import moves, planner
 from konik.cluster.partitions.placement.liveness import Liveness
+from konik.cluster.partitions.placement.preference import Preference
 from konik.cluster.replica.services import Services
 from konik.statemachine import version
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing
-
-STEADY_SECONDS: Final = 5.0
-"""How long the preferred node must have been up to date. A node that restarts in a loop never becomes the leader."""
-
-RETURN_SECONDS: Final = 300.0
-"""The wait if the preferred node's process has led before. An operator may have moved the leadership away from it."""
 
 CHECK_SECONDS: Final = 0.2
 """How often `PlacementDuties.check` should be called."""
@@ -51,34 +46,6 @@ ANSWER_SECONDS_MAX: Final = 5.0
 """How long a leader waits for the result of a change before it sends one again."""
 
 log = structlog.get_logger()
-
-
-class TransferTimer:
-    """Decides when one replica gives up its leadership. Followers observe too, since they may lead later."""
-
-    def __init__(self) -> None:
-        self._has_led: bytes | None = None
-        """The last process of the preferred node that was seen leading."""
-        self._ready: tuple[bytes, float] | None = None
-        """The process that could take over, and since when."""
-
-    def on_preferred_leading(self, process: bytes) -> None:
-        self._has_led = process
-
-    def is_due(self, successor: bytes | None, now: float) -> bool:
-        """`successor` is the preferred node's process if this replica leads and that one is up to date.
-
-        After returning True it waits again, in case the transfer fails.
-        """
-        if successor is None:
-            self._ready = None
-            return False
-        if self._ready is None or self._ready[0] != successor:
-            self._ready = successor, now
-        if now - self._ready[1] < (RETURN_SECONDS if successor == self._has_led else STEADY_SECONDS):
-            return False
-        self._ready = None
-        return True
 
 
 class PlacementDuties:
@@ -101,11 +68,9 @@ class PlacementDuties:
         """
         self._config, self._number, self._services, self._clock = config, number, services, clock
         self._send, self._latest, self._member = send, latest, member
-        self._transfer_timer = TransferTimer()
+        self._preference = Preference(config, number, services, clock, member)
         self._liveness = Liveness(config.replace_after_s)
         self._logged_dead: set[str] = set()
-        self._preferred: tuple[Routing, str] = SINGLE, ""
-        """The last table that was looked at, and this partition's preferred leader in it."""
         self._sent_at = -inf
         """When the change that has no result yet was sent."""
 
@@ -113,8 +78,7 @@ class PlacementDuties:
         """Takes the next step, if there is one. Any step can be repeated."""
         # The replica's own copy of the table is never older than one that an earlier leader acted on.
         own = self._services.machine.routing
-        if own is not SINGLE:
-            self._transfer_to_preferred(own)
+        self._preference.check(own)
         if not self._leads:
             self._liveness.reset()
             return
@@ -250,19 +214,3 @@ class PlacementDuties:
 
     def _is_healthy(self, name: str) -> bool:
         return name == self._config.node or self._services.maintenance.members.is_up_to_date(name)
-
-    # -- leadership -------------------------------------------------------------------------------------------------
-
-    def _transfer_to_preferred(self, own: Routing) -> None:
-        if self._preferred[0] is not own:
-            self._preferred = own, planner.preferred_leaders(own.table)[self._number]
-        preferred = self._preferred[1]
-        hello = self._member(preferred)
-        if hello is not None and self._services.leader == preferred:
-            self._transfer_timer.on_preferred_leading(hello.process)
-        maintenance = self._services.maintenance
-        is_up_to_date = self._leads and maintenance.members.is_up_to_date(preferred)
-        successor = hello.process if hello is not None and is_up_to_date else None
-        if self._transfer_timer.is_due(successor, self._clock.monotonic()) and maintenance.fitness.is_fit(preferred):
-            log.info("transferring leadership to the preferred node", to=preferred)
-            self._services.driver.transfer(preferred)

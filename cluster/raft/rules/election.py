@@ -20,12 +20,11 @@ def tick(state: State, role: Follower | Candidate) -> None:
         state.follow(None)
 
 
-def campaign(state: State, pre: bool) -> None:
+def campaign(state: State, pre: bool, is_asked: bool = False) -> None:
     """Ask every other voter for its vote in a new term or, with `pre`, whether it would give it."""
     if not pre:
         state.enter(state.term + 1, state.me)
-    deadline = state.campaign_at(state.settings.min_timeout, state.settings.max_timeout)
-    state.role = candidate = Candidate(pre, deadline, {state.me: True})
+    state.role = candidate = Candidate(pre, state.election_deadline(), {state.me: True}, is_asked)
     # A pre-vote names the term that the candidate would enter, which is one above its own.
     request = RequestVote(state.term + pre, pre, state.log.last, state.log.last_term)
     for peer in state.voting_peers:
@@ -41,7 +40,7 @@ def count(state: State, candidate: Candidate) -> None:
         if candidate.pre:
             campaign(state, pre=False)
         else:
-            leader.become_leader(state)
+            leader.become_leader(state, is_successor=candidate.is_asked)
     elif len(candidate.votes) - granted >= needed:
         # After a refusal, retry soon, because its cause is usually brief. Without answers, a candidate waits for a full
         # timeout instead: with slow disks, earlier retries would raise the term forever.
@@ -103,7 +102,7 @@ def on_timeout_now(state: State, sender: str, order: TimeoutNow) -> None:
         if state.handicap and not role.has_declined:
             role.has_declined = True
         else:
-            campaign(state, pre=False)
+            campaign(state, pre=False, is_asked=True)
 
 
 def on_connection(state: State, follower: Follower, up: bool) -> None:

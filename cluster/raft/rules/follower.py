@@ -11,15 +11,28 @@ from konik.cluster.raft.roles import Follower, Leader
 from konik.cluster.raft.state import State
 
 
-def on_leader_contact(state: State, leader: str) -> None:
+def on_leader_contact(state: State, leader: str) -> Follower:
     """Follow `leader`, which has sent a message in this term, and reset the election timeout."""
     role = state.role
     if isinstance(role, Follower) and role.leader == leader:
         role.heard, role.connected = state.now, True
-        role.deadline = state.campaign_at(state.settings.min_timeout, state.settings.max_timeout)
+        role.deadline = state.election_deadline()
     else:
         state.acknowledge_leader(leader)
         state.follow(leader)
+    assert isinstance(state.role, Follower)
+    return state.role
+
+
+def on_receiving(state: State, follower: Follower) -> None:
+    """A long frame of the leader is arriving, and its heartbeats wait behind that frame.
+
+    The leader is therefore alive. Repeating the last answer tells it the same, and confirms no new read.
+    """
+    follower.heard, follower.deadline = state.now, max(follower.deadline, state.election_deadline())
+    if follower.leader is not None and state.now >= follower.answered_at + state.settings.heartbeat:
+        follower.answered_at = state.now
+        state.outbox.send(follower.leader, HeartbeatAnswer(state.term, follower.answered))
 
 
 def on_append(state: State, sender: str, append: Append) -> None:
@@ -46,7 +59,8 @@ def on_append(state: State, sender: str, append: Append) -> None:
 
 def on_heartbeat(state: State, sender: str, heartbeat: Heartbeat) -> None:
     """Adopt the commit index, and answer the heartbeat."""
-    on_leader_contact(state, sender)
+    follower = on_leader_contact(state, sender)
+    follower.answered, follower.answered_at = heartbeat.number, state.now
     state.commit_to(heartbeat.commit)
     state.outbox.send(sender, HeartbeatAnswer(state.term, heartbeat.number))
 

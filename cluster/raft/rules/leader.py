@@ -13,7 +13,7 @@ from konik.cluster.raft.rules import leadership_transfer, read_index
 from konik.cluster.raft.state import State
 
 
-def become_leader(state: State) -> None:
+def become_leader(state: State, *, is_successor: bool) -> None:
     """Become the leader of this term, and append its first entry.
 
     Entries of earlier terms can only be committed together with one of this term (Raft §5.4.2, §8).
@@ -21,7 +21,8 @@ def become_leader(state: State) -> None:
     state.acknowledge_leader(state.me)
     first = state.log.last + 1
     progress = {peer: Progress(first, 1, state.now) for peer in state.peers}
-    state.role = Leader(first, progress, tuple(progress[peer] for peer in state.voting_peers), state.now)
+    voting = tuple(progress[peer] for peer in state.voting_peers)
+    state.role = Leader(first, progress, voting, state.now, is_successor=is_successor)
     state.append(b"")
 
 
@@ -85,6 +86,7 @@ def on_heartbeat_answer(state: State, sender: str, answer: HeartbeatAnswer) -> N
         return
     peer.heard = state.now
     peer.on_heartbeat_answer(answer.number)
+    peer.round_trip.on_answer(answer.number, state.now)
     read_index.serve(state, leader)
 
 
@@ -103,12 +105,13 @@ def tick(state: State, leader: Leader) -> None:
     leadership_transfer.expire(state, leader)
     heard = [peer.heard for peer in leader.voting]
     heard.append(state.now)
-    if state.now >= quorum.reached(heard) + state.settings.min_timeout:
+    if state.now >= quorum.reached(heard) + state.backoff * state.settings.min_timeout:
         state.follow(None)
 
 
 def on_connection(leader: Leader, peer: Progress, up: bool) -> None:
     """Enter PROBE, because Appends in flight are lost. While the connection is down, only heartbeats are sent."""
+    peer.round_trip.timed = None
     if peer.mode is not Mode.SNAPSHOT:
         # A match of 0 only means that the peer has accepted nothing in this term, so `next` is the better guess.
         peer.probe(peer.match + 1 if peer.match else peer.next, leader.number + 1)

@@ -20,7 +20,9 @@ def start(state: State, target: str | None, unfit: Container[str]) -> bool:
     if not isinstance(leader, Leader) or leader.transfer or not _successors(state, leader, targets):
         return False
     fit = tuple(peer for peer in _successors(state, leader, targets) if peer not in unfit)
-    leader.transfer = Transfer(fit or targets, state.now + state.settings.transfer)
+    # The successor needs one round trip for the last entries, and its request for votes arrives after a second one.
+    round_trip = max(peer.round_trip.seconds for peer in _successors(state, leader, targets).values())
+    leader.transfer = Transfer(fit or targets, state.now + max(state.settings.transfer, 3 * round_trip))
     return True
 
 

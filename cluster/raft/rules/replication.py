@@ -38,6 +38,7 @@ def send_heartbeats(state: State, leader: Leader) -> None:
     leader.heartbeat_due = state.now + state.settings.heartbeat
     for peer, progress in leader.progress.items():
         state.outbox.send(peer, Heartbeat(state.term, leader.number, min(state.commit, progress.match)))
+        progress.round_trip.on_sent(leader.number, state.now)
     # A sole voter is its own majority, and gets no answer that would confirm its reads.
     read_index.serve(state, leader)
 

@@ -11,6 +11,8 @@ partitionReplicas: 3
 # The label of a node's pod that names its zone, such as topology.kubernetes.io/zone where Kubernetes copies that to pods.
 # With five nodes, three replicas of a partition are then placed in different zones.
 zoneLabel: ""
+# The pods or zones that should lead, best first, such as the zone of the workers.
+preferredLeaders: []
 
 image:
   repository: konik
@@ -72,6 +74,7 @@ backup:
   baseEvery: 1d                 # how often it copies the whole state
   verifySchedule: ""            # of `konik backups verify`, such as "0 4 * * *"; empty: none
   encryptTo: []                 # public keys from `konik backups keygen`; empty: no encryption
+  requireEncryption: false      # refuse a release whose encryptTo is empty
   keySecret: ""                 # a Secret with the private keys as backup.key, for verifying and restoring only
   resources: {}                 # of the pods that write backups; by default a limit of 256Mi
   verifyResources: {}           # by default those of a node, because it replays the log

@@ -28,6 +28,7 @@ from konik.sdk.admin.continuous_backup.listing import Listing, listing, stored_c
 from konik.sdk.admin.continuous_backup.owners import TOP, Folder, Refused
 from konik.sdk.admin.continuous_backup.watch import LOOK_EVERY_S, QUIET_S, Watch
 from konik.sdk.admin.encryption import is_encrypted_to
+from konik.sdk.admin.encryption_lapses import LAPSING, has_encrypted_backup
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import AlreadyExists, KonikError, NotFound, RequestError
 from konik.sdk.transport.failover import ELSEWHERE
@@ -160,6 +161,8 @@ class Archiver:
         except _FAILURES:  # The cluster must expect this backup, or its health would not miss it.
             await send_report(self._client, backup_report(BackupReport.CONTINUOUS, self._destination), self._note)
             raise
+        if not self._recipients and await asyncio.to_thread(has_encrypted_backup, self._target.place):
+            self._note(LAPSING)
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._store_segments())
@@ -304,7 +307,13 @@ class Archiver:
 
     def _report(self, restorable_ms: int = 0) -> BackupReport:
         problem = self._refusal or self._target.problem
-        return backup_report(BackupReport.CONTINUOUS, self._destination, restorable_ms=restorable_ms, problem=problem)
+        return backup_report(
+            BackupReport.CONTINUOUS,
+            self._destination,
+            restorable_ms=restorable_ms,
+            problem=problem,
+            is_encrypted=bool(self._recipients),
+        )
 
     # -- segments ---------------------------------------------------------------------------------------------------
 

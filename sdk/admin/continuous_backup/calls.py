@@ -9,6 +9,7 @@ import grpc
 import grpc.aio
 
 from konik.api.pb.continuous_backup_pb2 import (
+    BackupRecord,
     BackupReport,
     Cut,
     ForgetContinuousBackupRequest,
@@ -77,11 +78,16 @@ async def reachable_servers(client: Client) -> list[str]:
     return sorted(routes, key=lambda each: each not in client.servers.configured) or list(client.servers.configured)
 
 
-async def failed_verification_ms(client: Client, destination: str) -> int:
-    """Returns the time of the destination's last verification if that has failed, and otherwise 0."""
+async def failed_verification(client: Client, destination: str) -> BackupRecord | None:
+    """Returns the record of the destination's last verification if that has failed."""
     records = (record for node in (await cluster_status(client)).reachable for record in node.backups.records)
     own = (each for each in records if (each.kind, each.destination) == (BackupReport.VERIFICATION, destination))
-    return max((each.reported_ms for each in own if each.problem), default=0)
+    return max((each for each in own if each.problem), key=lambda each: each.reported_ms, default=None)
+
+
+async def failed_verification_ms(client: Client, destination: str) -> int:
+    """Returns the time of that verification, or 0."""
+    return (await failed_verification(client, destination) or BackupRecord()).reported_ms
 
 
 async def _call(client: Client, name: str, request: bytes = b"") -> bytes:

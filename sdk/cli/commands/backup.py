@@ -24,18 +24,20 @@ from konik.sdk.admin.backup import NotBackedUp, OnProgress, take_backup
 from konik.sdk.admin.backup_reports import backup_report, destination_name, send_report
 from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.archiver import Archiver
-from konik.sdk.admin.continuous_backup.calls import forget_continuous_backup
+from konik.sdk.admin.continuous_backup.calls import failed_verification, forget_continuous_backup
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, shown
 from konik.sdk.admin.continuous_backup.retrieval import missing_parts
-from konik.sdk.admin.encryption import public_keys
+from konik.sdk.admin.encryption_lapses import LAPSING, has_encrypted_backup, lapse_in
 from konik.sdk.admin.single_backups import own_backups, refusal_of
 from konik.sdk.cli.arguments import duration
-from konik.sdk.cli.backup_keys import EncryptTo, keygen
+from konik.sdk.cli.backup_keys import EncryptTo, RequireEncryption, keygen, recipients_of
 from konik.sdk.cli.backup_verification import verify
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, print_all, print_note, printable
+from konik.sdk.client import environment
 from konik.sdk.client.async_client import Client
+from konik.sdk.errors import KonikError
 from konik.sdk.transport.buckets import looks_like_url
 
 app = typer.Typer(
@@ -84,6 +86,7 @@ def backup(
         float | None, duration(least_s=10, help="With --follow: the longest time between two bases (default: 1d).")
     ] = None,
     encrypt_to: EncryptTo = None,
+    require_encryption: RequireEncryption = False,
 ) -> None:
     """Take a backup of a running cluster, or keep a continuous one.
 
@@ -94,7 +97,7 @@ def backup(
     With --follow, the destination stays a few seconds behind the cluster, and `konik restore --to` restores any time
     that `konik backups list` shows. After a restart, the command continues where it was.
     """
-    recipients = public_keys(encrypt_to or ())
+    recipients = recipients_of(encrypt_to, is_required=require_encryption)
     if follow:
         if force:
             raise UsageError("--force replaces a single file, and cannot be combined with --follow")
@@ -160,13 +163,16 @@ def take(
     server: Server = None,
     certificates: Certificates = None,
     encrypt_to: EncryptTo = None,
+    require_encryption: RequireEncryption = False,
 ) -> None:
     """Take a backup of a running cluster. An upload to a bucket is read back and compared."""
-    recipients, transfers = public_keys(encrypt_to or ()), Transfers("a checkpoint")
+    recipients, transfers = recipients_of(encrypt_to, is_required=require_encryption), Transfers("a checkpoint")
     kept, name = backup_locations.place(place, transfers.note), backup_locations.name_at(datetime.now(UTC))
 
     def report(restorable_ms: int = 0, problem: str = "") -> None:
-        result = backup_report(BackupReport.SINGLE, place, restorable_ms=restorable_ms, problem=problem)
+        result = backup_report(
+            BackupReport.SINGLE, place, restorable_ms=restorable_ms, problem=problem, is_encrypted=bool(recipients)
+        )
         ask(server, certificates, lambda client: send_report(client, result, transfers.note))
 
     try:
@@ -181,6 +187,8 @@ def take(
         report(problem=str(error))
         raise
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")
+    if not recipients and has_encrypted_backup(kept):
+        print_note(LAPSING)
     report(taken.time_ms)
     # The new backup always stays, even if a wrong clock has given others later names.
     others = [other for other in kept.names() if other != name]
@@ -192,8 +200,23 @@ def take(
 
 
 @app.command(name="list")
-def list_backups(place: Place, output: Output = Format.TABLE) -> None:
-    """List the backups, and the times that a continuous backup can restore, oldest first."""
+def list_backups(
+    place: Place,
+    output: Output = Format.TABLE,
+    server: Annotated[
+        str | None,
+        typer.Option(
+            metavar="HOST:PORT,…",
+            envvar=environment.SERVERS,
+            help="Ask this cluster whether the last verification has failed (default: none).",
+        ),
+    ] = None,
+    certificates: Certificates = None,
+) -> None:
+    """List the backups, and the times that a continuous backup can restore, oldest first.
+
+    It reads the names of the files. `konik backups verify` checks their content.
+    """
     kept = backup_locations.place(place)
     tenures = list(owners.tenures(kept))
     found = [{"name": name} for name in kept.names()]
@@ -205,12 +228,27 @@ def list_backups(place: Place, output: Output = Format.TABLE) -> None:
             )
         for line in missing_parts(catalogue):
             typer.echo(line, err=True)
+    if (lapse := lapse_in(tenures[0].folder.of(kept), tenures[0].catalogue)) is not None:
+        print_note(lapse)
+    if server:
+        _note_failed_verification(place, server, certificates)
     if not found:
         if not tenures[0].catalogue.segments:
             typer.echo(f"there are no backups in {place}", err=True)
         return
     lines = (each.get("name") or f"restorable from {each['from']} to {each['to']}" for each in found)
     print_all(output, found, lambda: Text("\n".join(lines)))
+
+
+def _note_failed_verification(place: str, server: str, certificates: Certificates) -> None:
+    """The listing is needed most while the cluster is down, so that is no error."""
+    try:
+        record = ask(server, certificates, lambda client: failed_verification(client, destination_name(place)))
+    except KonikError:
+        print_note("the cluster does not answer, so the result of the last verification is not known")
+        return
+    if record is not None:
+        print_note(f"warning: the verification at {shown(record.reported_ms)} failed: {record.problem}")
 
 
 @app.command()

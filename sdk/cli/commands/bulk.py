@@ -12,7 +12,8 @@ from konik.sdk.cli.commands.runs import Since
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.cli.output import Format, Output, print_all
-from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
+from konik.sdk.cli.previews import CountOnly, approved, counted
+from konik.sdk.cli.progress import progress_lines
 from konik.sdk.cli.searches import period
 from konik.sdk.cli.spec_names import current_spec
 from konik.sdk.cli.values import moment
@@ -68,14 +69,17 @@ def delete(
         deletions.select(workflow, status, start, end)  # A mistake in the options needs no cluster.
     name = ask_cluster(server, certificates, lambda client: current_spec(client, workflow)).id.name
     operations = deletions.select(name, status, start, end)
-    with spinner("Counting the runs…"):
-        count = ask_cluster(server, certificates, lambda client: deletions.count(client, operations))
+    counting = progress_lines("counting")
+    surveyed = ask_cluster(server, certificates, lambda client: deletions.survey(client, operations, counting))
+    count = sum(each.total for each in surveyed)
     runs = f"{counted(count)} of {name}"
     if not count:
         typer.echo(f"no run of {name} matches")
     elif approved(f"permanently delete {runs}", yes=yes, dry_run=dry_run):
-        with spinner("Deleting the runs…"):
-            ask_cluster(server, certificates, lambda client: deletions.delete(client, operations, reason))
+        deleting = progress_lines("deleting")
+        ask_cluster(
+            server, certificates, lambda client: deletions.delete(client, operations, reason, surveyed, deleting)
+        )
         typer.echo(f"deleted {runs}")
 
 

@@ -25,6 +25,7 @@ from konik.sdk.cli.arguments import Yes, confirmed
 from konik.sdk.cli.commands.partition_recovery import recover
 from konik.sdk.cli.connection import Certificates, Server, ask, ask_cluster
 from konik.sdk.cli.output import console
+from konik.sdk.cli.progress import TimeLeft
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, Unavailable
 
@@ -77,24 +78,37 @@ async def _running_split(client: Client, partition: int) -> Split | None:
 async def _split(client: Client, partition: int, running: Split | None, wait: bool) -> Split:
     started = running or await start_split(client, partition)
     if wait:
-        phase, printed_at = None, 0.0
+        phase, printed_at, time_left = None, 0.0, TimeLeft()
         async for found in follow_split(client, started):
             if found.phase != phase or client.clock.monotonic() - printed_at >= LINE_EVERY_S:
+                time_left = time_left if found.phase == phase else TimeLeft()
                 phase, printed_at = found.phase, client.clock.monotonic()
-                typer.echo(await _describe_split(client, found), err=True)
+                typer.echo(await _describe_split(client, found, time_left), err=True)
     return started
 
 
-async def _describe_split(client: Client, found: Split) -> str:
-    if found.phase == Split.PREPARING:
-        try:
-            waiting = (await cluster_status(client)).awaited_by(found)
-        except Unavailable:
-            waiting = ""
-        return f"preparing: {found.keys_read:,} keys read{waiting}"
+async def _describe_split(client: Client, found: Split, time_left: TimeLeft) -> str:
     if found.phase == Split.STARTING:
         return f"starting partition {found.new_partition}"
-    return f"both partitions serve; deleting each other's data: {found.keys_read:,} keys read"
+    try:
+        status = await cluster_status(client)
+    except Unavailable:
+        status = ClusterStatus(())
+    read, now, parent = found.keys_read, client.clock.monotonic(), _keys(status, found.partition)
+    if found.phase == Split.PREPARING:  # It reads only the keys of runs, and their number is not known.
+        return (
+            f"preparing: {read:,} keys read{time_left.describe(read, parent, now, 'at most')}{status.awaited_by(found)}"
+        )
+    # Each half reads all the keys that it had at the fork, and deletes half of them.
+    total = parent + _keys(status, found.new_partition) + read // 2
+    return (
+        f"both partitions serve; deleting each other's data: {read:,} keys read{time_left.describe(read, total, now)}"
+    )
+
+
+def _keys(status: ClusterStatus, partition: int) -> int:
+    replicas = status.partition(partition).reachable if partition < max(len(status.partitions), 1) else []
+    return max((each.state_keys for each in replicas), default=0)
 
 
 @app.command()

@@ -14,7 +14,8 @@ from konik.sdk.cli.arguments import Yes
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.output import Format, Output, print_all, printable
-from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
+from konik.sdk.cli.previews import CountOnly, approved, counted
+from konik.sdk.cli.progress import progress_lines
 from konik.sdk.cli.spec_names import current_spec, spec_name
 from konik.sdk.cli.values import duration
 from konik.sdk.client.async_client import Client
@@ -80,26 +81,26 @@ def apply(
     """
     if workflow is not None and not workflow.strip():
         raise UsageError("the name is empty; leave it out to apply the retention of every workflow and job")
-    with spinner("Reading the finished runs…"):
-        previews = ask_cluster(server, certificates, lambda client: _previews(client, workflow))
+    previews = ask_cluster(server, certificates, lambda client: _previews(client, workflow))
     if not previews:
         typer.echo("all finished runs have their current retention")
         return
     for operation, changed, expired in previews:
-        kept = f"{counted(changed)} to be kept {_period(operation.retention)}"
+        kept = f"{counted(changed.total)} to be kept {_period(operation.retention)}"
         deletes = f"deletes up to {expired:,} of them now" if expired else "deletes none now"
         typer.echo(printable(f"{operation.wf_spec_name}: {kept}; this {deletes}"))
-    runs, expired = counted(sum(each.changed for each in previews)), sum(each.expired for each in previews)
+    runs, expired = counted(sum(each.changed.total for each in previews)), sum(each.expired for each in previews)
     deletion = f", and permanently delete up to {expired:,} of them now, with their awaited children" if expired else ""
     if approved(f"change the retention of {runs}{deletion}", yes=yes, dry_run=dry_run):
-        with spinner("Applying the retention…"):
-            ask_cluster(server, certificates, lambda client: retention.apply(client, previews))
+        applying = progress_lines("applying the retention")
+        ask_cluster(server, certificates, lambda client: retention.apply(client, previews, applying))
         typer.echo(f"changed the retention of {runs}")
 
 
 async def _previews(client: Client, workflow: str | None) -> list[retention.Preview]:
     names = await retention.names(client) if workflow is None else [await spec_name(client, workflow)]
-    previews = [each for name in names if (each := await retention.preview(client, name)).changed]
+    found = [await retention.preview(client, name, progress_lines(f"reading {name}")) for name in names]
+    previews = [each for each in found if each.changed.total]
     if workflow is not None and not previews:
         await current_spec(client, workflow)  # Raises if it is misspelt.
     return previews

@@ -3,6 +3,7 @@ replicaCount: 5
 partitions: 4
 partitionReplicas: 3
 zoneLabel: topology.kubernetes.io/zone
+preferredLeaders: [eu-central-1a, eu-central-1b]
 fullnameOverride: orders
 clusterId: orders
 imagePullSecrets: [{name: registry}]
@@ -46,6 +47,7 @@ backup:
   keep: 3
   verifySchedule: "0 4 * * *"
   encryptTo: [age12ps9z6zgxxqkaeetmzkkzsxp6kkhq5fajjmxptc2d839lz6p5u5q89ggpt]  # an example: nobody has its private key
+  requireEncryption: true
   keySecret: backup-key
   resources: {limits: {memory: 512Mi}}
   verifyResources: {requests: {ephemeral-storage: 40Gi}, limits: {memory: 2Gi}}

@@ -82,6 +82,7 @@ spec:
 {{- /* Flags, because an image that cannot encrypt would ignore a variable. */}}
 {{- $encryption := list }}
 {{- range .Values.backup.encryptTo }}{{ $encryption = append $encryption (printf "--encrypt-to=%s" .) }}{{ end }}
+{{- if .Values.backup.requireEncryption }}{{ $encryption = append $encryption "--require-encryption" }}{{ end }}
 
 {{- with .Values.backup.schedule }}
 {{- $flags := prepend $encryption (printf "--keep=%v" $.Values.backup.keep) }}

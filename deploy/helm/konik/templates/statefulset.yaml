@@ -137,6 +137,10 @@ spec:
               valueFrom:
                 resourceFieldRef: {containerName: konik, resource: limits.memory}
             {{- end }}
+            {{- with .Values.preferredLeaders }}
+            - name: KONIK_PREFERRED_LEADERS
+              value: {{ join "," . | quote }}
+            {{- end }}
             {{- with .Values.zoneLabel }}
             - name: KONIK_ZONE
               valueFrom:

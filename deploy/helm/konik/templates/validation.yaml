@@ -13,6 +13,9 @@
 {{- end }}
 {{- end }}
 
+{{- if and .Values.backup.requireEncryption (not .Values.backup.encryptTo) }}
+{{- fail "backup.requireEncryption is set, but backup.encryptTo has no key" }}
+{{- end }}
 {{- if and .Values.backup.verifySchedule .Values.backup.encryptTo (not .Values.backup.keySecret) }}
 {{- fail "backup.verifySchedule needs the private key of backup.encryptTo. Set backup.keySecret, or remove the schedule and run `konik backups verify` where the key is" }}
 {{- end }}

@@ -125,3 +125,14 @@ def test_version_5_stores_no_reports():
     assert backups.restorable_ms(engine.view) == 1
     engine.call("konik.ForgetContinuousBackupRequest", ForgetContinuousBackupRequest(destination="/a"))
     assert not backups.restorable_ms(engine.view) and engine.view.get(backup_records.KEY) is None
+
+
+@pytest.mark.parametrize(
+    ("reports", "listed"),
+    [((True, False), True), ((True, False, None), True), ((True, False, True), False), ((False, None, False), False)],
+)
+def test_a_destination_that_loses_its_encryption_is_named(cluster, reports, listed):
+    for is_encrypted in reports:
+        report = BackupReport(kind=CONTINUOUS, destination="/a", restorable_ms=NOW_MS, is_encrypted=is_encrypted)
+        backup_records.add(cluster.status("a").backups, report, NOW_MS)
+    assert cluster.listed() == ["backup-unencrypted /a"] * listed

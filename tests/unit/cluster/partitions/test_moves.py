@@ -1,6 +1,6 @@
 from konik.api.pb.routing_pb2 import ClusterNode, Placement, RoutingTable
 from konik.cluster.partitions.placement import moves
-from konik.cluster.partitions.placement.duties import RETURN_SECONDS, STEADY_SECONDS, TransferTimer
+from konik.cluster.partitions.placement.preference import RETURN_SECONDS, STEADY_SECONDS, TransferTimer
 from konik.cluster.raft.membership import Member, Membership
 
 
@@ -65,3 +65,11 @@ def test_only_an_unhealthy_draining_replica_takes_the_turn_of_a_healthy_one():
     assert moves.unblocked(blocked, "b", set("ab").__contains__) is None
     assert moves.unblocked(blocked, "bc", set("abc").__contains__) is None
     assert moves.unblocked(blocked, "bc", set("a").__contains__) is None
+
+
+def test_each_further_outage_of_the_preferred_node_doubles_the_wait():
+    timer = TransferTimer()
+    for now, wait in (0, STEADY_SECONDS), (100, 2 * STEADY_SECONDS), (200, 4 * STEADY_SECONDS), (900, STEADY_SECONDS):
+        timer.on_preferred_leading(b"process")
+        timer.on_outage(now)
+        assert [timer.is_due(b"process", now + each) for each in (0, wait - 1, wait)] == [False, False, True]

@@ -8,6 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from konik.api.cli.restores import restore_node
+from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.sdk.admin.continuous_backup.catalogue import shown
 from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
 from konik.sdk.admin.encryption import MissingKey
@@ -101,3 +102,31 @@ def test_a_key_file_is_private_and_never_replaced(tmp_path):
     encrypt(key := tmp_path / "key")
     assert key.stat().st_mode & 0o777 == 0o600
     assert "already exists" in konik("backups", "keygen", key, code=2).stderr
+
+
+def test_a_missing_key_is_not_reported_as_damage(folder, reports, tmp_path):
+    encrypt(tmp_path / "right.key", *folder.glob("base-*"))
+    wrong = encrypt(tmp_path / "wrong.key")
+    assert "no given key opens" in failure(folder, *wrong, *SERVER) and not reports()
+
+
+def test_a_key_file_in_utf_16_is_read(folder, tmp_path):
+    _, file = encrypt(tmp_path / "backup.key", *folder.glob("base-*"))
+    file.write_text(file.read_text(), "utf-16")
+    assert verified(folder, "--key-file", file)
+
+
+def test_plain_files_after_encrypted_ones_are_named(folder, tmp_path):
+    key = encrypt(tmp_path / "backup.key", *folder.glob("base-*"))
+    for command in ("list", folder), ("verify", folder, *key):
+        assert "is not encrypted, although earlier backups are" in konik("backups", *command).stderr
+
+
+def test_a_success_is_not_reported_to_another_cluster(folder, reports, monkeypatch):
+    monkeypatch.setattr(backup_verification, "node_status", AsyncMock(return_value=NodeStatus(cluster_id="other")))
+    assert "was not reported" in konik("backups", "verify", folder, *SERVER).stderr and not reports()
+
+
+@pytest.mark.parametrize("command", [("backups", "take"), ("backup", "--follow")])
+def test_required_encryption_refuses_to_run_without_a_key(command, tmp_path):
+    assert "there is no key" in konik(*command, tmp_path, "--require-encryption", code=2).stderr
