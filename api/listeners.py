@@ -62,10 +62,12 @@ class Server:
         self._ports: list[Port | Http] = []
         unverified = visitors.identify if visitors.are_allowed else as_anonymous
         if plain is not None:
-            served = self._handlers(Listener(unverified, _own_address(config, plain)))
+            served = self._handlers(Listener(unverified, _own_address(config, plain), config.leader_rank))
             self._ports.append(self._grpc_port(plain, None, served, self._connections_max))
         for settings in config.listeners.values():
-            listener = Listener(_identify(settings, self.certificate_uses), _own_address(config, settings.listen))
+            listener = Listener(
+                _identify(settings, self.certificate_uses), _own_address(config, settings.listen), config.leader_rank
+            )
             self._ports.append(self._port(settings, listener))
         self.local_routes: list[BaseRoute] = []
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""

@@ -117,6 +117,8 @@ class Listener(NamedTuple):
     identify: Identify = as_anonymous
     address: Address | None = None
     """The listener's address, or None if it is the listener that the member list names."""
+    leader_rank: int = 0
+    """See `Config.leader_rank`."""
 
     def address_of(self, member: str) -> str | None:
         """Returns the address of this listener on another member: that member's host, with this listener's port.

@@ -28,10 +28,10 @@ from konik.sdk.admin.continuous_backup.catalogue import (
     milliseconds,
     shown,
 )
+from konik.sdk.admin.continuous_backup.encryption_lapses import lapse_in
 from konik.sdk.admin.continuous_backup.retrieval import missing_parts, only_until, plain_file, retrieve
 from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
 from konik.sdk.admin.encryption import Damaged, PrivateKeys, is_encrypted
-from konik.sdk.admin.encryption_lapses import lapse_in
 from konik.sdk.cli.backup_verification import Verified
 from konik.sdk.cli.commands.backup import Transfers
 from konik.sdk.cli.errors import UsageError, as_usage_error

@@ -77,7 +77,9 @@ class WorkHandler:
         await context.send_initial_metadata(((PEER, context.peer()),))  # tells the worker that it is authorised
         if FLUSH in tuple(context.invocation_metadata() or ()):
             await context.write(b"")
-        return await _Work(self._serving, by, context, self._streams, self._lag).hold(requests)
+        return await _Work(self._serving, by, context, self._streams, self._lag, self._listener.leader_rank).hold(
+            requests
+        )
 
 
 class _LagWatch:
@@ -123,10 +125,12 @@ def _attempt(of: HeldAttempt | ReportTaskRun) -> _Attempt:
 
 
 class _Work(WorkerStream):
-    def __init__(self, serving: Router, by: Caller, context: RpcContext, streams: _Streams, lag: _LagWatch) -> None:
+    def __init__(
+        self, serving: Router, by: Caller, context: RpcContext, streams: _Streams, lag: _LagWatch, leader_rank: int
+    ) -> None:
         """`streams` has the latest stream of each worker that reports the attempts it holds."""
         super().__init__(serving, by, context)
-        self._streams, self._lag = streams, lag
+        self._streams, self._lag, self._leader_rank = streams, lag, leader_rank
         self._name: _Name | None = None
         self._delivered: dict[_Attempt, float] = {}
         """The attempts written to this stream and not yet reported, each with its timeout in loop time."""
@@ -192,6 +196,9 @@ class _Work(WorkerStream):
                 await self.require(POLL, PollTaskRequest(task_def_id=TaskDefId(name=name)).SerializeToString())
             self._shared, self._worker = shared, shared.poll
             self._lag.add(self._on_lag_change)
+            if self._leader_rank:
+                self._outcomes.leader_rank = self._leader_rank
+                self.wake_writer()
         else:
             await self.require(POLL, request.worker.SerializeToString())
             self._worker = request.worker

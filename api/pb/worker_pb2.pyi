@@ -78,7 +78,7 @@ class HeldAttempt(_message.Message):
     def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., is_killed: bool = ...) -> None: ...
 
 class WorkResponse(_message.Message):
-    __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging", "keepalive", "mailbox")
+    __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging", "leader_rank", "keepalive", "mailbox")
     TASKS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUTS_S_FIELD_NUMBER: _ClassVar[int]
     ACCEPTED_FIELD_NUMBER: _ClassVar[int]
@@ -88,6 +88,7 @@ class WorkResponse(_message.Message):
     HAS_WITHDRAWN_FIELD_NUMBER: _ClassVar[int]
     OVERDUE_FIELD_NUMBER: _ClassVar[int]
     IS_LAGGING_FIELD_NUMBER: _ClassVar[int]
+    LEADER_RANK_FIELD_NUMBER: _ClassVar[int]
     KEEPALIVE_FIELD_NUMBER: _ClassVar[int]
     MAILBOX_FIELD_NUMBER: _ClassVar[int]
     tasks: _containers.RepeatedCompositeFieldContainer[_task_requests_pb2.ScheduledTask]
@@ -99,9 +100,10 @@ class WorkResponse(_message.Message):
     has_withdrawn: bool
     overdue: _containers.RepeatedCompositeFieldContainer[HeldAttempt]
     is_lagging: bool
+    leader_rank: int
     keepalive: bool
     mailbox: str
-    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: bool = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: bool = ..., keepalive: bool = ..., mailbox: _Optional[str] = ...) -> None: ...
+    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: bool = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: bool = ..., leader_rank: _Optional[int] = ..., keepalive: bool = ..., mailbox: _Optional[str] = ...) -> None: ...
 
 class RefusedReport(_message.Message):
     __slots__ = ("number", "code", "message")

@@ -481,6 +481,12 @@ class Config(BaseSettings):
         return 0.0 if self.log_tail_entries < LOG_TAIL_ENTRIES else LOG_RETENTION_SECONDS
 
     @property
+    def leader_rank(self) -> int:
+        """How many entries of `preferred_leaders` precede this node or its zone."""
+        own = (rank for rank, name in enumerate(self.preferred_leaders) if name in (self.node, self.zone))
+        return next(own, len(self.preferred_leaders))
+
+    @property
     def me(self) -> MemberConfig:
         """This node's entry in `members`."""
         return self.members[self.node]

@@ -242,6 +242,8 @@ export interface BackupRecord {
   firstMs?: string;
   reportedMs?: string;
   intervalMs?: string;
+  wasEncrypted?: boolean;
+  hasLostEncryption?: boolean;
 }
 
 export interface BackupRecords {
@@ -253,6 +255,7 @@ export interface BackupReport {
   kind?: BackupReport_Kind;
   restorableMs?: string;
   problem?: string;
+  isEncrypted?: boolean;
 }
 
 export interface BackupRequest {
@@ -1430,6 +1433,7 @@ export interface Member {
   silent?: boolean;
   roundTripMs?: number;
   asksToRejoin?: boolean;
+  saturatedBitsPerS?: number;
 }
 
 export interface MetadataOutputTopicRecord {
@@ -1651,6 +1655,8 @@ export interface NodeStatus {
   maxMachineVersion?: number;
   backups?: BackupRecords;
   isRestored?: boolean;
+  foundingId?: string;
+  stateKeys?: string;
 }
 
 export interface NopNode {

@@ -145,7 +145,7 @@ class Poller(ABC):
                     attempt.cancel(kill=notice.is_killed)
         if answer.overdue:
             self._disown(answer.overdue, stream)
-        if answer.tasks or answer.has_withdrawn or answer.HasField("is_lagging"):
+        if answer.tasks or answer.has_withdrawn or answer.leader_rank or answer.HasField("is_lagging"):
             self.poll()
 
     def _disown(self, overdue: Sequence[HeldAttempt], stream: WorkStream) -> None:

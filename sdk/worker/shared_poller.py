@@ -53,7 +53,7 @@ class SharedPoller(Poller):
     def poll(self, reporting: WorkStream | None = None) -> None:
         if self._is_draining:
             return
-        slots, usable = self._slots, self._leave_lagging()
+        slots, usable = self._slots, self._choose_streams()
         if slots.unclaimed:
             ready = [stream for stream in usable if stream.can_poll]
             # An unused stream goes first, so that a node gets its share of the polls after its restart.
@@ -69,15 +69,19 @@ class SharedPoller(Poller):
             self._is_trim_due = True
             self._trim(0)
 
-    def _leave_lagging(self) -> list[WorkStream]:
-        """Withdraws the polls from nodes that lag, unless all do. Returns the streams to poll on."""
+    def _choose_streams(self) -> list[WorkStream]:
+        """Returns the streams to poll on, and withdraws the polls from the others.
+
+        Those are the nodes that lag, unless all do, and the nodes that are further from the preferred leader.
+        """
         usable = self.routes.usable
         if not (healthy := [stream for stream in usable if stream.is_open and not stream.is_lagging]):
             return usable
+        best = min(stream.leader_rank for stream in healthy)
         for stream in usable:
-            if stream.is_lagging:
+            if stream.is_lagging or stream.leader_rank > best:
                 stream.withdraw()
-        return healthy
+        return [stream for stream in healthy if stream.leader_rank == best]
 
     @property
     def _share(self) -> int:

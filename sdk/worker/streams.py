@@ -77,6 +77,7 @@ class WorkStream:
         self.cluster = ""
         """The id of the client's cluster when the stream was last opened."""
         self.is_open = self.is_broken = self.is_lagging = False
+        self.leader_rank = 0
         self.polls = self.polls_ever = 0
         """The number of unanswered polls, and the number of all polls so far."""
         self.attempts = 0
@@ -241,7 +242,7 @@ class WorkStream:
                     call.cancel()
 
     def _on_disconnect(self) -> None:
-        self.is_open, self.is_broken, self.is_lagging = False, True, False
+        self.is_open, self.is_broken, self.is_lagging, self.leader_rank = False, True, False, 0
         self._drop_polls()
         self._wakeup.clear()
         unanswered = [*self._sent.values(), *(each[1] for each in self._unsent if isinstance(each, tuple))]
@@ -305,6 +306,7 @@ class WorkStream:
         for scheduled, timeout_s, excluded in zip(answer.tasks, answer.timeouts_s, polls, strict=False):
             self._count(self._owner.queues & ~int.from_bytes(excluded, "little"), -1)
             self._owner.on_task(scheduled, timeout_s, self)
+        self.leader_rank = answer.leader_rank or self.leader_rank
         if answer.HasField("is_lagging"):
             self.is_lagging = answer.is_lagging
         if answer.has_withdrawn:

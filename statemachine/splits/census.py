@@ -11,7 +11,7 @@ from typing import Final
 from konik.api.pb.forks_pb2 import SplitPlan, SplitState
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.splits import records
-from konik.statemachine.splits.pace import Allowance
+from konik.statemachine.splits.pace import BatchSize
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, NODE_RUNS, TASK_RUNS
 from konik.statemachine.storage.transaction import View
@@ -31,7 +31,7 @@ _COUNTED_PARTS: Final = frozenset(
 )
 
 
-def run_batch(stored: View, split: SplitState, allowance: Allowance) -> None:
+def run_batch(stored: View, split: SplitState, allowance: BatchSize) -> None:
     """Adds the next keys to the tally, and moves the cursor. It is END after the last batch."""
     batch, left = allowance.take(stored.scan(split.cursor, END))
     _add(stored, Counter(name for key, raw in _tallied(batch, split.plan) for name in _counted_in(key, raw)))

@@ -10,7 +10,7 @@ from typing import Final
 
 from konik.api.pb.forks_pb2 import SplitState
 from konik.statemachine.splits.belonging import DIVIDED, Half
-from konik.statemachine.splits.pace import Allowance
+from konik.statemachine.splits.pace import BatchSize
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.gaps import Gaps
 from konik.statemachine.storage.transaction import View
@@ -82,7 +82,7 @@ class Hiding:
 START: Final = DIVIDED[0]
 
 
-def run_batch(stored: View, split: SplitState, left: Allowance) -> None:
+def run_batch(stored: View, split: SplitState, left: BatchSize) -> None:
     """Deletes the foreign keys among the next ones, and moves the cursor. It is empty after the last batch."""
     half = Half(split)
     while split.cursor and not left.is_spent:

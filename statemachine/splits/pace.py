@@ -11,7 +11,7 @@ from konik.statemachine.timing import batches
 Pair = tuple[bytes, bytes]
 
 
-class Allowance(NamedTuple):
+class BatchSize(NamedTuple):
     """What a batch may still read."""
 
     keys: int
@@ -21,7 +21,7 @@ class Allowance(NamedTuple):
     def is_spent(self) -> bool:
         return self.keys <= 0 or self.bytes <= 0
 
-    def take(self, pairs: Iterable[Pair]) -> tuple[list[Pair], "Allowance"]:
+    def take(self, pairs: Iterable[Pair]) -> tuple[list[Pair], "BatchSize"]:
         """Returns the pairs up to the one that spends the allowance, and what is left of it."""
         batch, size = [], 0
         for pair in pairs:
@@ -29,14 +29,14 @@ class Allowance(NamedTuple):
             size += len(pair[1])
             if len(batch) >= self.keys or size >= self.bytes:
                 break
-        return batch, Allowance(self.keys - len(batch), self.bytes - size)
+        return batch, BatchSize(self.keys - len(batch), self.bytes - size)
 
 
-def allowance(context: Context, *, is_sweep: bool) -> Allowance:
+def allowance(context: Context, *, is_sweep: bool) -> BatchSize:
     if not version.PACED_SPLITS.is_active(context.txn):
         return _legacy_allowance(context, is_sweep=is_sweep)
     count = _keys_for_load(context)
-    return Allowance(count, count * limits.SPLIT_BYTES_PER_KEY)
+    return BatchSize(count, count * limits.SPLIT_BYTES_PER_KEY)
 
 
 def _keys_for_load(context: Context) -> int:
@@ -47,6 +47,6 @@ def _keys_for_load(context: Context) -> int:
 # Legacy: the behaviour and the data of earlier versions.
 
 
-def _legacy_allowance(context: Context, *, is_sweep: bool) -> Allowance:
+def _legacy_allowance(context: Context, *, is_sweep: bool) -> BatchSize:
     is_paced = is_sweep and version.PACED_SWEEPS.is_active(context.txn)
-    return Allowance(_keys_for_load(context) if is_paced else limits.SPLIT_KEYS_PER_BATCH)
+    return BatchSize(_keys_for_load(context) if is_paced else limits.SPLIT_KEYS_PER_BATCH)

@@ -16,7 +16,7 @@ STEPS, JOBS, JOB_BYTES, BITS_PER_S = 20, 20, 500_000, 50e6
 
 
 @task
-async def step(number: int) -> int:
+def step(number: int) -> int:
     return number + 1
 
 

@@ -88,7 +88,7 @@ class Preference:
             self._led_term = core.term
             if not core.is_successor:
                 self._timer.on_outage(now)
-        hello = self._member(preferred)
+        hello = self._member(preferred) if preferred else None
         if services.leader == preferred and (hello is not None or self._config.preferred_leaders):
             self._timer.on_preferred_leading(b"" if hello is None else hello.process)
         is_up_to_date = leads and services.maintenance.members.is_up_to_date(preferred)

@@ -24,11 +24,11 @@ from konik.sdk.admin.backup_reports import backup_report, destination_name, send
 from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.calls import failed_verification_ms, reachable_servers, read_segment
 from konik.sdk.admin.continuous_backup.catalogue import BASES, NAMES, Span, base_name, shown
+from konik.sdk.admin.continuous_backup.encryption_lapses import LAPSING, has_encrypted_base
 from konik.sdk.admin.continuous_backup.listing import Listing, listing, stored_cut
 from konik.sdk.admin.continuous_backup.owners import TOP, Folder, Refused
 from konik.sdk.admin.continuous_backup.watch import LOOK_EVERY_S, QUIET_S, Watch
 from konik.sdk.admin.encryption import is_encrypted_to
-from konik.sdk.admin.encryption_lapses import LAPSING, has_encrypted_backup
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import AlreadyExists, KonikError, NotFound, RequestError
 from konik.sdk.transport.failover import ELSEWHERE
@@ -161,7 +161,7 @@ class Archiver:
         except _FAILURES:  # The cluster must expect this backup, or its health would not miss it.
             await send_report(self._client, backup_report(BackupReport.CONTINUOUS, self._destination), self._note)
             raise
-        if not self._recipients and await asyncio.to_thread(has_encrypted_backup, self._target.place):
+        if not self._recipients and await asyncio.to_thread(has_encrypted_base, self._target.place):
             self._note(LAPSING)
         try:
             async with asyncio.TaskGroup() as group:

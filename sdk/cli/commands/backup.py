@@ -26,8 +26,8 @@ from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.archiver import Archiver
 from konik.sdk.admin.continuous_backup.calls import failed_verification, forget_continuous_backup
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, shown
+from konik.sdk.admin.continuous_backup.encryption_lapses import LAPSING, has_encrypted_backup, lapse_in
 from konik.sdk.admin.continuous_backup.retrieval import missing_parts
-from konik.sdk.admin.encryption_lapses import LAPSING, has_encrypted_backup, lapse_in
 from konik.sdk.admin.single_backups import own_backups, refusal_of
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.backup_keys import EncryptTo, RequireEncryption, keygen, recipients_of

@@ -15,7 +15,7 @@ from konik.api.pb.routing_pb2 import DrainNode, RoutingTable, SetRebalancing
 from konik.cluster.config import Config, load
 from konik.cluster.consensus.network import Hello
 from konik.cluster.partitions.interface import method_of
-from konik.cluster.partitions.placement import duties, founding, planner
+from konik.cluster.partitions.placement import duties, founding, planner, preference
 from konik.cluster.peers.admission import Admission
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.replica.services import SessionEnded
@@ -161,7 +161,7 @@ class Moving(Partitioned):
         return load(cluster_id="simulated", node=name, data_dir=self.directory, members=members, partitions=count)
 
     def simulate(self, seconds: float) -> None:
-        with patch.object(duties, "STEADY_SECONDS", 0.5), patch.object(duties, "ANSWER_SECONDS_MAX", 1.0):
+        with patch.object(preference, "STEADY_SECONDS", 0.5), patch.object(duties, "ANSWER_SECONDS_MAX", 1.0):
             self._supervise()
             super().simulate(seconds)
 

@@ -12,8 +12,8 @@ from konik.api.pb.routing_pb2 import SetReplicas
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.cluster.maintenance.members import BEHIND_ENTRIES_MAX
-from konik.cluster.partitions.placement.duties import STEADY_SECONDS
 from konik.cluster.partitions.placement.planner import preferred_leaders
+from konik.cluster.partitions.placement.preference import STEADY_SECONDS
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing

@@ -132,3 +132,11 @@ def test_a_second_init_keeps_the_number_of_partitions(tmp_path: Path) -> None:
         assert CliRunner().invoke(app, ["init", "a=localhost", "--directory", str(tmp_path), *options]).exit_code == 0
         assert tomllib.loads((tmp_path / "a" / "konik.toml").read_text())["partitions"] == 4
     assert not list(tmp_path.glob("*/*.new"))
+
+
+def test_init_says_whose_authorities_sign_and_keeps_the_preferred_nodes(tmp_path: Path) -> None:
+    command = ["init", "a=a.example.org", "b=b.example.org", "--directory", str(tmp_path)]
+    assert "Created new certificate authorities" in CliRunner().invoke(app, [*command, "--prefer", "b"]).stdout
+    assert "Signed by the existing" in CliRunner().invoke(app, command).stdout
+    assert 'preferred_leaders = ["b"]' in (tmp_path / "a" / "konik.toml").read_text()
+    assert not list(tmp_path.glob("*/*.new")) and CliRunner().invoke(app, [*command, "--prefer", "c"]).exit_code

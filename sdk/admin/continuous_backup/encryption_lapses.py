@@ -1,5 +1,6 @@
 """Notices that a destination with encrypted backups gets plain ones, as after a restart without --encrypt-to."""
 
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Final
 
@@ -14,10 +15,19 @@ LAPSING: Final = (
 )
 
 
+def has_encrypted_base(place: Place) -> bool:
+    return _has_encrypted(place, lambda: place.scan(BASES))
+
+
 def has_encrypted_backup(place: Place) -> bool:
-    """Whether any base or single backup is encrypted. A location that cannot be read still gets its backup."""
+    """Whether any single backup is encrypted."""
+    return _has_encrypted(place, place.names)
+
+
+def _has_encrypted(place: Place, names: Callable[[], Iterable[str]]) -> bool:
+    """A location that cannot be read still gets its backup."""
     with suppress(NotStored, OSError):
-        return any(_is_encrypted(place, name) for name in reversed([*place.names(), *place.names(BASES)]))
+        return any(_is_encrypted(place, name) for name in sorted(names(), reverse=True))
     return False
 
 
