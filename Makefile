@@ -193,9 +193,6 @@ chaos: setup ## Inject faults into real nodes: MINUTES=5, or 0 for each kind onc
 	$(V)/python -m tests.chaos.chaos --minutes $(or $(MINUTES),5) $(if $(SEED),--seed $(SEED)) \
 		--nodes $(or $(NODES),3) --partitions $(or $(PARTITIONS),1) --splits $(or $(SPLITS),0) $(WRITE)
 
-split-pause: setup ## Measure how long a split makes callers wait: RUNS="20000 200000"
-	$(V)/python -m tests.chaos.split_pause $(RUNS)
-
 distance: setup ## Measure three nodes behind delayed, thin links
 	$(V)/python -m tests.chaos.distance
 
@@ -261,22 +258,15 @@ benchmark-encryption: setup ## Compare the CPU time of encrypted and plain backu
 benchmark-inbox: setup ## Compare a page of an inbox among 100 and among 100,000 open forms; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_inbox $(OPTIONS)
 
-benchmark-questions: setup ## Find customers, answers and step times among 20,000 and 200,000 runs; OPTIONS=--help
-	$(V)/python -m scripts.benchmark_questions $(OPTIONS)
-
-benchmark-start: setup ## Compare the instructions and bytes of a start with the last release; OPTIONS=--help
-	@$(PYTHON) -m tests.programs valgrind
-	$(V)/python -m scripts.benchmark_start $(OPTIONS)
-
 benchmark-json: setup ## Compare the CPU time of a start as plain JSON with RunWf over HTTP; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_json $(OPTIONS)
 
 benchmark-dbos: comparison-setup ## Compare workflows with DBOS; POSTGRES is the folder with initdb; WRITE=--write updates docs/performance.md
 	.venv-comparison/bin/python -m scripts.benchmark_dbos "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
 
-benchmark-queues: comparison-setup ## Compare standalone tasks with Celery and with DBOS's queues; POSTGRES and WRITE as above
+benchmark-queues: comparison-setup ## Compare standalone tasks with Celery; WRITE as above
 	@$(PYTHON) -m tests.programs redis-server
-	.venv-comparison/bin/python -m scripts.benchmark_queues "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
+	.venv-comparison/bin/python -m scripts.benchmark_queues $(OPTIONS) $(WRITE)
 
 clean: ## Remove build output
 	rm -rf .venv .venv-comparison .mypy .mypy_cache .ruff_cache .pytest_cache .import_linter_cache build dist *.egg-info

@@ -26,7 +26,7 @@ ROOT = Path(__file__).parents[1]
 PAGE, README = ROOT / "docs" / "performance.md", ROOT / "README.md"
 OUTPUT = ROOT / "build" / "benchmark"
 PROGRAMS = ROOT / "tests" / "engine"
-SHARED_SECTIONS = ("release", "celery")
+SHARED_SECTIONS = ("peers", "features")
 SCALING = scaling.Settings(
     [1, 2, 4], Protocol.KONIK, in_flight=256, seconds=Settings.seconds, share=0.08, runs=60, kills=0
 )
@@ -47,7 +47,7 @@ def compare_partitions(console: Console, rounds: int, seconds: float, write: boo
             found.append(run_measurement(scaling.measure(OUTPUT, False, settings, shown)))
         found[-1].show(console)
     sections = tables.partitions_for_manual(found)
-    console.print(Markdown(sections["partitions"]))
+    console.print(Markdown(sections["features"]))
     if write:
         write_manual(sections)
 

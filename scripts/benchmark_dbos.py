@@ -11,7 +11,6 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import asynccontextmanager, contextmanager
-from importlib import metadata
 from pathlib import Path
 from statistics import median
 from typing import Annotated, Any, NamedTuple, TypeVar
@@ -33,12 +32,12 @@ from konik.bench.workloads import Order, next_order, order, orders
 from konik.sdk import Client, Worker
 from scripts.benchmark import OUTPUT, write_manual
 
-SUBJECTS = {"DBOS": 0, "Konik, one node": 1, "Konik, three nodes": 3}
+SUBJECTS = {"Konik": 1, "DBOS": 0}
 """The Konik nodes of each."""
-LINES = (5, 1000)
+LINES = 5
 IN_FLIGHT = 32
 RUNS_ALONE = 20
-APPLICATION_RATIO_MAX = 1.0
+SERVER_RATIO_MAX = 1.0
 
 T = TypeVar("T")
 RunOnce = Callable[[Order], Awaitable[object]]
@@ -51,8 +50,11 @@ class Figures(NamedTuple):
     alone_ms: float
 
 
-ROWS = ("Tasks per second", "CPU per task, servers", "CPU per task, application", "Time per task, one run in flight")
-FORMATS = ("{:.0f}", "{:.1f} ms", "{:.1f} ms", "{:.1f} ms")
+ROWS = {
+    "server_cpu_ms": "server CPU per task",
+    "application_cpu_ms": "application CPU per task",
+    "alone_ms": "time per task, one run in flight",
+}
 
 
 @DBOS.step()
@@ -155,21 +157,6 @@ async def _sample(nodes: int, programs: Path, lines: int, seconds: float) -> Fig
         return await in_new_process(_application, True, list(cluster.client.servers.addresses), pids, lines, seconds)
 
 
-def conditions(programs: Path) -> str:
-    version = subprocess.check_output([programs / "postgres", "--version"], text=True).split()[2]
-    return f"{machine.conditions(machine.file_system(OUTPUT))} DBOS {metadata.version('dbos')}, PostgreSQL {version}."
-
-
-def _text(found: dict[tuple[int, str], list[Figures]], programs: Path) -> str:
-    parts = [conditions(programs)]
-    for lines in LINES:
-        medians = [[median(rounds) for rounds in zip(*found[lines, name], strict=True)] for name in SUBJECTS]
-        rows = zip(ROWS, FORMATS, *medians, strict=True)
-        cells = [[name, *map(form.format, values)] for name, form, *values in rows]
-        parts.append(tables.markdown([[f"An order of {lines:,} lines", *SUBJECTS], *cells]))
-    return "\n\n".join(parts)
-
-
 def main(
     programs: Annotated[Path, typer.Argument(exists=True, file_okay=False, help="The folder with initdb and pg_ctl.")],
     rounds: Annotated[int, typer.Option(min=1, help="Samples of each system.")] = 3,
@@ -178,19 +165,21 @@ def main(
 ) -> None:
     """Measure Konik, and DBOS on a new local PostgreSQL."""
     OUTPUT.mkdir(parents=True, exist_ok=True)
-    console, subjects = Console(), [(lines, name) for lines in LINES for name in SUBJECTS]
+    console = Console()
 
-    def sample(subject: tuple[int, str]) -> Awaitable[Figures]:
-        return _sample(SUBJECTS[subject[1]], programs, subject[0], seconds)
+    def sample(name: str) -> Awaitable[Figures]:
+        return _sample(SUBJECTS[name], programs, LINES, seconds)
 
     with progress(console) as shown:
-        found = run_measurement(alternate("Konik and DBOS", subjects, rounds, sample, shown))
-    console.print(Markdown(text := _text(found, programs)))
-    dbos, konik, _ = ([each.application_cpu_ms for each in found[LINES[-1], name]] for name in SUBJECTS)
-    row = tables.Row(f"Application CPU per task, {LINES[-1]:,} lines", "{:.1f} ms", konik, dbos, APPLICATION_RATIO_MAX)
-    console.print(Markdown(tables.table(("Konik, one node", "DBOS"), [row])))
+        found = run_measurement(alternate("Konik and DBOS", list(SUBJECTS), rounds, sample, shown))
+    rows = []
+    for figure, title in ROWS.items():
+        own, base = ([getattr(each, figure) for each in found[name]] for name in SUBJECTS)
+        most = SERVER_RATIO_MAX if figure == "server_cpu_ms" else None
+        rows.append(tables.Row(f"DBOS: {title}", "{:.2f} ms", own, base, most))
+    console.print(Markdown(tables.table(tables.PEERS, rows)))
     if write:
-        write_manual({"dbos": text})
+        write_manual({"peers": tables.section(tables.PEERS, rows, machine.file_system(OUTPUT))})
 
 
 if __name__ == "__main__":

@@ -18,8 +18,7 @@ from rich.progress import Progress
 
 from konik.bench import machine
 from konik.bench.cluster import child_process, own_packages_only, started
-from konik.bench.comparison import job_lives, partition_instructions, sampling, sizes, worker_cpu
-from konik.bench.comparison.partition_instructions import FEW, MANY
+from konik.bench.comparison import job_lives, sampling, sizes, worker_cpu
 from konik.bench.comparison.sampling import Sample, Window
 from konik.bench.comparison.servers import NODES, Security, Servers, Subject, in_turn, new_cluster
 from konik.bench.comparison.sizes import Series
@@ -42,8 +41,6 @@ SECURITY = {Subject.CERTIFICATES: Security.CERTIFICATES, Subject.TOKENS: Securit
 VERSIONS = (Subject.RELEASE, Subject.CHECKOUT)
 
 LONG_ROUNDS_MAX = 3
-COUNTED_RUNS_PER_S = 5
-"""The runs of each partition whose instructions are counted, for each of `Settings.seconds`."""
 FEATURE_RUNS_PER_S = 16
 """The runs of a sample with a subscription or a limit, for each of `Settings.seconds`."""
 SAGAS_PER_S = 40
@@ -74,12 +71,11 @@ class Part(StrEnum):
     INSTRUCTIONS = "instructions"
     GENERAL_PATH = "general-path"
     FAN_OUTS = "fan-outs"
-    PARTITIONS = "partitions"
     FAILOVER = "failover"
 
 
 SIZES = {Part.SIZES: sizes.SMALL, Part.LARGE_VALUES: sizes.LARGE}
-UNDER_VALGRIND = {Part.INSTRUCTIONS, Part.GENERAL_PATH, Part.PARTITIONS}
+UNDER_VALGRIND = {Part.INSTRUCTIONS, Part.GENERAL_PATH}
 
 
 @dataclass(frozen=True)
@@ -127,8 +123,6 @@ class Results:
     million_instructions: dict[Subject, list[float]] = field(default_factory=dict)
     general_path: dict[Subject, list[dict[str, float]]] = field(default_factory=dict)
     """Millions of instructions for one command, by its description."""
-    partitions: dict[int, list[float]] = field(default_factory=dict)
-    """Millions of instructions per task, by the number of partitions."""
     fan_outs: dict[str, dict[str, float]] = field(default_factory=dict)
     """The costs of one item, by the case in `FAN_OUTS` and by their unit."""
     failover: Report | None = None
@@ -164,7 +158,6 @@ async def compare(settings: Settings, progress: Progress) -> Results:
     if Part.INSTRUCTIONS in parts:
         await _count_instructions(settings, found, progress)
     found.general_path.update(await run(Part.GENERAL_PATH, VERSIONS, 1, _general_path))
-    found.partitions.update(await run(Part.PARTITIONS, (FEW, MANY), 1, _partitions))
     if Part.FAN_OUTS in parts:
         found.fan_outs.update(await _fan_outs(settings))
     if Part.FAILOVER not in parts:
@@ -304,11 +297,6 @@ async def _fan_outs(settings: Settings) -> dict[str, dict[str, float]]:
     cases = sorted({each for case, baseline, _ in FAN_OUTS for each in (case, baseline)})
     costs = json.loads(await _output(sys.executable, settings.programs / "fan_out_costs.py", *cases))
     return dict(zip(cases, costs, strict=True))
-
-
-async def _partitions(settings: Settings, partitions: int) -> float:
-    runs = round(COUNTED_RUNS_PER_S * settings.seconds)
-    return await partition_instructions.millions_per_task(settings.directory, runs, partitions)
 
 
 async def _saga(settings: Settings, subject: Subject) -> Report:

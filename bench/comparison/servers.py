@@ -80,19 +80,6 @@ class Servers:
         return max(map(machine.memory_bytes, self.pids)) / 2**20
 
 
-@dataclass(frozen=True)
-class Launch:
-    """How nodes start. `under` wraps the interpreter, and `preamble` is code that each process runs first."""
-
-    partitions: int = 1
-    under: Sequence[str] = ()
-    preamble: str = ""
-    start_max_s: float = START_MAX_S
-
-
-ORDINARY = Launch()
-
-
 def running(addresses: str, pids: str) -> Servers | None:
     """Describes servers that run on this machine without authentication, or returns None if both lists are empty.
 
@@ -110,7 +97,7 @@ def running(addresses: str, pids: str) -> Servers | None:
 
 
 @asynccontextmanager
-async def new_cluster(python: str, security: Security, base: Path, launch: Launch = ORDINARY) -> AsyncIterator[Servers]:
+async def new_cluster(python: str, security: Security, base: Path) -> AsyncIterator[Servers]:
     """Starts three nodes of the Konik that `python` imports, in a temporary directory below `base`.
 
     Raises ClusterNotWhole with the nodes' output if they do not elect a leader.
@@ -126,29 +113,25 @@ async def new_cluster(python: str, security: Security, base: Path, launch: Launc
             caller = {**caller, "token": provider.token}
             authentication = {"oauth.issuer": provider.url, "oauth.audience": AUDIENCE}
 
-        (directory / "sitecustomize.py").write_text(launch.preamble)
-        variables = {"PYTHONPATH": str(directory)} if launch.preamble else {}
-        first = free_ports(len(NODES), launch.partitions)
+        first = free_ports(len(NODES))
         ports = {node: first + number for number, node in enumerate(NODES)}
         log, pids = directory / "nodes.log", []
         for node in NODES:
-            settings = _settings(node, ports, directory, authentication) | {"partitions": launch.partitions}
+            settings = _settings(node, ports, directory, authentication)
             file = directory / f"{node}.toml"
             file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in settings.items()))
             arguments = "server", "--config", str(file), "--bootstrap"
-            process = await start_konik((*launch.under, python), log, *arguments, **variables)
+            process = await start_konik((python,), log, *arguments)
             stack.push_async_callback(_kill, process)
             pids.append(process.pid)
 
         addresses = [f"127.0.0.1:{port}" for port in ports.values()]
         async with Client(addresses, **caller) as client:
             try:
-                await whole(client, launch.start_max_s)
+                await whole(client, START_MAX_S)
             except ClusterNotWhole:
                 output = log.read_text() or "none. Is the machine overloaded?"
-                raise ClusterNotWhole(
-                    f"no leader after {launch.start_max_s:g} s. The nodes' output: {output}"
-                ) from None
+                raise ClusterNotWhole(f"no leader after {START_MAX_S:g} s. The nodes' output: {output}") from None
             if authentication:
                 await client.call("PutPrincipal", ADMIN, Principal)
         yield Servers(addresses, pids, caller)

@@ -2,7 +2,7 @@
 
 import re
 import textwrap
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 from operator import attrgetter, itemgetter
@@ -12,8 +12,7 @@ from typing import Any
 from konik.bench import machine
 from konik.bench.comparison import sampling
 from konik.bench.comparison.jobs import Way
-from konik.bench.comparison.partition_instructions import FEW, MANY
-from konik.bench.comparison.schedule import FAN_OUTS, SIZES, Results, Settings
+from konik.bench.comparison.schedule import FAN_OUTS, Results, Settings
 from konik.bench.comparison.servers import Subject
 from konik.bench.comparison.sizes import IN_FLIGHT
 from konik.bench.comparison.worker_cpu import Mode
@@ -31,7 +30,6 @@ MEMORY_RATIO_MAX = 1.1
 WORKER_RATIO_MAX = 1.05
 
 SECURITY_RATIO_MAX = 1.15
-PARTITIONS_RATIO_MAX = 1.3
 FEATURES = (
     ("a subscription to everything", changes.READ, changes.BASELINE, 1.2),
     ("a subscription to deletions", changes.DELETIONS, changes.BASELINE, 1.03),
@@ -46,6 +44,9 @@ LITTLEHORSE_LATENCY_RATIO_MAX = 0.9
 FEW_POLLS_RATIOS_MAX = (0.8, 1.0)
 """CPU and latency against LittleHorse."""
 
+PEERS, FEATURE_COSTS = ("Konik", "The peer"), ("With", "Without")
+"""The columns of the manual's two tables, which several benchmarks fill."""
+
 MILLIONS = "{:.2f} million"
 LINE_LENGTH = 120
 
@@ -59,6 +60,7 @@ class Metric:
 
 CPU = Metric("Server CPU per task", attrgetter("cpu_ms_per_task"), "{:.2f} ms")
 THROUGHPUT = Metric("Tasks per second", attrgetter("tasks_per_s"), "{:,.0f}")
+THROTTLED = Metric("Tasks per second on slow cores", attrgetter("throttled_tasks_per_s"), "{:,.0f}")
 SAGA_CPU = Metric("Server CPU per task of the order saga", attrgetter("server_cpu_ms_per_task"), "{:.2f} ms")
 JOB_CPU = [Metric(f"Server CPU per job with its deletion, `{way}`", itemgetter(way), "{:.2f} ms") for way in Way]
 WORKER_CPU = [Metric(f"Worker CPU per job {mode}", itemgetter(mode), "{:.2f} ms") for mode in Mode]
@@ -93,11 +95,11 @@ class Row:
             return median(self.ratios) < self.ratio_min
         return self.ratio_max is not None and median(self.ratios) > self.ratio_max
 
-    def ratio(self) -> str:
-        return f"{median(self.ratios):.2f} ({min(self.ratios):.2f}–{max(self.ratios):.2f})"
-
     def cells(self) -> list[str]:
-        return [self.name, *(self.format.format(median(each)) for each in (self.values, self.baseline)), self.ratio()]
+        """Shows the middle round, so that the ratio is the quotient of the two figures."""
+        rounds = sorted(zip(self.ratios, self.values, self.baseline, strict=True))
+        ratio, *figures = rounds[len(rounds) // 2]
+        return [self.name, *map(self.format.format, figures), f"{ratio:.2f} ({rounds[0][0]:.2f}–{rounds[-1][0]:.2f})"]
 
     def target(self) -> str:
         if self.ratio_max is None and self.ratio_min is None:
@@ -108,6 +110,11 @@ class Row:
 
 def without_targets(rows: Sequence[Row]) -> list[Row]:
     return [replace(row, ratio_max=None, ratio_min=None) for row in rows]
+
+
+def section(columns: tuple[str, str], rows: Sequence[Row], file_system: str) -> str:
+    """A table of the manual, below its conditions."""
+    return f"{_wrapped(machine.conditions(file_system))}\n\n{table(columns, without_targets(rows))}"
 
 
 def missed(results: Results) -> list[str]:
@@ -136,23 +143,16 @@ def for_terminal(results: Results, settings: Settings) -> str:
 
 def for_manual(results: Results, settings: Settings) -> dict[str, str]:
     """The figures without targets, by the name of their marker in docs/performance.md or README.md."""
-
-    def section(columns: tuple[str, str], rows: Sequence[Row]) -> str:
-        return f"{_conditions(settings)}\n\n{table(columns, without_targets(rows))}"
-
     found = _one_partition_for_manual(results, settings) if results.samples else {}
     if results.sagas:
         saga = _saga(results.sagas[Subject.CHECKOUT])
         found |= {"saga": markdown(saga), "saga headline": markdown(saga[:3])}
-    if results.tls:
-        found["tls"] = section(("With TLS", "Without"), _security_rows(results))
-    if rows := [row for row in _release_rows(results) if row.ratio_max is not None]:
-        found["release"] = section(("This version", settings.release), rows)
-    if results.partitions:
-        found["partition instructions"] = section(*_partition_table(results))
-    for part, lines in SIZES.items():
-        if any(each.subject is Subject.LITTLEHORSE and each.workload.lines in lines for each in results.sizes):
-            found[part] = _sizes_for_manual(results, settings, lines)
+    file_system = machine.file_system(settings.directory)
+    if rows := _size_rows(results, Style.PYTHON, Subject.LITTLEHORSE):
+        rows = [replace(row, name=f"LittleHorse: {row.name[0].lower()}{row.name[1:]}") for row in rows]
+        found["peers"] = section(PEERS, rows, file_system)
+    if rows := _feature_rows(results, [CPU]):
+        found["features"] = section(FEATURE_COSTS, rows, file_system)
     return found
 
 
@@ -173,15 +173,6 @@ def _one_partition_for_manual(results: Results, settings: Settings) -> dict[str,
     }
 
 
-def _sizes_for_manual(results: Results, settings: Settings, sizes: Collection[int]) -> str:
-    python, builder = (_size_rows(results, style, Subject.LITTLEHORSE, sizes) for style in Style)
-    lines = [["Measure", "LittleHorse", "Konik, builder", "Konik, `@workflow`", "`@workflow` ÷ LittleHorse (range)"]]
-    for of_python, of_builder in zip(python, builder, strict=True):
-        name, own, littlehorse, ratio = of_python.cells()
-        lines.append([name, littlehorse, of_builder.cells()[1], own, ratio])
-    return "\n\n".join((_conditions(settings), markdown(lines), _warm_up(results, settings)))
-
-
 def _saga(reports: Sequence[Report]) -> list[list[str]]:
     def figure(read: Callable[[Any], float]) -> float:
         return median(map(read, reports))
@@ -197,23 +188,14 @@ def _saga(reports: Sequence[Report]) -> list[list[str]]:
 
 
 def partitions_for_manual(rounds: Sequence[scaling.Results]) -> dict[str, str]:
-    """Only ratios to one partition. The load differs from that of `for_manual`, whose figures stand alone."""
+    """The rows of the features' table that compare several partitions with one."""
     base, *others = sorted(rounds[0].partitions)
-
-    def ratio(count: int, figure: str) -> str:
-        values, baseline = ([getattr(each.partitions[n], figure) for each in rounds] for n in (count, base))
-        return Row(figure, "", values, baseline).ratio() if all(values + baseline) else "needs more cores"
-
-    names = {
-        "throttled_tasks_per_s": "Throughput, with equal CPU for each process",
-        "cpu_ms_per_task": "Server CPU per task",
-        "latency_ms": "From a report to the next task, median",
-    }
-    rows = [
-        ["Ratio to one partition (range)", *(f"{count} partitions" for count in others)],
-        *([name, *(ratio(count, figure) for count in others)] for figure, name in names.items()),
-    ]
-    return {"partitions": f"{_wrapped(machine.conditions(rounds[0].file_system))}\n\n{markdown(rows)}"}
+    rows = []
+    for metric, count in product((THROTTLED, CPU), others):
+        values, baseline = ([metric.read(each.partitions[n]) for each in rounds] for n in (count, base))
+        if all(values + baseline):  # Without enough cores, there is no throttled figure.
+            rows.append(Row(f"{metric.name}, {count} partitions", metric.format, values, baseline))
+    return {"features": section(FEATURE_COSTS, rows, rounds[0].file_system)}
 
 
 def rewritten(page: str, name: str, text: str, *, is_shared: bool = False) -> str:
@@ -239,16 +221,7 @@ def _merged(old: str, new: str) -> str:
 
 def _tables(results: Results) -> dict[tuple[str, str], list[Row]]:
     """The comparisons that were measured, by the titles of their columns."""
-    found = {("This checkout", "the release"): _release_rows(results)}
-    if results.tls:
-        found["With TLS", "plain"] = _security_rows(results)
-    found["With the feature", "without"] = [
-        Row(f"{CPU.name}, {name}", CPU.format, results.features[variant], results.features[baseline], most)
-        for name, variant, baseline, most in FEATURES
-        if variant in results.features
-    ]
-    if results.partitions:
-        found.update([_partition_table(results)])
+    found = {("This checkout", "the release"): _release_rows(results), FEATURE_COSTS: _feature_rows(results)}
     found["One item of a fan-out", "its baseline"] = [
         Row(f"{unit}, {case} against {baseline}", "{:,.0f}", [cost], [results.fan_outs[baseline][unit]], most)
         for case, baseline, most in FAN_OUTS
@@ -262,17 +235,11 @@ def _tables(results: Results) -> dict[tuple[str, str], list[Row]]:
     return {columns: rows for columns, rows in found.items() if rows}
 
 
-def _partition_table(results: Results) -> tuple[tuple[str, str], list[Row]]:
-    many, few = results.partitions[MANY], results.partitions[FEW]
-    row = Row("Instructions per task, all server processes", MILLIONS, many, few, PARTITIONS_RATIO_MAX)
-    return (f"{MANY} partitions", f"{FEW} partition"), [row]
-
-
-def _size_rows(results: Results, style: Style, baseline: Subject, sizes: Collection[int] = IN_FLIGHT) -> list[Row]:
+def _size_rows(results: Results, style: Style, baseline: Subject) -> list[Row]:
     """The rows of the sizes that were measured, with the targets against LittleHorse."""
     series, rows = {(each.subject, each.workload, each.has_few_polls): each for each in results.sizes}, []
     baseline_style = Style.BUILDER if baseline is Subject.LITTLEHORSE else style
-    for lines, has_few_polls in product(sizes, (False, True)):
+    for lines, has_few_polls in product(IN_FLIGHT, (False, True)):
         if (base := series.get((baseline, Workload(baseline_style, lines), has_few_polls))) is None:
             continue
         own = series[Subject.CHECKOUT, Workload(style, lines), has_few_polls]
@@ -309,11 +276,17 @@ def _release_rows(results: Results) -> list[Row]:
     return [_row(rounds, metric, Subject.CHECKOUT, Subject.RELEASE, most) for rounds, metric, most in targets if rounds]
 
 
-def _security_rows(results: Results) -> list[Row]:
-    return [
+def _feature_rows(results: Results, metrics: Sequence[Metric] = (CPU, P50)) -> list[Row]:
+    security = [
         _row(results.tls, metric, subject, Subject.CHECKOUT, SECURITY_RATIO_MAX, suffix=f", with {subject}")
         for subject in (Subject.CERTIFICATES, Subject.TOKENS)
-        for metric in (CPU, P50)
+        for metric in metrics
+        if results.tls
+    ]
+    return security + [
+        Row(f"{CPU.name}, {name}", CPU.format, results.features[variant], results.features[baseline], most)
+        for name, variant, baseline, most in FEATURES
+        if variant in results.features
     ]
 
 

@@ -29,10 +29,9 @@ class Process(NamedTuple):
         return f"{self.node} {self.part}"
 
 
-async def settled(cluster: Cluster, partitions: int, slowdown: int = 1) -> list[Process]:
+async def settled(cluster: Cluster, partitions: int) -> list[Process]:
     """Waits until all replicas follow their leaders and the leaders have spread. Returns the server processes."""
-    settle_max_s, spread_max_s = slowdown * SETTLE_MAX_S, slowdown * SPREAD_MAX_S
-    deadline, led_since = time.monotonic() + settle_max_s, None
+    deadline, led_since = time.monotonic() + SETTLE_MAX_S, None
     while (now := time.monotonic()) < deadline:
         try:
             nodes = list((await cluster.figures()).values())
@@ -40,10 +39,10 @@ async def settled(cluster: Cluster, partitions: int, slowdown: int = 1) -> list[
             nodes = []
         if nodes and all(_is_led(nodes, number) for number in range(partitions)):
             found, led_since = [each for node in nodes for each in _processes(node)], led_since or now
-            if max(leaders_by_node(found).values()) <= -(-partitions // len(nodes)) or now > led_since + spread_max_s:
+            if max(leaders_by_node(found).values()) <= -(-partitions // len(nodes)) or now > led_since + SPREAD_MAX_S:
                 return found
-        await asyncio.sleep(4 * slowdown * POLL_INTERVAL_S)
-    raise ClusterNotWhole(f"after {settle_max_s:.0f} s, not all of the {partitions} partitions have a leader")
+        await asyncio.sleep(4 * POLL_INTERVAL_S)
+    raise ClusterNotWhole(f"after {SETTLE_MAX_S:.0f} s, not all of the {partitions} partitions have a leader")
 
 
 def leaders_by_node(processes: list[Process]) -> Counter[str]:

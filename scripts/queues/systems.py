@@ -1,4 +1,4 @@
-"""Starts Redis and workers, and gives jobs to systems whose clients block."""
+"""Starts Redis and Celery's worker, and gives them jobs."""
 
 import asyncio
 import os
@@ -29,20 +29,20 @@ def running(command: Sequence[str]) -> Iterator[int]:
 
 
 @contextmanager
-def redis(sync: str) -> Iterator[tuple[str, int]]:
-    """Starts a new server with an append-only file, and yields its URL and its process id."""
+def redis() -> Iterator[tuple[str, int]]:
+    """Starts a new server that syncs each write, and yields its URL and its process id."""
     with tempfile.TemporaryDirectory(prefix="redis-", dir=OUTPUT) as data:
         port = free_ports(1)
         options = ("--bind", "127.0.0.1", "--port", str(port), "--dir", data, "--appendonly", "yes")
-        with running((require("redis-server"), *options, "--appendfsync", sync)) as pid:
+        with running((require("redis-server"), *options, "--appendfsync", "always")) as pid:
             yield f"redis://127.0.0.1:{port}", pid
 
 
-def celery_worker(url: str, *options: str) -> AbstractContextManager[int]:
+def celery_worker(url: str) -> AbstractContextManager[int]:
     """Also makes this process a client of that Redis, which works only once."""
     os.environ.update(CELERY_BROKER_URL=url, CELERY_RESULT_BACKEND=url, C_FORCE_ROOT="1")
     command = (sys.executable, "-m", "celery", "--quiet", "--app", celery_tasks.__name__, "worker")
-    return running((*command, "--without-gossip", "--without-mingle", "--without-heartbeat", *options))
+    return running((*command, "--without-gossip", "--without-mingle", "--without-heartbeat"))
 
 
 async def in_threads(

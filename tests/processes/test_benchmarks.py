@@ -86,7 +86,6 @@ def test_the_comparison_measures_the_last_release_and_every_kind_of_authenticati
     assert rounds == {"release": 1, "checkout": 1} and set(results["tls"]) == {"checkout", "certificates", "tokens"}
     for part in ("million_instructions", "general_path", "sagas", "job_cpu_ms", "worker_cpu_ms"):
         assert set(results[part]) == {"release", "checkout"}
-    assert set(results["partitions"]) == {"1", "4"}
     failover = results["failover"]
     assert (failover["lost"], failover["duplicated"], failover["refused_commands"]) == (0, 0, [])
 

@@ -1,8 +1,6 @@
 """The comparison of `make benchmark`: its samples, ratios, targets and tables."""
 
 import os
-import subprocess
-import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -42,7 +40,7 @@ def versions(checkout, release):
     return {Subject.CHECKOUT: [checkout], Subject.RELEASE: [release]}
 
 
-def results(samples=(), tls=(), instructions=1.6, lost=0, warm_up=(), key_writes=24, job=10, general=1.04, four=1.29):
+def results(samples=(), tls=(), instructions=1.6, lost=0, warm_up=(), key_writes=24, job=10, general=1.04):
     return Results(
         samples={Subject.CHECKOUT: cpu(1, 1, 1), Subject.RELEASE: cpu(2, 2, 2)} | dict(samples),
         tls=dict.fromkeys(TLS, cpu(1, 1, 1)) | dict(tls),
@@ -51,14 +49,13 @@ def results(samples=(), tls=(), instructions=1.6, lost=0, warm_up=(), key_writes
         key_writes=versions(key_writes, 24),
         million_instructions=versions(instructions, 2.0),
         general_path=versions({"a retry": general}, {"a retry": 1.0}),
-        partitions={1: [1.0], 4: [four]},
         failover=Report("failover", {}, gaps_s=[0.05, 0.1], lost=lost, duplicated=0, acknowledged=1234),
     )
 
 
 def test_ratios_are_taken_within_a_round_and_shown_with_their_range():
     found = results({Subject.RELEASE: cpu(1, 3, 2), Subject.CHECKOUT: cpu(0.45, 1.2, 4)})
-    row = "| Server CPU per task | 1.20 ms | 2.00 ms | 0.45 (0.40–2.00) | ≤ 1.1, met |"
+    row = "| Server CPU per task | 0.45 ms | 1.00 ms | 0.45 (0.40–2.00) | ≤ 1.1, met |"
     assert row in tables.for_terminal(found, SETTINGS)
     assert tables.missed(found) == []
 
@@ -70,7 +67,6 @@ def test_ratios_are_taken_within_a_round_and_shown_with_their_range():
         ({"key_writes": 25}, "Key writes per task"),
         ({"job": 11.2}, "Server CPU per job with its deletion, `start`"),
         ({"general": 1.06}, "Instructions on the general path, a retry"),
-        ({"four": 1.31}, "Instructions per task, all server processes"),
         ({"samples": {Subject.RELEASE: cpu(0.9, 0.9, 3)}}, "Server CPU per task"),
         ({"samples": {Subject.RELEASE: [Sample(2, 1000, 2.5, 8, 100)] * 3}}, "Latency, p50"),
         ({"samples": {Subject.RELEASE: [Sample(2, 1000, 3, 8, 90)] * 3}}, "A node's memory"),
@@ -89,32 +85,14 @@ def test_the_commands_that_stand_for_the_general_path_still_take_it(case):
     declined_commands.prepared(case, count=1)()
 
 
-def test_a_slow_clock_delays_timers_and_agrees_with_them():
-    program = """
-import asyncio, time, uvloop
-from konik.bench.comparison import slow_clock
-real = time.monotonic
-slow_clock.install(10, origin_ns=0)
-async def main():
-    loop, before = asyncio.get_running_loop(), real()
-    assert before / 10 <= time.monotonic() <= real() / 10
-    loop.call_at(loop.time() + 0.01, (fired := asyncio.Event()).set)
-    await fired.wait()
-    assert real() - before > 0.05
-uvloop.run(main())
-"""
-    subprocess.run([sys.executable, "-c", program], check=True, timeout=60)
-
-
 def test_parts_that_run_alone_share_a_table_while_the_conditions_are_equal():
-    def written(page, release="abc1234", **measured):
-        text = tables.for_manual(Results(**measured), replace(SETTINGS, release=release))["release"]
-        return tables.rewritten(page, "release", text, is_shared=True)
+    def written(page, name, ms, file_system="ext4"):
+        text = tables.section(tables.PEERS, [tables.Row(name, "{} ms", [ms], [88])], file_system)
+        return tables.rewritten(page, "peers", text, is_shared=True)
 
-    page = written(PAGE.read_text(), key_writes=versions(77, 88))
-    page = written(written(page, million_instructions=versions(55, 66)), key_writes=versions(44, 88))
-    assert "| 55.00 million |" in page and "| 44.0 | 88.0 |" in page and "| 77.0 |" not in page
-    assert "| 55.00 million |" not in written(page, "def5678", key_writes=versions(44, 88))
+    page = written(written(written(PAGE.read_text(), "one", 77), "other", 55), "one", 44)
+    assert "| other | 55 ms |" in page and "| one | 44 ms | 88 ms |" in page and "| 77 ms |" not in page
+    assert "| 55 ms |" not in written(page, "one", 44, "xfs")
 
 
 def test_the_saga_is_compared_with_the_release_and_written_as_medians():
@@ -154,11 +132,8 @@ def test_each_size_has_its_target_against_littlehorse():
     assert tables.missed(found) == [
         f"Server CPU per task, {lines} lines (`@workflow` against LittleHorse)" for lines in ("100", "1,000")
     ]
-    page = tables.rewritten(PAGE.read_text(), "sizes", tables.for_manual(found, SETTINGS)["sizes"])
-    assert "| Server CPU per task, a number | 10.0 ms | 20.0 ms | 5.0 ms | 0.50 (0.50–0.50) |" in page
-    assert "1,000 lines | 10.0 ms" in tables.rewritten(
-        page, "large-values", tables.for_manual(found, SETTINGS)["large-values"]
-    )
+    page = tables.rewritten(PAGE.read_text(), "peers", tables.for_manual(found, SETTINGS)["peers"])
+    assert "| LittleHorse: server CPU per task, a number | 5.0 ms | 10.0 ms | 0.50 (0.50–0.50) |" in page
 
 
 def test_no_size_may_be_slower_than_in_the_release():
@@ -191,9 +166,9 @@ def test_partitions_are_shown_as_ratios_to_one():
     found = [
         scaling.Results({}, {4: figures(4, None), 2: figures(3, 190), 1: figures(ms, 100)}, "ext4") for ms in (2, 1, 3)
     ]
-    new = tables.rewritten(PAGE.read_text(), "partitions", tables.partitions_for_manual(found)["partitions"])
-    assert "each process | 1.90 (1.90–1.90) | needs more cores |" in new
-    assert "| Server CPU per task | 1.50 (1.00–3.00) | 2.00 (1.33–4.00) |" in new
+    new = tables.rewritten(PAGE.read_text(), "features", tables.partitions_for_manual(found)["features"])
+    assert "slow cores, 2 partitions | 190 | 100 | 1.90 (1.90–1.90) |" in new and "slow cores, 4 partitions" not in new
+    assert "| Server CPU per task, 4 partitions | 4.00 ms | 2.00 ms | 2.00 (1.33–4.00) |" in new
 
 
 def test_littlehorse_is_given_by_lists_with_commas_or_spaces():
