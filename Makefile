@@ -258,8 +258,9 @@ benchmark-encryption: setup ## Compare the CPU time of encrypted and plain backu
 benchmark-inbox: setup ## Compare a page of an inbox among 100 and among 100,000 open forms; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_inbox $(OPTIONS)
 
-benchmark-json: setup ## Compare the CPU time of a start as plain JSON with RunWf over HTTP; OPTIONS=--help
+benchmark-json: setup ## Compare the CPU time of a start and of a worker over plain JSON with that of Konik's own protocols; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_json $(OPTIONS)
+	$(V)/python -m scripts.benchmark_json_worker
 
 benchmark-dbos: comparison-setup ## Compare workflows with DBOS; POSTGRES is the folder with initdb; WRITE=--write updates docs/performance.md
 	.venv-comparison/bin/python -m scripts.benchmark_dbos "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)

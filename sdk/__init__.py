@@ -110,6 +110,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.language.tasks import Task as Task
     from konik.sdk.language.tasks import TaskStart as TaskStart
     from konik.sdk.language.tasks import task as task
+    from konik.sdk.language.validation import validate as validate
     from konik.sdk.model import CorrelatedEventConfig as CorrelatedEventConfig
     from konik.sdk.model import ExponentialBackoffRetryPolicy as ExponentialBackoffRetryPolicy
     from konik.sdk.model import LHErrorType as LHErrorType
@@ -188,6 +189,7 @@ _NAMES_BY_MODULE = {
     "language.streams": "Stream",
     "language.task_context": "TaskContext task_context",
     "language.tasks": "RepeatedTask Task TaskStart task",
+    "language.validation": "validate",
     "model": (
         "CorrelatedEventConfig ExponentialBackoffRetryPolicy LHErrorType LHStatus TaskStatus "
         "VariableType WaitForThreadsStrategy WfRunId"

@@ -69,6 +69,7 @@ class WorkflowOptions(TypedDict, total=False):
     keep_steps: int | None
     hold_failures: timedelta | None
     from_now_on: bool
+    strict: bool
 
 
 class WorkflowFunction(Callee, Generic[P, R]):
@@ -89,7 +90,10 @@ class WorkflowFunction(Callee, Generic[P, R]):
         keep_steps: int | None = None,
         hold_failures: timedelta | None = None,
         from_now_on: bool = False,
+        strict: bool = False,
     ) -> None:
+        if strict not in (True, False):
+            raise WorkflowError(f"strict is True or False, not {strict!r}")
         if from_now_on not in (True, False):
             raise WorkflowError(f"from_now_on is True or False, not {from_now_on!r}")
         if searchable is not None and not _is_list_of_strings(searchable):
@@ -107,6 +111,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         self.deadline = deadline
         self.searchable = searchable
         self.from_now_on = from_now_on
+        self.is_strict = strict
         self._retention = retention_policy(retention, keep_steps, hold_failures)
         self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
 
@@ -126,7 +131,12 @@ class WorkflowFunction(Callee, Generic[P, R]):
         is_own = threading.get_ident() == self._defining_thread
         with decimal.localcontext(decimal.getcontext() if is_own else self._decimal_context):
             return compiled(
-                self.name, self.function, self.deadline, searchable=self.searchable, retention=self._retention
+                self.name,
+                self.function,
+                self.deadline,
+                searchable=self.searchable,
+                retention=self._retention,
+                is_strict=self.is_strict,
             )
 
     @property
@@ -315,6 +325,9 @@ def workflow(function: Any = None, /, **options: Unpack[WorkflowOptions]) -> Any
     With `hold_failures`, an error that no `except` will catch holds the run for that long, before any `finally` block
     or compensation runs. An operator can then retry the step, repair the run, or let it fail. Business errors and
     aborts are not held.
+
+    With `strict`, the cluster checks every input, event, request and answer against its whole type and its bounds,
+    from every caller. Otherwise it trusts the SDK, and refuses only what a run could not read.
 
     With `from_now_on`, each deploy switches the live runs to the new code at the next round of a loop, unless it
     migrates them. `register` never does, nor does a worker without `--reload`.

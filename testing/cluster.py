@@ -390,21 +390,35 @@ class Cluster:
         return finish(search())
 
     @overload
-    def send(self, event: Event[None], key: object, *, id: str | UUID | None = None) -> None: ...
+    def send(
+        self, event: Event[None], key: object, *, id: str | UUID | None = None, needs_receiver: bool = False
+    ) -> None: ...
     @overload
-    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
-    def send(self, event: Event[Any], key: object, content: Any = NO_CONTENT, *, id: str | UUID | None = None) -> None:
+    def send(
+        self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None, needs_receiver: bool = False
+    ) -> None: ...
+    def send(
+        self,
+        event: Event[Any],
+        key: object,
+        content: Any = NO_CONTENT,
+        *,
+        id: str | UUID | None = None,
+        needs_receiver: bool = False,
+    ) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
-        self._do(self._client.send(event, key, content, id=id))
+        self._do(self._client.send(event, key, content, id=id, needs_receiver=needs_receiver))
 
     @overload
-    def interrupt(self, run: AnyRun, event: Event[None]) -> None: ...
+    def interrupt(self, run: AnyRun, event: Event[None], *, needs_receiver: bool = False) -> None: ...
     @overload
-    def interrupt(self, run: AnyRun, event: Event[T], content: T) -> None: ...
-    def interrupt(self, run: AnyRun, event: Event[Any], content: Any = NO_CONTENT) -> None:
+    def interrupt(self, run: AnyRun, event: Event[T], content: T, *, needs_receiver: bool = False) -> None: ...
+    def interrupt(
+        self, run: AnyRun, event: Event[Any], content: Any = NO_CONTENT, *, needs_receiver: bool = False
+    ) -> None:
         """Sends an event to one run, and interrupts that run."""
         require_event(event)
-        self._do(self._client.interrupt(self._remote(run), event, content))
+        self._do(self._client.interrupt(self._remote(run), event, content, needs_receiver=needs_receiver))
 
     @overload
     def request(self, run: "Run[Any]", request: Request[None, R], *, id: str | UUID | None = None) -> R: ...

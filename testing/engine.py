@@ -262,7 +262,7 @@ class Engine:
         return self.delivered(before)
 
     def offer(self, *task_defs: str, raft_term: int | None = None, **more: Any) -> None:
-        """Submits one ticket for each TaskDef. `more` may set node, nonce, worker, stream, version, revision, queue."""
+        """Submits one ticket for each TaskDef. `more` may set the offer's node and nonce, and the tickets' fields."""
         offer = OfferTickets(node=more.get("node", NODE), nonce=more.get("nonce", NONCE))
         offer.term = meta.term(self.view) if raft_term is None else raft_term
         for task_def in task_defs:
@@ -274,6 +274,7 @@ class Engine:
                 worker_version=more.get("version"),
                 task_def_revision=more.get("revision", 0),
                 queue=more.get("queue", ""),
+                is_leased=more.get("is_leased", False),
                 stream=more.get("stream", 1),
                 number=self.tickets,
             )

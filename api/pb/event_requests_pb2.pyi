@@ -32,32 +32,36 @@ class PutExternalEventDefRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ..., retention_policy: _Optional[_Union[_external_event_pb2.ExternalEventRetentionPolicy, _Mapping]] = ..., content_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[_external_event_pb2.CorrelatedEventConfig, _Mapping]] = ..., hides_content: bool = ...) -> None: ...
 
 class PutExternalEventRequest(_message.Message):
-    __slots__ = ("wf_run_id", "external_event_def_id", "guid", "content", "thread_run_number", "node_run_position")
+    __slots__ = ("wf_run_id", "external_event_def_id", "guid", "content", "thread_run_number", "node_run_position", "needs_receiver")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
     THREAD_RUN_NUMBER_FIELD_NUMBER: _ClassVar[int]
     NODE_RUN_POSITION_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_RECEIVER_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     external_event_def_id: _ids_pb2.ExternalEventDefId
     guid: str
     content: _values_pb2.VariableValue
     thread_run_number: int
     node_run_position: int
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., guid: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ...) -> None: ...
+    needs_receiver: bool
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., guid: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., needs_receiver: bool = ...) -> None: ...
 
 class PutCorrelatedEventRequest(_message.Message):
-    __slots__ = ("key", "external_event_def_id", "content", "guid")
+    __slots__ = ("key", "external_event_def_id", "content", "guid", "needs_receiver")
     KEY_FIELD_NUMBER: _ClassVar[int]
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_RECEIVER_FIELD_NUMBER: _ClassVar[int]
     key: str
     external_event_def_id: _ids_pb2.ExternalEventDefId
     content: _values_pb2.VariableValue
     guid: str
-    def __init__(self, key: _Optional[str] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., guid: _Optional[str] = ...) -> None: ...
+    needs_receiver: bool
+    def __init__(self, key: _Optional[str] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., guid: _Optional[str] = ..., needs_receiver: bool = ...) -> None: ...
 
 class DeleteExternalEventRequest(_message.Message):
     __slots__ = ("id",)

@@ -125,3 +125,17 @@ class WorkflowEventBatch(_message.Message):
     is_last: bool
     missed: int
     def __init__(self, results: _Optional[_Iterable[_Union[WorkflowEventBatch.Item, _Mapping]]] = ..., is_last: bool = ..., missed: _Optional[int] = ...) -> None: ...
+
+class RenewLeaseRequest(_message.Message):
+    __slots__ = ("task_run_id", "attempt_number")
+    TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    task_run_id: _ids_pb2.TaskRunId
+    attempt_number: int
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ...) -> None: ...
+
+class RenewLeaseResponse(_message.Message):
+    __slots__ = ("is_cancelled",)
+    IS_CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    is_cancelled: bool
+    def __init__(self, is_cancelled: bool = ...) -> None: ...

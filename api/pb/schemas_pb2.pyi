@@ -3,6 +3,7 @@ import datetime
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
+from konik.api.pb import task_run_pb2 as _task_run_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
@@ -54,14 +55,16 @@ class WrongFields(_message.Message):
     def __init__(self, fields: _Optional[_Iterable[_Union[WrongField, _Mapping]]] = ...) -> None: ...
 
 class CheckEventRequest(_message.Message):
-    __slots__ = ("external_event_def_id", "content", "wf_spec_id")
+    __slots__ = ("external_event_def_id", "content", "wf_spec_id", "by_key")
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
+    BY_KEY_FIELD_NUMBER: _ClassVar[int]
     external_event_def_id: _ids_pb2.ExternalEventDefId
     content: _values_pb2.VariableValue
     wf_spec_id: _ids_pb2.WfSpecId
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
+    by_key: bool
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., by_key: bool = ...) -> None: ...
 
 class ListSchemasRequest(_message.Message):
     __slots__ = ("prefix", "bookmark")
@@ -80,7 +83,7 @@ class SchemaList(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[ListedSchema, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
 
 class ListedSchema(_message.Message):
-    __slots__ = ("kind", "name", "schema", "may_send", "may_read")
+    __slots__ = ("kind", "name", "schema", "may_send", "may_read", "failures")
     class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         WORKFLOW: _ClassVar[ListedSchema.Kind]
@@ -89,23 +92,29 @@ class ListedSchema(_message.Message):
         KEYED_EVENT: _ClassVar[ListedSchema.Kind]
         REQUEST: _ClassVar[ListedSchema.Kind]
         FORM: _ClassVar[ListedSchema.Kind]
+        TASK: _ClassVar[ListedSchema.Kind]
+        FAILURE: _ClassVar[ListedSchema.Kind]
     WORKFLOW: ListedSchema.Kind
     JOB: ListedSchema.Kind
     EVENT: ListedSchema.Kind
     KEYED_EVENT: ListedSchema.Kind
     REQUEST: ListedSchema.Kind
     FORM: ListedSchema.Kind
+    TASK: ListedSchema.Kind
+    FAILURE: ListedSchema.Kind
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     SCHEMA_FIELD_NUMBER: _ClassVar[int]
     MAY_SEND_FIELD_NUMBER: _ClassVar[int]
     MAY_READ_FIELD_NUMBER: _ClassVar[int]
+    FAILURES_FIELD_NUMBER: _ClassVar[int]
     kind: ListedSchema.Kind
     name: str
     schema: str
     may_send: bool
     may_read: bool
-    def __init__(self, kind: _Optional[_Union[ListedSchema.Kind, str]] = ..., name: _Optional[str] = ..., schema: _Optional[str] = ..., may_send: bool = ..., may_read: bool = ...) -> None: ...
+    failures: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, kind: _Optional[_Union[ListedSchema.Kind, str]] = ..., name: _Optional[str] = ..., schema: _Optional[str] = ..., may_send: bool = ..., may_read: bool = ..., failures: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ConvertInputsRequest(_message.Message):
     __slots__ = ("wf_spec_name", "json", "will_wait")
@@ -138,6 +147,32 @@ class ConvertAnswerRequest(_message.Message):
     name: str
     json: str
     def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
+
+class ConvertCallRequest(_message.Message):
+    __slots__ = ("task_run_id", "variables")
+    TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    VARIABLES_FIELD_NUMBER: _ClassVar[int]
+    task_run_id: _ids_pb2.TaskRunId
+    variables: _containers.RepeatedCompositeFieldContainer[_task_run_pb2.VarNameAndVal]
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., variables: _Optional[_Iterable[_Union[_task_run_pb2.VarNameAndVal, _Mapping]]] = ...) -> None: ...
+
+class ConvertedCall(_message.Message):
+    __slots__ = ("json",)
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    json: str
+    def __init__(self, json: _Optional[str] = ...) -> None: ...
+
+class ConvertReportRequest(_message.Message):
+    __slots__ = ("task_run_id", "name", "failure", "json")
+    TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    FAILURE_FIELD_NUMBER: _ClassVar[int]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    task_run_id: _ids_pb2.TaskRunId
+    name: str
+    failure: str
+    json: str
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., name: _Optional[str] = ..., failure: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
 
 class GetOutcomeRequest(_message.Message):
     __slots__ = ("wf_run_id", "wf_spec_name", "request", "request_guid", "wait")

@@ -96,7 +96,7 @@ class VarNameAndVal(_message.Message):
     def __init__(self, var_name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: bool = ..., is_default: bool = ...) -> None: ...
 
 class TaskAttempt(_message.Message):
-    __slots__ = ("log_output", "schedule_time", "start_time", "end_time", "task_worker_id", "task_worker_version", "status", "output", "error", "exception", "masked_value", "paused", "due_time", "awaits_permit", "delay_ms", "blocks", "completion_deadline", "is_completed_from_outside", "postponed_end", "worker", "overdue_until", "is_lost", "is_superseded", "is_killed")
+    __slots__ = ("log_output", "schedule_time", "start_time", "end_time", "task_worker_id", "task_worker_version", "status", "output", "error", "exception", "masked_value", "paused", "due_time", "awaits_permit", "delay_ms", "blocks", "completion_deadline", "is_completed_from_outside", "postponed_end", "worker", "overdue_until", "is_lost", "is_superseded", "is_killed", "lease_end_ms")
     LOG_OUTPUT_FIELD_NUMBER: _ClassVar[int]
     SCHEDULE_TIME_FIELD_NUMBER: _ClassVar[int]
     START_TIME_FIELD_NUMBER: _ClassVar[int]
@@ -121,6 +121,7 @@ class TaskAttempt(_message.Message):
     IS_LOST_FIELD_NUMBER: _ClassVar[int]
     IS_SUPERSEDED_FIELD_NUMBER: _ClassVar[int]
     IS_KILLED_FIELD_NUMBER: _ClassVar[int]
+    LEASE_END_MS_FIELD_NUMBER: _ClassVar[int]
     log_output: _values_pb2.VariableValue
     schedule_time: _timestamp_pb2.Timestamp
     start_time: _timestamp_pb2.Timestamp
@@ -145,7 +146,8 @@ class TaskAttempt(_message.Message):
     is_lost: bool
     is_superseded: bool
     is_killed: bool
-    def __init__(self, log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., schedule_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_worker_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[LHTaskException, _Mapping]] = ..., masked_value: bool = ..., paused: bool = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., awaits_permit: bool = ..., delay_ms: _Optional[int] = ..., blocks: _Optional[_Union[_permits_pb2.TaskBlocks, _Mapping]] = ..., completion_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_completed_from_outside: bool = ..., postponed_end: _Optional[_Union[PostponedEnd, _Mapping]] = ..., worker: _Optional[bytes] = ..., overdue_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_lost: bool = ..., is_superseded: bool = ..., is_killed: bool = ...) -> None: ...
+    lease_end_ms: int
+    def __init__(self, log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., schedule_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_worker_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[LHTaskException, _Mapping]] = ..., masked_value: bool = ..., paused: bool = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., awaits_permit: bool = ..., delay_ms: _Optional[int] = ..., blocks: _Optional[_Union[_permits_pb2.TaskBlocks, _Mapping]] = ..., completion_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_completed_from_outside: bool = ..., postponed_end: _Optional[_Union[PostponedEnd, _Mapping]] = ..., worker: _Optional[bytes] = ..., overdue_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_lost: bool = ..., is_superseded: bool = ..., is_killed: bool = ..., lease_end_ms: _Optional[int] = ...) -> None: ...
 
 class PostponedEnd(_message.Message):
     __slots__ = ("status", "delay_ms")

@@ -477,16 +477,18 @@ class AcquireNode(_message.Message):
     def __init__(self, permits: _Optional[_Iterable[_Union[_expressions_pb2.PermitRequest, _Mapping]]] = ...) -> None: ...
 
 class SendEventNode(_message.Message):
-    __slots__ = ("external_event_def_id", "correlation_key", "wf_run_id", "content")
+    __slots__ = ("external_event_def_id", "correlation_key", "wf_run_id", "content", "needs_receiver")
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     CORRELATION_KEY_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_RECEIVER_FIELD_NUMBER: _ClassVar[int]
     external_event_def_id: _ids_pb2.ExternalEventDefId
     correlation_key: _expressions_pb2.VariableAssignment
     wf_run_id: _expressions_pb2.VariableAssignment
     content: _expressions_pb2.VariableAssignment
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., wf_run_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
+    needs_receiver: bool
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., wf_run_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., needs_receiver: bool = ...) -> None: ...
 
 class FailureEdge(_message.Message):
     __slots__ = ("classes", "sink_node_name", "only_if")

@@ -46,6 +46,20 @@ def _step(node: Node, thread: ThreadSpec) -> Iterator[tuple[Key, Json]]:
         yield ("workflow event", node.throw_event.event_def_id.name), encoded_type(node.throw_event.content)
 
 
+def failures(module: Mapping[str, Json]) -> dict[str, Json]:
+    """The entries of the module's business errors, by the names that workers report."""
+    return {each["failure"]: each for each in module.get("classes", {}).values() if each.get("failure")}
+
+
+def argument_types(spec: WfSpec | PutWfSpecRequest, module: Mapping[str, Json], task: str) -> list[Json]:
+    """The types of the arguments in the first call of the task. For a job, `module` has its `JobVersion.types`."""
+    if isinstance(spec, WfSpec) and spec.HasField("job"):
+        return list(module.get("variables", {}).values())
+    nodes = (node for _, thread in sorted(spec.thread_specs.items()) for _, node in sorted(thread.nodes.items()))
+    calls = (call for node in nodes for call in (node.task, *(each.task.task for each in node.user_task.actions)))
+    return next((list(map(encoded_type, call.variables)) for call in calls if call.task_def_id.name == task), [])
+
+
 def _returned(thread: ThreadSpec) -> Json:
     exits = (node.exit.return_content for node in thread.nodes.values() if node.exit.return_content.program)
     return next(map(encoded_type, exits), "none")

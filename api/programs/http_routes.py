@@ -36,6 +36,19 @@ _LISTING: Final[Mapping[str, Schema]] = {
     "cursor": _text("The cursor of the previous page.", pattern="^([0-9a-f]{2})+$"),
 }
 _ANSWERING: Final = {"user": _text("The user for whom a backend answers.")}
+_SENDING: Final[Mapping[str, Schema]] = {
+    "needs_receiver": {"type": "boolean", "description": "Refuses the event unless a run can take it now."}
+}
+_CLAIMING: Final[Mapping[str, Schema]] = {
+    "wait": {
+        "type": "integer",
+        "minimum": 1,
+        "maximum": 60,
+        "description": "Seconds to wait for a call; 20 by default.",
+    },
+    "queue": _text("By default, the default queue."),
+    "worker": _text("The name that the attempt shows for its worker."),
+}
 
 
 class JsonRoute(NamedTuple):
@@ -53,13 +66,20 @@ GET_WORKFLOW_RUN: Final = JsonRoute("GET", "/v1/workflows/{name}/{id}", (200, 20
 GET_JOB: Final = JsonRoute("GET", "/v1/jobs/{name}/{id}", (200, 202), _WAITING)
 GET_RUN: Final = JsonRoute("GET", "/v1/runs/{id}", (200, 202), _WAITING)
 ABORT_RUN: Final = JsonRoute("POST", "/v1/runs/{id}/abort", (204,))
-SEND_EVENT: Final = JsonRoute("POST", "/v1/runs/{id}/events/{name}", (204,))
-SEND_KEYED_EVENT: Final = JsonRoute("POST", "/v1/events/{name}/{key}", (204,))
+SEND_EVENT: Final = JsonRoute("POST", "/v1/runs/{id}/events/{name}", (204,), _SENDING)
+SEND_KEYED_EVENT: Final = JsonRoute("POST", "/v1/events/{name}/{key}", (204,), _SENDING)
 SEND_REQUEST: Final = JsonRoute("POST", "/v1/runs/{id}/requests/{name}", (200, 202), _WAITING)
 GET_REPLY: Final = JsonRoute("GET", "/v1/runs/{id}/requests/{name}/{request}", (200, 202), _WAITING)
 LIST_FORMS: Final = JsonRoute("GET", "/v1/forms", (200,), _LISTING)
 GET_FORM: Final = JsonRoute("GET", "/v1/forms/{name}/{id}", (200,))
 ANSWER_FORM: Final = JsonRoute("POST", "/v1/forms/{name}/{id}", (204,), _ANSWERING)
+CLAIM_CALL: Final = JsonRoute("POST", "/v1/tasks/{name}/claim", (200, 204), _CLAIMING)
+SEND_HEARTBEAT: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/heartbeat", (200,))
+REPORT_RESULT: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/result", (204,))
+REPORT_ERROR: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/error", (204,))
+REPORT_FAILURE: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/failures/{failure}", (204,))
+
+HEARTBEAT_SECONDS: Final = 10
 
 FAILURE: Final = _object(
     "name message",
@@ -108,6 +128,20 @@ FORM: Final = _object(
     initial=_ANY_OBJECT | {"description": "The proposed fields."},
     values=_ANY_OBJECT | {"description": "The fields of the saved draft, or of the answer."},
 )
+
+CALL: Final = _object(
+    "id inputs idempotency_key attempt timeout_seconds heartbeat_seconds",
+    id=_text("Names this attempt in its heartbeats and its report."),
+    inputs=_ANY_OBJECT | {"description": "The arguments by name."},
+    idempotency_key=_text("The same in every attempt of the call."),
+    attempt={"type": "integer", "description": "Counts from 0."},
+    timeout_seconds={"type": "integer", "description": "The attempt's time limit. Heartbeats do not extend it."},
+    heartbeat_seconds={"type": "integer", "description": "The interval of heartbeats."},
+)
+HEARTBEAT: Final = _object(
+    "is_cancelled", is_cancelled={"type": "boolean", "description": "Stop the work, and report an error."}
+)
+TASK_ERROR: Final = _object("message", message={"type": "string"}) | {"additionalProperties": False}
 
 WRONG_FIELD: Final = _object(
     "pointer detail", pointer=_text("A JSON Pointer into the request's body."), detail=_text("What is expected there.")

@@ -36,6 +36,11 @@ class Note(Struct, omit_defaults=True):
     """The type inside a `Stored` or `Sealed` one."""
     parts: dict[str, "Note"] = {}
     """By a field's name, a TypedDict's key, a tuple's position, or `ITEM`."""
+    # Release 0.6.0 ignores the next two. They take any JSON, so that the same notes are malformed for both releases.
+    forbids_extra: Json = False
+    """Of a record: whether its class refuses unknown keys."""
+    discriminator: Json = ""
+    """Of a union: the name of the field without which pydantic chooses no member."""
 
     def part(self, key: str) -> "Note":
         return self.parts.get(key, BLANK)
@@ -66,6 +71,8 @@ class Notes(Struct, omit_defaults=True):
     """By the task's name."""
     read_contents: list[str] = []
     """In a module with declarations: the class ids of the business errors whose `content` the code may read."""
+    is_strict: Json = False
+    """Whether the workflow has `strict=True`. Unlike the other notes, this counts for its fingerprint."""
 
     @classmethod
     def of(cls, module: Mapping[str, Json]) -> "Notes":

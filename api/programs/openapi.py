@@ -10,6 +10,7 @@ from urllib.parse import quote
 from konik.api.pb.schemas_pb2 import ListedSchema
 from konik.api.programs import http_routes as routes
 from konik.api.programs.components import Components, DistinctNames, identifier
+from konik.api.programs.generator_hints import add_hints
 from konik.api.programs.http_routes import JsonRoute
 from konik.api.programs.json_schema import Schema
 from konik.api.programs.tree import Json
@@ -74,6 +75,11 @@ _GET_RUN: Final = _RouteOperation(routes.GET_RUN, "getRun", "Get the status and 
 _ABORT_RUN: Final = _RouteOperation(routes.ABORT_RUN, "abortRun", "Abort a run")
 _LIST_FORMS: Final = _RouteOperation(routes.LIST_FORMS, "listForms", "List forms")
 
+_CLAIM: Final = _RouteOperation(routes.CLAIM_CALL, "claim{}Call", "Wait for a call of the task {}")
+_HEARTBEAT: Final = _RouteOperation(routes.SEND_HEARTBEAT, "send{}Heartbeat", "Keep a claimed call of {}")
+_RESULT: Final = _RouteOperation(routes.REPORT_RESULT, "report{}Result", "Report the result of a call of {}")
+_ERROR: Final = _RouteOperation(routes.REPORT_ERROR, "report{}Error", "Report an error of {}, which may be retried")
+
 _FIXED: Final = {
     "KonikStatus": routes.OUTCOME["properties"]["status"],
     "KonikFailure": routes.FAILURE,
@@ -104,6 +110,12 @@ def document(listed: Iterable[ListedSchema]) -> Schema:
     for (kind, name), group in sorted(groups.items()):
         if kind in _KINDS:  # A node of a later release may know more.
             builder.add(kind, name, group)
+    builder.adopt_classes()  # The names so far do not depend on those that follow.
+    for later, add in (ListedSchema.FAILURE, builder.add_failure), (ListedSchema.TASK, builder.add_task):
+        for (kind, name), group in sorted(groups.items()):
+            if kind == later:
+                add(name, group)
+    builder.adopt_classes()
     return builder.finished()
 
 
@@ -113,6 +125,12 @@ class _DocumentBuilder:
         self._components, self._owners, self._ids = Components(), DistinctNames(), DistinctNames()
         self._owned: list[tuple[str, Schema]] = []
         self._choices: list[tuple[Schema, list[Schema]]] = []
+        self._contents: dict[str, Schema] = {}
+        """The content of each business error, by its name."""
+        self._failures: dict[str, Schema] = {}
+        """The reference to each business error with its content."""
+        self._errors: list[tuple[Schema, set[str]]] = []
+        """The `error` of each run, with the names of its business errors."""
         self._fixed: dict[int, Schema] = {}
         """The reference to each schema of `_FIXED`, by its `id`."""
         for name, schema in _FIXED.items():
@@ -127,14 +145,14 @@ class _DocumentBuilder:
     def add(self, kind: ListedSchema.Kind, name: str, group: list[ListedSchema]) -> None:
         tag, suffix, send, read, outcome = _KINDS[kind]
         owner = self._owners.take(identifier(name) + suffix)
-        texts = sorted({each.schema or _UNTYPED for each in group})
-        calls = [json.loads(each, parse_constant=str) for each in texts]  # One NaN would make the document invalid.
-        self._owned += [(owner, each) for each in calls]
+        calls = self._calls(owner, group)
         answer = self._linked(routes.OUTCOME if outcome else routes.FORM)
         if read is not None and any(each.may_read for each in group):
             if outcome:
                 typed = self._linked(dict(routes.OUTCOME))
                 typed["properties"]["result"] = self._any_of(calls, "output")
+                typed["properties"]["error"] = error = dict(typed["properties"]["error"])
+                self._errors.append((error, _failures_of(group)))
                 answer = self._components.add(owner + outcome, typed)
             self._operation(read, tag, name, owner, answer=answer)
             if kind in _STARTED:
@@ -152,8 +170,39 @@ class _DocumentBuilder:
                 self._operation(_ABORT_RUN, "runs", body=self._linked(routes.ABORT))
             elif kind == ListedSchema.FORM:
                 body = self._components.add(f"{owner}Answer", body)
-            is_empty = all(each["properties"]["input"] == {"type": "null"} for each in calls)
-            self._operation(send, tag, name, owner, body=None if is_empty else body, answer=answer)
+            self._operation(send, tag, name, owner, body=body if _has_body(calls) else None, answer=answer)
+
+    def add_failure(self, name: str, group: list[ListedSchema]) -> None:
+        """A run's `error` stays a KonikFailure, which released clients expect. They can convert it to this type."""
+        owner, typed = self._owners.take(f"{identifier(name)}Failure"), self._linked(dict(routes.FAILURE))
+        self._contents[name] = typed["properties"]["content"] = self._any_of(self._calls(owner, group), "output")
+        typed["properties"]["name"] = {"const": name}
+        self._failures[name] = self._components.add(owner, typed)
+
+    def add_task(self, name: str, group: list[ListedSchema]) -> None:
+        owner = identifier(name)
+        calls = self._calls(self._owners.take(f"{owner}Task"), group)
+        for fixed, schema in ("KonikHeartbeat", routes.HEARTBEAT), ("KonikTaskError", routes.TASK_ERROR):
+            if id(schema) not in self._fixed:
+                self._fixed[id(schema)] = self._components.add(fixed, self._linked(schema))
+        call = self._linked(routes.CALL)
+        call["properties"]["inputs"] = self._components.add(f"{owner}Arguments", self._any_of(calls, "output"))
+        self._operation(_CLAIM, "tasks", name, owner, answer=self._components.add(f"{owner}Call", call))
+        self._operation(_HEARTBEAT, "tasks", name, owner, answer=self._linked(routes.HEARTBEAT))
+        self._operation(_RESULT, "tasks", name, owner, body=self._any_of(calls, "input") if _has_body(calls) else None)
+        self._operation(_ERROR, "tasks", name, owner, body=self._linked(routes.TASK_ERROR))
+        for failure in sorted(_failures_of(group) & self._contents.keys()):
+            route = routes.REPORT_FAILURE._replace(path=routes.REPORT_FAILURE.path.replace("{failure}", quote(failure)))
+            operation = _RouteOperation(
+                route, f"report{{}}{identifier(failure)}", "End a call of {} with this business error"
+            )
+            self._operation(operation, "tasks", name, owner, body=self._contents[failure])
+
+    def _calls(self, owner: str, group: list[ListedSchema]) -> list[Schema]:
+        texts = sorted({each.schema or _UNTYPED for each in group})
+        calls = [json.loads(each, parse_constant=str) for each in texts]  # One NaN would make the document invalid.
+        self._owned += [(owner, each) for each in calls]
+        return calls
 
     def _any_of(self, calls: list[Schema], part: str) -> Schema:
         """Returns a schema that `finished` fills. Only then does it show which references mean the same type."""
@@ -178,6 +227,8 @@ class _DocumentBuilder:
         parameters += [_parameter(key, "query", each) for key, each in route.query.items()]
         headers = ["IdempotencyKey", "Tenant"] if method == "post" else ["Tenant"]
         responses = {str(status): _response(status, answer) for status in route.statuses}
+        if route is routes.CLAIM_CALL:
+            responses["204"]["description"] = "No call has come in time."
         self._paths[path][method] = {
             "operationId": self._ids.take(operation.id.format(owner)),
             "summary": operation.summary.format(name),
@@ -187,16 +238,24 @@ class _DocumentBuilder:
             "responses": responses | {"default": {"$ref": "#/components/responses/KonikError"}},
         }
 
-    def finished(self) -> Schema:
+    def adopt_classes(self) -> None:
         self._components.adopt(self._owned)
+        self._owned = []
+
+    def finished(self) -> Schema:
         for schema, choices in self._choices:
             distinct = list({json.dumps(each): each for each in choices}.values())
             schema.update({"anyOf": distinct} if distinct[1:] else distinct[0])
             schema.pop("title", None)
+        add_hints([*self._components.schemas.values(), *(each for each, _ in self._choices)], self._components)
+        for error, names in self._errors:
+            if known := {name: self._failures[name] for name in sorted(names & self._failures.keys())}:
+                error["x-failures"] = known
         problem = _content(self._linked(routes.PROBLEM), routes.PROBLEM_JSON)
         return {
             "openapi": "3.1.0",
             "info": {"title": "Konik", "version": "1"},
+            "servers": [{"url": "/"}],
             "security": [{}, {"token": []}],
             "paths": dict(sorted(self._paths.items())),
             "components": {
@@ -209,6 +268,14 @@ class _DocumentBuilder:
                 "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}},
             },
         }
+
+
+def _failures_of(group: list[ListedSchema]) -> set[str]:
+    return {name for each in group for name in each.failures}
+
+
+def _has_body(calls: list[Schema]) -> bool:
+    return any(each["properties"]["input"] != {"type": "null"} for each in calls)
 
 
 def _parameter(name: str, place: str, schema: Schema) -> Schema:

@@ -4,17 +4,19 @@ import json
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
+from itertools import chain, repeat
 from typing import Final, NamedTuple
 
 from konik.api.pb.enums_pb2 import BOOL, BYTES, DOUBLE, INT, JSON_ARR, JSON_OBJ, STR, TIMESTAMP, WF_RUN_ID
 from konik.api.pb.expressions_pb2 import VariableDef
 from konik.api.pb.ids_pb2 import StructDefId
-from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest, PutWfSpecRequest
 from konik.api.pb.schemas_pb2 import ListedSchema, WorkflowSchema
+from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.user_task_pb2 import UserTaskField
 from konik.api.pb.values_pb2 import InlineStructDef, ReturnType, TypeDefinition
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.api.programs.exchanges import UNKNOWN, exchanged, form_type
+from konik.api.programs.exchanges import UNKNOWN, argument_types, exchanged, failures, form_type
 from konik.api.programs.json_schema import NamedSchemas, Property, Schema, Schemas, SchemaTooLarge
 from konik.api.programs.notes import Note, Notes
 from konik.api.programs.tree import Json
@@ -41,6 +43,7 @@ class DefinitionLookups(NamedTuple):
     event_type: Callable[[str], ReturnType]
     form_fields: Callable[[str], Iterable[UserTaskField]]
     struct: Callable[[StructDefId], InlineStructDef]
+    task: Callable[[str], TaskDef | PutTaskDefRequest] = lambda name: TaskDef()
 
 
 class WorkflowTypes:
@@ -50,7 +53,7 @@ class WorkflowTypes:
         self, spec: WfSpec | PutWfSpecRequest, module: Mapping[str, Json], notes: Notes, definitions: DefinitionLookups
     ) -> None:
         self._spec, self._module, self._definitions = spec, module, definitions
-        self._notes = Notes(notes.values, dict(notes.records), dict(notes.classes))
+        self._notes = Notes(notes.values, dict(notes.records), dict(notes.classes), notes.declarations)
         self._structs: dict[str, StructDefId] = {}
         pairs = list(exchanged(spec, module))
         self._types = dict(pairs)
@@ -67,6 +70,7 @@ class WorkflowTypes:
         for name, read in self._events.items():
             self._events[name] = read or [self._type_of(definitions.event_type(name).return_type)]
         self._forms = [name for kind, name in self._types if kind == "form"]
+        self._arguments = {name: dict(self._find_arguments(name)) for name in notes.declarations}
         while self._structs:
             self._add_struct(*self._structs.popitem())
 
@@ -81,8 +85,8 @@ class WorkflowTypes:
         )
 
     def listed(self, own_kind: ListedSchema.Kind, own_name: str, access: Access) -> Iterator[ListedSchema]:
-        """Yields the workflow or job itself, its events and its forms, as far as the caller may use them."""
-        schemas = NamedSchemas(self._module, self._notes)
+        """Yields the workflow or job itself and its parts, as far as the caller may use them."""
+        schemas, errors = NamedSchemas(self._module, self._notes), failures(self._module)
 
         def entry(
             kind: ListedSchema.Kind, name: str, sent: Callable[[], Schema], answer: Callable[[], Schema] = dict
@@ -93,7 +97,9 @@ class WorkflowTypes:
                     text = json.dumps(schemas.of_call(sent if may_send else dict, answer if may_read else dict))
                 except SchemaTooLarge:
                     text = ""
-                yield ListedSchema(kind=kind, name=name, schema=text, may_send=may_send, may_read=may_read)
+                listed = ListedSchema(kind=kind, name=name, schema=text, may_send=may_send, may_read=may_read)
+                listed.failures.extend(errors if may_read and kind in (own_kind, ListedSchema.TASK) else ())
+                yield listed
 
         result = partial(self._of, schemas, "result", "", self._result)
         yield from entry(own_kind, own_name, partial(schemas.of_variables, self._inputs), result)
@@ -109,6 +115,19 @@ class WorkflowTypes:
                 yield from entry(ListedSchema.KEYED_EVENT, name, content)
         for name in self._forms:
             yield from entry(ListedSchema.FORM, name, partial(self._of_form, schemas, name))
+        for name, task in self._notes.declarations.items():
+            result = partial(schemas.of_value, task.result, task.note)
+            yield from entry(ListedSchema.TASK, name, result, partial(schemas.of_variables, self._arguments[name]))
+        if access(own_kind, own_name)[1] or any(access(ListedSchema.TASK, name)[1] for name in self._arguments):
+            for name, error in errors.items():
+                content = partial(self._of, schemas, "failure", error["name"], error.get("content") or UNKNOWN)
+                yield from entry(ListedSchema.FAILURE, name, dict, content)
+
+    def _find_arguments(self, task: str) -> Iterator[tuple[str, Property]]:
+        types = chain(argument_types(self._spec, self._module, task), repeat(UNKNOWN))
+        for each, known in zip(self._definitions.task(task).input_vars, types, strict=False):
+            described = self._type_of(each.type_def) if known in (UNKNOWN, "any") else known
+            yield each.name, Property(described, Note(is_masked=each.type_def.masked), is_required=True)
 
     def _of(self, schemas: Schemas, kind: str, name: str, described: Json) -> Schema:
         return schemas.of_value(described, self._notes.on_value(kind, name))

@@ -76,7 +76,11 @@ class TicketHolder(Protocol):
 def ticket_template(tenant: str, request: PollTaskRequest, stream: int) -> Ticket:
     """Returns the ticket for a poll, without its number."""
     ticket = Ticket(tenant=tenant, task_def=request.task_def_id.name, worker_id=request.client_id, stream=stream)
-    ticket.task_def_revision, ticket.queue = request.task_def_revision, request.queue
+    ticket.task_def_revision, ticket.queue, ticket.is_leased = (
+        request.task_def_revision,
+        request.queue,
+        request.is_leased,
+    )
     if request.HasField("task_worker_version"):
         ticket.worker_version = request.task_worker_version
     if request.HasField("shared"):
@@ -87,7 +91,10 @@ def ticket_template(tenant: str, request: PollTaskRequest, stream: int) -> Ticke
 def request_of(ticket: Ticket) -> PollTaskRequest:
     """Returns the poll that the ticket was made for."""
     request = PollTaskRequest(
-        client_id=ticket.worker_id, task_def_revision=ticket.task_def_revision, queue=ticket.queue
+        client_id=ticket.worker_id,
+        task_def_revision=ticket.task_def_revision,
+        queue=ticket.queue,
+        is_leased=ticket.is_leased,
     )
     request.task_def_id.name = ticket.task_def
     if ticket.HasField("worker_version"):

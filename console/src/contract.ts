@@ -21,7 +21,7 @@ export type LHErrorType = "CHILD_FAILURE" | "VAR_SUB_ERROR" | "VAR_MUTATION_ERRO
 export type LHStatus = "STARTING" | "RUNNING" | "COMPLETED" | "HALTING" | "HALTED" | "ERROR" | "EXCEPTION";
 export type ListAnswersRequest_Format = "FIELDS" | "CSV" | "JSON_LINES";
 export type ListFormsRequest_Box = "OPEN" | "MINE" | "GROUPS" | "ANSWERED";
-export type ListedSchema_Kind = "WORKFLOW" | "JOB" | "EVENT" | "KEYED_EVENT" | "REQUEST" | "FORM";
+export type ListedSchema_Kind = "WORKFLOW" | "JOB" | "EVENT" | "KEYED_EVENT" | "REQUEST" | "FORM" | "TASK" | "FAILURE";
 export type MetadataStatus = "ACTIVE" | "ARCHIVED" | "TERMINATING";
 export type MetricWindowType = "WORKFLOW_METRIC" | "TASK_METRIC" | "USER_TASK_METRIC" | "NODE_METRIC" | "QUOTA_USAGE_METRIC";
 export type MetricsWindowLength = "MINUTES_5" | "HOURS_2" | "DAYS_1";
@@ -361,6 +361,7 @@ export interface CheckEventRequest {
   externalEventDefId?: ExternalEventDefId;
   content?: VariableValue;
   wfSpecId?: WfSpecId;
+  byKey?: boolean;
 }
 
 export interface Checkpoint {
@@ -444,6 +445,11 @@ export interface ConvertAnswerRequest {
   json?: string;
 }
 
+export interface ConvertCallRequest {
+  taskRunId?: TaskRunId;
+  variables?: VarNameAndVal[];
+}
+
 export interface ConvertEventRequest {
   externalEventDefId?: ExternalEventDefId;
   json?: string;
@@ -454,6 +460,17 @@ export interface ConvertInputsRequest {
   wfSpecName?: string;
   json?: string;
   willWait?: boolean;
+}
+
+export interface ConvertReportRequest {
+  taskRunId?: TaskRunId;
+  name?: string;
+  failure?: string;
+  json?: string;
+}
+
+export interface ConvertedCall {
+  json?: string;
 }
 
 export interface CorrelatedEvent {
@@ -671,6 +688,7 @@ export interface ExternalEventDef {
   typeInformation?: ReturnType;
   correlatedEventConfig?: CorrelatedEventConfig;
   hidesContent?: boolean;
+  strictReaders?: string[];
 }
 
 export interface ExternalEventDefId {
@@ -1372,6 +1390,7 @@ export interface ListedSchema {
   schema?: string;
   maySend?: boolean;
   mayRead?: boolean;
+  failures?: string[];
 }
 
 export interface LittleHorseVersion {
@@ -1870,6 +1889,7 @@ export interface PutCorrelatedEventRequest {
   externalEventDefId?: ExternalEventDefId;
   content?: VariableValue;
   guid?: string;
+  needsReceiver?: boolean;
 }
 
 export interface PutExternalEventDefRequest {
@@ -1887,6 +1907,7 @@ export interface PutExternalEventRequest {
   content?: VariableValue;
   threadRunNumber?: number;
   nodeRunPosition?: number;
+  needsReceiver?: boolean;
 }
 
 export interface PutLimitRequest {
@@ -2140,6 +2161,15 @@ export interface ReleaseTaskPermitRequest {
 
 export interface RemoveMemberRequest {
   node?: string;
+}
+
+export interface RenewLeaseRequest {
+  taskRunId?: TaskRunId;
+  attemptNumber?: number;
+}
+
+export interface RenewLeaseResponse {
+  isCancelled?: boolean;
 }
 
 export interface Repair {
@@ -2671,6 +2701,7 @@ export interface SendEventNode {
   correlationKey?: VariableAssignment;
   wfRunId?: VariableAssignment;
   content?: VariableAssignment;
+  needsReceiver?: boolean;
 }
 
 export interface SendEventRun {
@@ -2988,6 +3019,7 @@ export interface TaskAttempt {
   isLost?: boolean;
   isSuperseded?: boolean;
   isKilled?: boolean;
+  leaseEndMs?: string;
 }
 
 export interface TaskBlockId {
@@ -4091,6 +4123,8 @@ export interface Methods {
   "konik.v1.Overview/ConvertInputs": [ConvertInputsRequest, RunWfRequest];
   "konik.v1.Overview/ConvertEvent": [ConvertEventRequest, VariableValue];
   "konik.v1.Overview/ConvertAnswer": [ConvertAnswerRequest, CompleteUserTaskRunRequest];
+  "konik.v1.Overview/ConvertCall": [ConvertCallRequest, ConvertedCall];
+  "konik.v1.Overview/ConvertReport": [ConvertReportRequest, ReportTaskRun];
   "konik.v1.Overview/GetOutcome": [GetOutcomeRequest, Outcome];
   "konik.v1.Overview/GetMachineVersion": [Record<string, never>, MachineVersion];
   "konik.v1.Overview/GetCaller": [Record<string, never>, Caller];
@@ -4114,6 +4148,7 @@ export interface Methods {
   "konik.v1.Runs/AwaitReply": [ExternalEventId, ThreadRun];
   "konik.v1.Runs/AwaitWorkflowEvents": [AwaitWorkflowEventsRequest, WorkflowEventBatch];
   "konik.v1.Runs/CompleteTask": [CompleteTaskRequest, Record<string, never>];
+  "konik.v1.Runs/RenewLease": [RenewLeaseRequest, RenewLeaseResponse];
   "konik.v1.Runs/PutRetention": [PutRetentionRequest, Record<string, never>];
   "konik.v1.Runs/GetRetention": [GetRetentionRequest, Retention];
   "konik.v1.Runs/ListRetentionChanges": [ListRetentionChangesRequest, RetentionChangeList];

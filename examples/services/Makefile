@@ -40,5 +40,5 @@ storefront/konik.d.ts: shop.py storefront/node_modules/.package-lock.json
 	$(KONIK) schema --openapi shop.py > storefront/openapi.json
 	cd storefront && node_modules/.bin/openapi-typescript openapi.json -o konik.d.ts
 
-storefront/build/storefront.js: storefront/storefront.ts storefront/tsconfig.json storefront/konik.d.ts
+storefront/build/storefront.js: storefront/storefront.ts storefront/worker.ts storefront/tsconfig.json storefront/konik.d.ts
 	cd storefront && node_modules/.bin/tsc

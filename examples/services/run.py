@@ -65,7 +65,8 @@ def main(port: int, stack: ExitStack) -> str:
     libraries = Path("payments/target/classpath").read_text()
     start("java", "-cp", f"payments/target/classes{os.pathsep}{libraries}", "Payments")
     start("shipping/build/worker")
-    start("node", "storefront/build/storefront.js", env=os.environ | {"KONIK_URL": url})
+    for program in ("worker", "storefront"):
+        start("node", f"storefront/build/{program}.js", env=os.environ | {"KONIK_URL": url})
     while not (stopped := [each for each in processes if each.poll() is not None]):
         time.sleep(0.5)
     return f"A process has stopped: {stopped[0]}"

@@ -1,4 +1,4 @@
-"""A saga: Java charges the card, and Go ships the order. If it cannot be shipped, Java refunds the charge."""
+"""A saga: Java charges the card, Go ships, and TypeScript sends the receipt. If nothing is shipped, Java refunds."""
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -78,10 +78,16 @@ def refund(payment: Payment) -> None: ...
 def ship(order: Order, payment: Payment) -> Shipment: ...
 
 
-@workflow
+@task(strict=True, retries=10)
+def send_receipt(order: Order, payment: Payment) -> None: ...
+
+
+@workflow(strict=True)
 def checkout(order: Order) -> Confirmation:
     payment = charge(order)
     if payment.is_declined:
         raise CardDeclined(payment.decline_reason or "no reason was given")
     undo(refund, payment)
-    return Confirmation(payment, ship(order, payment))
+    shipment = ship(order, payment)
+    send_receipt(order, payment)
+    return Confirmation(payment, shipment)

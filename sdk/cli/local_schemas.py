@@ -45,5 +45,6 @@ def _of_job(task: Task[Any]) -> WorkflowTypes:
 def _definitions(structs: list[type], compiled: Compiled | None = None) -> DefinitionLookups:
     events = {each.name: each.content_type for each in compiled.events} if compiled else {}
     forms = {each.name: each.fields for each in compiled.forms} if compiled else {}
+    tasks = {each.name: each.definition() for each in compiled.tasks} if compiled else {}
     fields = {each.name: each.struct_def for each in map(struct_definition, structs)}
-    return DefinitionLookups(events.__getitem__, forms.__getitem__, lambda id: fields[id.name])
+    return DefinitionLookups(events.__getitem__, forms.__getitem__, lambda id: fields[id.name], tasks.__getitem__)

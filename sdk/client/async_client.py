@@ -521,11 +521,21 @@ class Client(Connection):
         return [status_of(each) for each in await list_schedules(self, name)]
 
     @overload
-    async def send(self, event: Event[None], key: object, *, id: str | UUID | None = None) -> None: ...
-    @overload
-    async def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
     async def send(
-        self, event: Event[Any], key: object, content: Any = NO_CONTENT, *, id: str | UUID | None = None
+        self, event: Event[None], key: object, *, id: str | UUID | None = None, needs_receiver: bool = False
+    ) -> None: ...
+    @overload
+    async def send(
+        self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None, needs_receiver: bool = False
+    ) -> None: ...
+    async def send(
+        self,
+        event: Event[Any],
+        key: object,
+        content: Any = NO_CONTENT,
+        *,
+        id: str | UUID | None = None,
+        needs_receiver: bool = False,
     ) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later.
 
@@ -534,29 +544,39 @@ class Client(Connection):
 
         A further call with the same key and `id` does nothing, for as long as the event waits or the run that has taken
         it keeps that step or its id. Pass the id of a webhook that may be repeated.
+
+        With `needs_receiver`, it stores nothing and raises FailedPrecondition unless a run waits for the key now.
         """
         content = content_for(event, content)
         require_event(event)
         value = await owners.for_key(
             self, event.name, str(key), lambda: losses.sent(content, event.content, f"the event {event.name}")
         )
-        await self.put_correlated_event(str(key), event.name, value, guid=id)
+        sent = await self.put_correlated_event(str(key), event.name, value, guid=id, needs_receiver=needs_receiver)
+        if not needs_receiver and (advice := await dropped_events.advice_on(self, sent)):
+            log.warning("No run waits for the event %s, which is stored. %s", event.name, advice)
 
     @overload
-    async def interrupt(self, run: "Run[Any] | str", event: Event[None]) -> None: ...
+    async def interrupt(self, run: "Run[Any] | str", event: Event[None], *, needs_receiver: bool = False) -> None: ...
     @overload
-    async def interrupt(self, run: "Run[Any] | str", event: Event[T], content: T) -> None: ...
-    async def interrupt(self, run: "Run[Any] | str", event: Event[Any], content: Any = NO_CONTENT) -> None:
+    async def interrupt(
+        self, run: "Run[Any] | str", event: Event[T], content: T, *, needs_receiver: bool = False
+    ) -> None: ...
+    async def interrupt(
+        self, run: "Run[Any] | str", event: Event[Any], content: Any = NO_CONTENT, *, needs_receiver: bool = False
+    ) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it.
 
         If the run has finished, it records the event as dropped, and a warning is logged. The event for a run that does
-        not exist yet is kept until it starts. To get an answer or an error, send a request instead.
+        not exist yet is kept until it starts. With `needs_receiver`, these raise FailedPrecondition and NotFound
+        instead, and so does a run whose code never takes the event. To get an answer, send a request.
         """
         content = content_for(event, content)
         require_event(event)
         id = run if isinstance(run, str) else run.id
         value = await owners.for_run(self, id, lambda: losses.sent(content, event.content, f"the event {event.name}"))
-        if reason := await dropped_events.reason_of(self, await self.put_external_event(id, event.name, value)):
+        sent = await self.put_external_event(id, event.name, value, needs_receiver=needs_receiver)
+        if reason := await dropped_events.reason_of(self, sent):
             log.warning("The event %s for the run %s was dropped: %s", event.name, id, reason)
 
     async def forms(
@@ -887,7 +907,13 @@ class Client(Connection):
         return await self.call("GetWfRun", wf_run_id(id), WfRun)
 
     async def put_external_event(
-        self, run: str | UUID | WfRunId, event: str, content: object = None, *, guid: str | UUID | None = None
+        self,
+        run: str | UUID | WfRunId,
+        event: str,
+        content: object = None,
+        *,
+        guid: str | UUID | None = None,
+        needs_receiver: bool = False,
     ) -> ExternalEvent:
         """Sends an event to one run. The run need not be waiting for it, or even exist yet.
 
@@ -900,10 +926,17 @@ class Client(Connection):
             guid=_optional_id(guid, "guid"),
             content=await owners.for_run(self, wf_run_id(run), lambda: to_value(content)),
         )
+        await dropped_events.demand_receiver(self, request, needs_receiver)
         return await self.call("PutExternalEvent", request, ExternalEvent)
 
     async def put_correlated_event(
-        self, key: str | UUID, event: str, content: object = None, *, guid: str | UUID | None = None
+        self,
+        key: str | UUID,
+        event: str,
+        content: object = None,
+        *,
+        guid: str | UUID | None = None,
+        needs_receiver: bool = False,
     ) -> CorrelatedEvent:
         """Publishes an event to every run that waits for it with this key, now or later.
 
@@ -920,6 +953,7 @@ class Client(Connection):
             if not request.guid:
                 raise WorkflowError(f"the id of the event {event} is empty. Pass None to send it without one")
             await require_version(self, "sending an event with an id", needed=3)
+        await dropped_events.demand_receiver(self, request, needs_receiver)
         sent = await self.call("PutCorrelatedEvent", request, CorrelatedEvent)
         if sent.content_differs:
             repetitions.on_other_content(event, request.guid, request.content)

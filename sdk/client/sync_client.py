@@ -245,21 +245,41 @@ class SyncClient:
     schedules = _of_client(Client.schedules)
 
     @overload
-    def send(self, event: Event[None], key: object, *, id: str | UUID | None = None) -> None: ...
+    def send(
+        self, event: Event[None], key: object, *, id: str | UUID | None = None, needs_receiver: bool = False
+    ) -> None: ...
     @overload
-    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None: ...
-    def send(self, event: Event[Any], key: object, content: Any = NO_CONTENT, *, id: str | UUID | None = None) -> None:
+    def send(
+        self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None, needs_receiver: bool = False
+    ) -> None: ...
+    def send(
+        self,
+        event: Event[Any],
+        key: object,
+        content: Any = NO_CONTENT,
+        *,
+        id: str | UUID | None = None,
+        needs_receiver: bool = False,
+    ) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
-        self.wait_for(self._client.send(event, key, content, id=id))
+        self.wait_for(self._client.send(event, key, content, id=id, needs_receiver=needs_receiver))
 
     @overload
-    def interrupt(self, run: "SyncRun[Any] | str", event: Event[None]) -> None: ...
+    def interrupt(self, run: "SyncRun[Any] | str", event: Event[None], *, needs_receiver: bool = False) -> None: ...
     @overload
-    def interrupt(self, run: "SyncRun[Any] | str", event: Event[T], content: T) -> None: ...
-    def interrupt(self, run: "SyncRun[Any] | str", event: Event[Any], content: Any = NO_CONTENT) -> None:
+    def interrupt(
+        self, run: "SyncRun[Any] | str", event: Event[T], content: T, *, needs_receiver: bool = False
+    ) -> None: ...
+    def interrupt(
+        self, run: "SyncRun[Any] | str", event: Event[Any], content: Any = NO_CONTENT, *, needs_receiver: bool = False
+    ) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
         require_event(event)
-        self.wait_for(self._client.interrupt(run if isinstance(run, str) else run.id, event, content))
+        self.wait_for(
+            self._client.interrupt(
+                run if isinstance(run, str) else run.id, event, content, needs_receiver=needs_receiver
+            )
+        )
 
     def forms(
         self, run: "SyncRun[Any] | str | None" = None, *, user: str | None = None, group: str | None = None

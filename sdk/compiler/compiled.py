@@ -30,7 +30,7 @@ from konik.sdk.compiler.codegen.constant_listing import constant_lines
 from konik.sdk.compiler.codegen.factory_digests import factory_digests
 from konik.sdk.compiler.codegen.input_index import input_index
 from konik.sdk.compiler.codegen.mask_table import mask_table
-from konik.sdk.compiler.codegen.notes import with_notes
+from konik.sdk.compiler.codegen.notes import as_strict, with_notes
 from konik.sdk.compiler.codegen.restart_digests import restart_digests
 from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_scopes
 from konik.sdk.compiler.constructs.common import names
@@ -62,6 +62,8 @@ from konik.sdk.resources.machine_version import (
     LOCALS,
     MASKS,
     RESTARTS,
+    STRICT,
+    STRICT_WORKFLOWS,
     with_language,
 )
 from konik.sdk.source_files import declares_workflow
@@ -140,6 +142,7 @@ def compiled(
     *,
     searchable: Sequence[str] | None = None,
     retention: WorkflowRetentionPolicy | None = None,
+    is_strict: bool = False,
 ) -> Compiled:
     """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run.
 
@@ -152,6 +155,9 @@ def compiled(
             result = compile_source(name, source, deadline, searchable, target, omissions)
         if retention is not None:
             result.request.retention_policy.CopyFrom(retention)
+        if is_strict:
+            result.request.module = as_strict(name, result.request.module)
+            result = replace(result, needs={**result.needs, STRICT: STRICT_WORKFLOWS})
         return replace(result, compile_for=compile_for)
 
     @cache

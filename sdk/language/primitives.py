@@ -124,26 +124,28 @@ class Event(Generic[T]):
         return content
 
     @overload
-    def send(self: "Event[None]", key: object) -> None: ...
+    def send(self: "Event[None]", key: object, *, needs_receiver: bool = False) -> None: ...
     @overload
-    def send(self, key: object, content: T) -> None: ...
-    def send(self, key: object, content: Any = NO_CONTENT) -> None:
+    def send(self, key: object, content: T, *, needs_receiver: bool = False) -> None: ...
+    def send(self, key: object, content: Any = NO_CONTENT, *, needs_receiver: bool = False) -> None:
         """Sends the event from a workflow to the runs that wait for it with this key, now or later, exactly once.
 
-        Raises TaskFailed if the key has an event that no run has taken, or if its queue is full.
+        Raises TaskFailed if the key has an event that no run has taken, or if its queue is full. With `needs_receiver`,
+        it also does unless a run waits for the key now.
         """
         content = content_for(self, content)
         rehearsal.refuse_in_task("Event.send()", "Use client.send(), or send it in the workflow")
         rehearsal.send(rehearsal.Address(self.name, str(key), is_run=False), content)
 
     @overload
-    def interrupt(self: "Event[None]", run: str) -> None: ...
+    def interrupt(self: "Event[None]", run: str, *, needs_receiver: bool = False) -> None: ...
     @overload
-    def interrupt(self, run: str, content: T) -> None: ...
-    def interrupt(self, run: str, content: Any = NO_CONTENT) -> None:
+    def interrupt(self, run: str, content: T, *, needs_receiver: bool = False) -> None: ...
+    def interrupt(self, run: str, content: Any = NO_CONTENT, *, needs_receiver: bool = False) -> None:
         """Sends the event from a workflow to the run with this id, exactly once. That run need not exist yet.
 
-        Its `@interrupt` handler or its next `wait` takes the event. Raises TaskFailed if the run's queue is full.
+        Its `@interrupt` handler or its next `wait` takes the event. Raises TaskFailed if the run's queue is full. With
+        `needs_receiver`, it also does if the run does not exist, has finished, or has no code that takes the event.
         """
         content = content_for(self, content)
         rehearsal.refuse_in_task("Event.interrupt()", "Use client.interrupt(), or send it in the workflow")

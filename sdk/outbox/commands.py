@@ -168,8 +168,17 @@ _KEYS: Final = (str, int, float, Decimal, UUID, Enum, date, tuple)
 class Send(Command[PutCorrelatedEventRequest]):
     """An event for a key. It has the given id, or else a random one, so that a repetition is ignored."""
 
-    def __init__(self, event: Event[Any], key: object, content: object, id: str | UUID | None, tenant: str) -> None:
+    def __init__(
+        self,
+        event: Event[Any],
+        key: object,
+        content: object,
+        id: str | UUID | None,
+        tenant: str,
+        needs_receiver: bool = False,
+    ) -> None:
         require_event(event)
+        self._needs_receiver = needs_receiver
         if not isinstance(key, _KEYS):  # The text of a model instance is no key that a run waits for.
             raise ValueConversionError(
                 f"the key of the event {event.name} is {type(key).__name__}; pass a string, a number or a UUID"
@@ -185,6 +194,7 @@ class Send(Command[PutCorrelatedEventRequest]):
         name = ExternalEventDefId(name=self._event.name)
         content = losses.sent(self._content, self._event.content, f"the event {self._event.name}")
         request = PutCorrelatedEventRequest(key=self._key, external_event_def_id=name, content=content, guid=self._id)
+        request.needs_receiver = self._needs_receiver
         _check_limits({"the event's content": content}, request.ByteSize() - content.ByteSize())
         return request
 

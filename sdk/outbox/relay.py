@@ -52,6 +52,7 @@ from konik.sdk.errors import (
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.outbox.rows import LIMIT_PREFIX, Change, Row, Store
+from konik.sdk.resources.dropped_events import demand_receiver
 from konik.sdk.resources.machine_version import HEADERS, STANDALONE_TASKS, require_version
 from konik.sdk.resources.starts import require_timing, serving_id
 from konik.sdk.values.envelopes import objects_in
@@ -186,6 +187,7 @@ class Relay:
         if row.kind == "event":
             event = PutCorrelatedEventRequest.FromString(row.request)
             self._require_own_objects(event.content)
+            await demand_receiver(self._client, event, event.needs_receiver)
             try:
                 await call("PutCorrelatedEvent", event, CorrelatedEvent, row.request_id)
             except OutcomeUnknown:

@@ -99,15 +99,38 @@ class Outbox(BaseOutbox):
 
     @overload
     def send(
-        self, session: Blocking, event: Event[T], key: object, content: T, *, id: str | UUID | None = None
+        self,
+        session: Blocking,
+        event: Event[T],
+        key: object,
+        content: T,
+        *,
+        id: str | UUID | None = None,
+        needs_receiver: bool = False,
     ) -> None: ...
     @overload
     def send(
-        self, session: Async, event: Event[T], key: object, content: T, *, id: str | UUID | None = None
+        self,
+        session: Async,
+        event: Event[T],
+        key: object,
+        content: T,
+        *,
+        id: str | UUID | None = None,
+        needs_receiver: bool = False,
     ) -> Coroutine[Any, Any, None]: ...
-    def send(self, session: Any, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> Any:
+    def send(
+        self,
+        session: Any,
+        event: Event[T],
+        key: object,
+        content: T,
+        *,
+        id: str | UUID | None = None,
+        needs_receiver: bool = False,
+    ) -> Any:
         """Sends an event like `client.send`, once the session's transaction has committed, and in order for its key."""
-        return self._add(session, [Send(event, key, content, id, self._tenant)], None)
+        return self._add(session, [Send(event, key, content, id, self._tenant, needs_receiver)], None)
 
     @overload
     def once(self, session: Blocking, part: str = "") -> bool: ...

@@ -62,6 +62,7 @@ from konik.sdk.resources.machine_version import (
     OPTIONAL_LOCKS,
     PROGRAMS,
     REPAIRS,
+    STRICT,
     STRICT_RATES,
     TASK_PERMITS,
     active_language,
@@ -515,6 +516,7 @@ def fingerprints(
             *(Signature.of(task).fingerprint.encode() for task in workflow.tasks),
             *(f"strict {task.name}".encode() for task in workflow.tasks if task.is_strict),
             *(found[name].encode() for name in sorted(children)),
+            *([b"strict"] if STRICT in workflow.needs else []),
         )
     return found
 

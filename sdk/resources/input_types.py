@@ -266,6 +266,8 @@ class _Reader:
         expected, json_types = _SCALARS[name]
         if is_dict(document) and len(document) == 1 and document.keys() & _ESCAPES.get(name, ()):
             return document
+        if name == "int" and isinstance(document, float) and document.is_integer() and abs(document) < 2**53:
+            return int(document)
         if (float if isinstance(document, WrittenFloat) else type(document)) in json_types:
             with suppress(ValueError, ArithmeticError):
                 return self._text(document, name) if isinstance(document, str) else self._number(document, name)

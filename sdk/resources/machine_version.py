@@ -97,7 +97,12 @@ KILLS: Final = 6
 BACKUP_REPORTS: Final = 6
 """The first version of the state machine whose nodes count a backup only when it is reported."""
 
-LANGUAGE: Final = 6
+STRICT_WORKFLOWS: Final = 7
+"""The first version of the state machine that has `@workflow(strict=True)` and `needs_receiver`."""
+STRICT: Final = "@workflow(strict=True)"
+"""That option among the `needs` of a compiled workflow."""
+
+LANGUAGE: Final = 7
 """The newest language version. A language version has the number of the state machine that introduced it."""
 
 _RELEASES: Final = {2: "0.2.0", 3: "0.3.0", 4: "0.4.0", 5: "0.5.0", 6: "0.6.0", 7: "0.7.0"}

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from itertools import combinations
 from types import NoneType
 from typing import Annotated, Any, Final
 
@@ -15,6 +16,7 @@ from konik.api.programs.notes import BLANK, ITEM, Note
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.values import schema
 from konik.sdk.values.annotations import Var, bare, constraints_of, is_union, resolved
+from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, type_name
 from konik.sdk.values.codec.tags import untagged
@@ -42,8 +44,14 @@ class NoteReader:
         self.records: dict[type, Note] = {}
         self.unchecked: dict[str, str] = {}
         """By `Class.field` or `Class`: one part of its declaration that the cluster cannot check."""
+        self.needing_code: dict[type, list[str]] = {}
+        """By class: those of the unchecked parts that `validate` would check."""
+        self.lookalikes: set[tuple[str, str]] = set()
+        """The names of two records in one union that plain JSON does not tell apart."""
         self._class_id = class_id
         self._open: list[Any] = []
+        self._passed_on = set[str]()
+        """The places whose values only a worker can read, which checks them then."""
 
     def read(self, annotation: Any, place: str = "") -> Note:
         if any(annotation is each for each in self._open):  # An alias or a TypedDict contains itself.
@@ -62,7 +70,9 @@ class NoteReader:
             return self._annotated(arguments[0], arguments[1:], place)
         if is_union(annotation):
             members = [self.read(each, place) for each in arguments if each is not NoneType]
-            if len(members) > 1 and any(map(_has_checks, members)):
+            records = [each for each in map(bare, arguments) if is_record(each)]
+            self.lookalikes |= {(a.__name__, b.__name__) for a, b in combinations(records, 2) if _look_alike(a, b)}
+            if len(members) > 1 and any(map(has_checks, members)):
                 self.unchecked.setdefault(place, "a constraint inside a union")
             return members[0] if len(members) == 1 else Note(is_masked=any(each.is_masked for each in members))
         parts: Mapping[str, Any] = {}
@@ -81,6 +91,7 @@ class NoteReader:
                 is_foreign = form == "opaque" or hasattr(kind, "__get_pydantic_core_schema__")
                 if is_foreign and not type_name(kind).startswith("Secret"):
                     self.unchecked.setdefault(place, type_name(kind))
+                    self._passed_on |= {place} if form == "opaque" else set()
                 if is_foreign and type_name(kind) == "EmailStr":
                     return Note(is_email=True)
         return Note(parts=without_blanks({key: self.read(each, place) for key, each in parts.items()}))
@@ -88,6 +99,7 @@ class NoteReader:
     def _annotated(self, inner: Any, metadata: tuple[Any, ...], place: str) -> Note:
         if marking := marking_in(metadata):
             self.unchecked[place] = marking.title
+            self._passed_on.add(place)
         note = self.read(inner, place)
         if marking:
             with suppress(TaskSignatureError):
@@ -108,13 +120,16 @@ class NoteReader:
     def _record(self, kind: Any) -> None:
         if kind in self.records or not is_record(kind):
             return
-        self.records[kind] = note = Note(description=_docstring(kind))
+        self.records[kind] = note = Note(description=_docstring(kind), forbids_extra=_forbids_extra(kind))
         declared = getattr(kind, "__pydantic_fields__", None) or getattr(kind, "model_fields", {})
         for name, field in record_of(kind).fields.items():
             annotation = Annotated[field.type, declared[name]] if name in declared else field.type
             note.parts |= without_blanks({name: self.read(annotation, f"{kind.__name__}.{name}")})
         for field_name, validator in _validators(kind):
             self.unchecked.setdefault(f"{kind.__name__}.{field_name}".rstrip(".*"), validator)
+        own = (x for x in self.unchecked.items() if x[0].partition(".")[0] == kind.__name__)
+        if places := [f"{place} ({reason})" for place, reason in own if place not in self._passed_on]:
+            self.needing_code[kind] = places
         for subclass in type.__subclasses__(kind) if len(self._open) > 1 else ():
             self.read(subclass)
 
@@ -135,8 +150,8 @@ def _class(annotation: Any) -> Any:
     return shape_of(bare(annotation), Dialect.PYDANTIC).kind
 
 
-def _has_checks(note: Note) -> bool:
-    return bool(note.checks) or any(map(_has_checks, note.parts.values()))
+def has_checks(note: Note) -> bool:
+    return bool(note.checks) or any(map(has_checks, note.parts.values()))
 
 
 def _add_remarks(note: Note, metadata: Any) -> None:
@@ -145,6 +160,8 @@ def _add_remarks(note: Note, metadata: Any) -> None:
         note.title, note.description = str(metadata.title or note.title), str(metadata.description or note.description)
     elif name in ("Doc", "DocInfo") and isinstance(getattr(metadata, "documentation", None), str):
         note.description = inspect.cleandoc(metadata.documentation)
+    if isinstance(key := getattr(metadata, "discriminator", None), str):
+        note.discriminator = key
     note.is_multiline |= metadata is Multiline or isinstance(metadata, Multiline)
     note.is_masked |= isinstance(metadata, Var) and metadata.masked
 
@@ -153,6 +170,23 @@ def _constraints(metadata: Iterable[Any]) -> dict[str, Any]:
     metas = [each for each in metadata if isinstance(each, msgspec.Meta)]
     found = {name: bound for each in metas for name in _OF_MSGSPEC if (bound := getattr(each, name)) is not None}
     return constraints_of(metadata) | found
+
+
+def _forbids_extra(kind: Any) -> bool:
+    options = getattr(kind, "model_config", None) or getattr(kind, "__pydantic_config__", None) or {}
+    is_forbidden = getattr(getattr(kind, "__struct_config__", None), "forbid_unknown_fields", False)
+    return bool(is_forbidden) or (isinstance(options, Mapping) and options.get("extra") == "forbid")
+
+
+def _look_alike(one: type, other: type) -> bool:
+    """Whether each has all keys that the other requires, and no common key has two different types."""
+    shapes = [shape_of(each, Dialect.JSON) for each in (one, other)]
+    if not all(isinstance(each, RecordShape) and each.form == "object" and not each.tag for each in shapes):
+        return False
+    first, second = ({x.written: x for x in record_of(each).fields.values()} for each in (one, other))
+    if any(each.is_required for key, each in (first | second).items() if key not in first or key not in second):
+        return False
+    return all(bare(first[key].type) == bare(second[key].type) for key in first.keys() & second.keys())
 
 
 def _docstring(kind: type) -> str:

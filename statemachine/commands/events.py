@@ -16,16 +16,14 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import PutRequestRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.commands.repetitions import content_digest
 from konik.statemachine.context import Context
-from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid
 from konik.statemachine.runs import dispatch, wf_runs
-from konik.statemachine.runs.events import correlation, drops, external_events, guids, loans, memory, queues
+from konik.statemachine.runs.events import correlation, drops, external_events, guids, loans, memory, queues, receivers
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -60,6 +58,9 @@ def put_external_event(context: Context, request: PutExternalEventRequest) -> St
     event.content.CopyFrom(_content(context, event_def, request.content))
     if request.HasField("guid"):
         _remember(context, event_def, event)
+    if request.needs_receiver:
+        receivers.require_run(context, event.id)
+    receivers.require_fit(context, event_def, event.content, request.content, request.wf_run_id)
     for field in ("thread_run_number", "node_run_position"):
         if request.HasField(field):
             setattr(event, field, getattr(request, field))
@@ -95,6 +96,9 @@ def put_correlated_event(context: Context, request: PutCorrelatedEventRequest) -
     if (known := guids.digest_of(context, event.id, event.guid)) is not None:
         event.repeated, event.content_differs = True, bool(known and digest) and known != digest
         return visible(event)
+    if request.needs_receiver:
+        receivers.require_waiter(context, event.id)
+    receivers.require_fit(context, event_def, event.content, request.content)
     guids.retain(context, event.id, event.guid, digest)
     config = event_def.correlated_event_config
     if (config.queue_limit or config.delete_after_first_correlation) and version.RESERVED_EVENTS.is_active(context.txn):
@@ -294,7 +298,7 @@ def deliver_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None
     run.context.require((ACL_EXTERNAL_EVENT, RUN), name)
     if repeats_start_event(run, request):
         return None
-    if not _takes(run.plan, name):
+    if not receivers.takes(run.plan, name):
         spec = run.plan.spec.id
         raise invalid(
             f"version {spec.major_version}.{spec.revision} of {spec.name} neither waits for the event {name!r} nor "
@@ -312,14 +316,3 @@ def deliver_start_event(run: Run, request: RunWfRequest) -> ExternalEvent | None
         guid=request.event_guid if request.HasField("event_guid") else None,
     )
     return run.context.load(EXTERNAL_EVENTS, put_external_event(run.context, event).key)
-
-
-def _takes(plan: Plan, name: str) -> bool:
-    return any(
-        name in thread.interrupts
-        or any(
-            node.kind == Kind.EXTERNAL_EVENT and node.node.external_event.external_event_def_id.name == name
-            for node in thread.nodes.values()
-        )
-        for thread in plan.threads.values()
-    )

@@ -20,9 +20,13 @@ from konik.api.pb.enums_pb2 import (
 )
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.internal_pb2 import AttemptRef
-from konik.api.pb.runs_pb2 import CompleteTaskRequest
+from konik.api.pb.runs_pb2 import CompleteTaskRequest, RenewLeaseRequest, RenewLeaseResponse
 from konik.api.pb.security_pb2 import ACL_TASK, RUN
-from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
+from konik.api.pb.task_requests_pb2 import (
+    PutCheckpointRequest,
+    PutCheckpointResponse,
+    ReportTaskRun,
+)
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskAttempt
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
@@ -31,7 +35,16 @@ from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
 from konik.statemachine.runs import ownership, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.tasks import attempts, closures, completion, history, revisions, supervision, task_runs
+from konik.statemachine.runs.tasks import (
+    attempts,
+    closures,
+    completion,
+    history,
+    leases,
+    revisions,
+    supervision,
+    task_runs,
+)
 from konik.statemachine.runs.tasks.task_runs import FINAL, OPEN, Task
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -158,6 +171,24 @@ def _on_heartbeat(task: Task | None, number: int) -> None:
     if task is None or not task.is_running(number):
         raise failed_precondition(task_runs.ATTEMPT_IS_OVER)
     task.record_heartbeat()
+
+
+@command(
+    "RenewLease",
+    RenewLeaseRequest,
+    (ACL_TASK, RUN),
+    "task_run_id",
+    since=version.LEASES,
+    traits=Traits(from_worker=True, served_while_draining=True),
+)
+def renew_lease(context: Context, request: RenewLeaseRequest) -> RenewLeaseResponse:
+    """Also renews the lease of a cancelled attempt, whose function may take a while to stop."""
+    task = task_runs.find(context, request.task_run_id)
+    if task is None or not task.is_running(request.attempt_number):
+        return RenewLeaseResponse(is_cancelled=True)
+    if task.attempt.lease_end_ms:
+        leases.renew(task)
+    return RenewLeaseResponse(is_cancelled=task.task_run.cancelled or task.attempt.is_superseded)
 
 
 def _on_returned(task: Task, number: int) -> None:
@@ -298,7 +329,9 @@ def _on_timeout(context: Context, subject: AttemptRef, created_ms: int) -> None:
     if task.is_running(subject.attempt_number) and task.is_timed_out_at(context.now_ms):
         if supervision.await_confirmation(task, subject):
             return
-        if task.task_run.HasField("late_failure"):
+        if task.is_due_for_lease:
+            leases.on_ended(task, subject)
+        elif task.task_run.HasField("late_failure"):
             _end_with_late_failure(task)
         else:
             attempts.end(task, TASK_TIMEOUT, context.now_ms)

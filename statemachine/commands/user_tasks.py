@@ -160,7 +160,7 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
         return Empty()
     run = wf_runs.find(context, task.id.wf_run_id)
     if run is not None and task.status in OPEN and version.CHECKED_ANSWERS.is_active(context.txn):
-        is_strict = is_person or request.check_constraints
+        is_strict = is_person or request.check_constraints or run.plan.is_strict_in(context.txn)
         if wrong := engine_of(run.plan).check_answer(run, task, request.results, is_strict=is_strict):
             raise wrong_fields(f"the answer does not fit the form {task.user_task_def_id.name}", wrong)
     _check(context, task.user_task_def_id, request, takes_null=run is not None and run.plan.semantics.keeps_null)

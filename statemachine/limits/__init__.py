@@ -125,7 +125,10 @@ SPLIT_KEYS_PER_BATCH = 1_000
 """Keys that the census or the sweep of a split reads in one entry."""
 
 SWEPT_KEYS_WHILE_BUSY = 150
-"""Also for the census. A split's pages are rarely in memory, so callers would wait for full batches."""
+"""A split's pages are rarely in memory, so callers would wait for full batches."""
+
+COUNTED_KEYS_WHILE_BUSY = 400
+"""The same for the census, which writes nearly nothing."""
 
 SPLIT_BYTES_PER_KEY = 1_000
 """A batch of a split also ends when its values exceed this average."""
@@ -266,6 +269,8 @@ TASK_SET_QUEUES_MAX = 2_000
 
 TASK_SET_BYTES_MAX = 256 << 10
 
+LEASE_MS = 25_000
+"""An attempt with a lease is lost this long after its start or its latest renewal."""
 WORKER_CHECK_MS = 3_000
 WORKER_MISSED_CHECKS_MAX = 5
 """A worker is lost when it has had no connection for this many checks, which are WORKER_CHECK_MS apart."""

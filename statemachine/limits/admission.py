@@ -162,6 +162,7 @@ _FIELDS_BY_LIMIT: Final = {
         RunChildWfNode.passed[] RunChildWfNode.defaulted[]
         WfSpec.ParentWfSpecReference.wf_spec_name ConvertInputsRequest.wf_spec_name ConvertAnswerRequest.name
         GetOutcomeRequest.wf_spec_name GetOutcomeRequest.request_guid
+        ConvertReportRequest.name ConvertReportRequest.failure VarNameAndVal.var_name
         PutWorkflowMigrationPlanRequest.thread_migrations[] ThreadMigrationPlanRequest.new_thread_name
         ThreadMigrationPlanRequest.node_migrations[] NodeMigrationPlan.new_node_name
         ApplyWorkflowMigrationPlanRequest.migration_vars_by_thread[] MigrationVars.var_assignment_by_var_name[]
@@ -187,7 +188,7 @@ _FIELDS_BY_LIMIT: Final = {
     START_BYTES_MAX: "RunWfsRequest.Start.request",
     JSON_BYTES_MAX: """
         VariableValue.json_obj VariableValue.json_arr
-        ConvertInputsRequest.json ConvertEventRequest.json ConvertAnswerRequest.json
+        ConvertInputsRequest.json ConvertEventRequest.json ConvertAnswerRequest.json ConvertReportRequest.json
     """,
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
@@ -198,6 +199,7 @@ _FIELDS_BY_LIMIT: Final = {
         AwaitWfRunsRequest.ids UserTaskNode.escalations
     """,
     LIST_ITEMS_MAX: """
+        ConvertCallRequest.variables
         LHTaskError.causes LHTaskException.causes ReportedCause.classes Cut.partitions
         TaskNode.retry_on ScheduleOptions.headers
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys

@@ -22,6 +22,7 @@ from konik.statemachine.plan.batches import CollectCall, batches_of
 from konik.statemachine.plan.checks.references import node_outputs_used
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.plan.task_options import POLICY
+from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.version.released.untyped.programs import UntypedPrograms
 
 
@@ -200,6 +201,14 @@ class Plan:
     def declarations(self) -> Mapping[str, DeclaredTask]:
         """The tasks that another program serves, by name."""
         return self.programs.typed.notes.declarations
+
+    @cached_property
+    def _is_strict(self) -> bool:
+        return "is_strict" in self.spec.module and bool(self.programs.notes.is_strict)  # Most notes are never parsed.
+
+    def is_strict_in(self, state: Readable) -> bool:
+        """Returns whether every input, event and answer for this version gets the strict check."""
+        return self._is_strict and version.STRICT_WORKFLOWS.is_active(state)
 
     def declares(self, call: TaskNode) -> bool:
         """Earlier releases stored no declarations, but their calls of a Python function name its revision."""

@@ -150,6 +150,18 @@ class Programs:
         return found
 
     @cached_property
+    def strict_inputs(self) -> dict[str, DeclaredResult]:
+        """Describes each typed input as if it were the result of a strict task."""
+        types, codec = self.document.get("variables", {}), self.module.definitions.codec
+        names = [each for each in sorted(self.document.get("inputs", ())) if each in types]
+        tasks = {name: DeclaredTask(types[name], "", True, self.notes.on_value("input", name)) for name in names}
+        return {name: DeclaredResult(task, codec, self.notes) for name, task in tasks.items()}
+
+    def argument_types(self, task: str) -> list[tree.Json]:
+        """Returns the types in which a workflow or a job passes its arguments to the task."""
+        return exchanges.argument_types(self._spec, self.typed.document, task)
+
+    @cached_property
     def input_screens(self) -> InputScreens:
         definitions = self.module.definitions
         return InputScreens(definitions.variables, self.notes, definitions.language)

@@ -60,11 +60,13 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
     if not (rest := [each for each in given if each not in start.variables]) and not missing:
         return start
     with reader.as_context() as context:
-        conversion = Conversion(context, plan)
+        conversion, types = Conversion(context, plan), typed.document.get("variables", {})
+        nones = conversion.omitted_nones({x: types.get(x, UNKNOWN) for x in missing})
+        given, rest = given | nones, [*rest, *nones]
         conversion.check_names(rest, inputs, missing, "")
         for each in filter(inputs.__contains__, rest):
             declared, note = variables[each].var_def.type_def, typed.notes.on_value("input", each)
-            described = typed.document.get("variables", {}).get(each, UNKNOWN)
+            described = types.get(each, UNKNOWN)
             start.variables[each].CopyFrom(conversion.value(given[each], declared, described, pointer("", each), note))
     if conversion.wrong:
         raise conversion.refusal(f"the inputs do not fit {name}")
@@ -132,7 +134,9 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
     types = schemas.types_of_form(reader, form)
     with reader.as_context() as context:
         conversion, described = Conversion(context, types.plan), types.fields
-        conversion.check_names(given, fields, [x for x, each in fields.items() if each.required], "")
+        required = [x for x, each in fields.items() if each.required]
+        given |= conversion.omitted_nones({x: described.get(x, UNKNOWN) for x in required if x not in given})
+        conversion.check_names(given, fields, required, "")
         for each in filter(fields.__contains__, given):
             declared = TypeDefinition(primitive_type=fields[each].type)
             value = conversion.value(given[each], declared, described.get(each, UNKNOWN), pointer("", each))

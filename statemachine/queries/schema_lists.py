@@ -28,14 +28,15 @@ def list_schemas(reader: Reader, request: ListSchemasRequest) -> SchemaList:
     """Describes the current versions. Raises FAILED_PRECONDITION for too many names, or an outdated bookmark."""
     page, names, size = SchemaList(), _names(reader, request.prefix), 0
     may_use_parts = any(reader.allows(each, None) for each in _OF_PARTS)
-    if not may_use_parts and not any(reader.allows((ACL_WORKFLOW, each), None) for each in (RUN, READ)):
+    may_serve = all(reader.allows((ACL_TASK, each), None) for each in (RUN, READ))
+    if not (may_use_parts or may_serve) and not any(reader.allows((ACL_WORKFLOW, each), None) for each in (RUN, READ)):
         return page
     if request.bookmark and request.bookmark not in map(_bookmark, names):  # This skips the earlier pages.
         raise failed_precondition("a workflow or a job was deleted while the schemas were listed. List them again")
     for count, name in enumerate(names, 1):
         own = ListedSchema.JOB if is_task_name(name) else ListedSchema.WORKFLOW, name.removeprefix(TASK_PREFIX)
         access = partial(_access, reader, name)
-        if any(access(*own)) or (may_use_parts and not is_task_name(name)):
+        if any(access(*own)) or may_serve or (may_use_parts and not is_task_name(name)):
             spec = get_latest_wf_spec(reader, GetLatestWfSpecRequest(name=name))
             # A plan for each workflow would push those of live runs out of the cache.
             found = list(types_of(reader, spec, Programs(spec)).listed(*own, access))
@@ -71,6 +72,11 @@ def _names(reader: Reader, prefix: str) -> Iterator[str]:
 
 def _access(reader: Reader, wf_spec: str, kind: ListedSchema.Kind, name: str) -> tuple[bool, bool]:
     """Returns `may_send` and `may_read`."""
+    if kind == ListedSchema.FAILURE:  # It is only listed with its workflow or its task.
+        return False, True
+    if kind == ListedSchema.TASK:
+        may_serve = all(reader.allows((ACL_TASK, each), name) for each in (RUN, READ))
+        return may_serve, may_serve
     if kind == ListedSchema.FORM:
         may_answer, may_run, may_read = (reader.allows((ACL_USER_TASK, each), name) for each in (ANSWER, RUN, READ))
         return may_answer or may_run, may_answer or may_read

@@ -14,6 +14,7 @@ from konik.api.pb.ids_pb2 import StructDefId, UserTaskDefId, WfSpecId
 from konik.api.pb.schemas_pb2 import CheckEventRequest, WorkflowSchema
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_WORKFLOW, READ, RUN
 from konik.api.pb.struct_def_pb2 import StructDef
+from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.user_task_pb2 import UserTaskDef, UserTaskField, UserTaskRun
 from konik.api.pb.values_pb2 import InlineStructDef, ReturnType
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -31,6 +32,8 @@ from konik.statemachine.queries.shared.lookups import require_natural
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
 from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.runs.events.receivers import waits_for
+from konik.statemachine.runs.tasks import revisions
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.ingest import ingest
@@ -60,7 +63,10 @@ def types_of(reader: Reader, spec: WfSpec, programs: Programs) -> workflow_schem
         reader.loaded_bytes += fields.ByteSize()
         return fields
 
-    definitions = workflow_schemas.DefinitionLookups(event_type, form_fields, struct)
+    def task(name: str) -> TaskDef:
+        return revisions.task_def_of(reader, name) or TaskDef()
+
+    definitions = workflow_schemas.DefinitionLookups(event_type, form_fields, struct, task)
     return workflow_schemas.WorkflowTypes(spec, programs.typed.document, programs.typed.notes, definitions)
 
 
@@ -121,6 +127,8 @@ def check_event(reader: Reader, request: CheckEventRequest) -> Empty:
     """Raises NOT_FOUND, or INVALID_ARGUMENT if the content fits none of the types that the receivers give it."""
     name = request.external_event_def_id.name
     declared = require_event_def(reader, name).type_information
+    if request.by_key:
+        return _check_wait(reader, name)
     try:
         content = ingest(
             request.content, declared.return_type if declared.HasField("return_type") else None, name, reader
@@ -137,6 +145,17 @@ def check_event(reader: Reader, request: CheckEventRequest) -> Empty:
                 first = first or wrong
     if first:
         raise wrong_fields(f"the content does not fit the event {name}", first)
+    return Empty()
+
+
+def _check_wait(reader: Reader, event: str) -> Empty:
+    has_handler = False
+    for plan in receivers(reader, event):
+        if waits_for(plan, event):
+            return Empty()
+        has_handler |= event in plan.entrypoint.interrupts
+    if has_handler:
+        raise failed_precondition(f"Only an @interrupt handler takes {event}, so send it to a run and not to a key")
     return Empty()
 
 

@@ -35,13 +35,13 @@ class BatchSize(NamedTuple):
 def allowance(context: Context, *, is_sweep: bool) -> BatchSize:
     if not version.PACED_SPLITS.is_active(context.txn):
         return _legacy_allowance(context, is_sweep=is_sweep)
-    count = _keys_for_load(context)
+    count = _keys_for_load(context, limits.SWEPT_KEYS_WHILE_BUSY if is_sweep else limits.COUNTED_KEYS_WHILE_BUSY)
     return BatchSize(count, count * limits.SPLIT_BYTES_PER_KEY)
 
 
-def _keys_for_load(context: Context) -> int:
+def _keys_for_load(context: Context, while_busy: int) -> int:
     most = limits.SPLIT_KEYS_PER_BATCH
-    return min(limits.SWEPT_KEYS_WHILE_BUSY, most) if batches.is_busy(context) else most
+    return min(while_busy, most) if batches.is_busy(context) else most
 
 
 # Legacy: the behaviour and the data of earlier versions.
@@ -49,4 +49,4 @@ def _keys_for_load(context: Context) -> int:
 
 def _legacy_allowance(context: Context, *, is_sweep: bool) -> BatchSize:
     is_paced = is_sweep and version.PACED_SWEEPS.is_active(context.txn)
-    return BatchSize(_keys_for_load(context) if is_paced else limits.SPLIT_KEYS_PER_BATCH)
+    return BatchSize(_keys_for_load(context, limits.SWEPT_KEYS_WHILE_BUSY if is_paced else limits.SPLIT_KEYS_PER_BATCH))

@@ -160,11 +160,15 @@ class FirstAttempt(Struct, eq=False):
         if route.supervised is not None and ticket.HasField("shared"):
             attempt.worker = worker = ticket.shared.worker
             writes[route.supervised + worker + key] = self.id
+        due_ms = now_ms + task_run.timeout_seconds * 1000
+        if ticket.is_leased and not ticket.HasField("shared"):
+            attempt.lease_end_ms = now_ms + limits.LEASE_MS
+            due_ms = min(due_ms, attempt.lease_end_ms)
         if route.queue:
             pointer = self.prefix + keys.PART_LISTED_CALL + self.guid
             call_lists.put(context, pointer, route.running_calls, task_run.id, self.created_ms)
         timer.subject_created_ms = self.created_ms
-        timers.start(context, now_ms + task_run.timeout_seconds * 1000, key + _FIRST_ATTEMPT, timer)
+        timers.start(context, due_ms, key + _FIRST_ATTEMPT, timer)
         if route.permits:
             claims.set_started(context, task_run.id)
         writes[keys.of_process(keys.ASSIGNED, node, nonce) + tickets.ID.pack(stream, number)] = offered
@@ -193,6 +197,8 @@ class FirstAttempt(Struct, eq=False):
         task_run.status = attempt.status = TASK_SUCCESS
 
         started_ms, timeout_ms = milliseconds(attempt.start_time), task_run.timeout_seconds * 1000
+        if lease_end_ms := attempt.lease_end_ms:
+            timeout_ms, attempt.lease_end_ms = min(timeout_ms, lease_end_ms - started_ms), 0
         timers.stop(
             context, started_ms + timeout_ms, key + _FIRST_ATTEMPT, may_be_far=timeout_ms >= limits.TIMER_FAR_MS
         )

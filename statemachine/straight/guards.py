@@ -79,7 +79,7 @@ REPORT: Final = Shape(ReportTaskRun, "task_run_id time status output log_output 
 TICKETS: Final = Shape(
     OfferTickets,
     "node nonce term delivered",
-    tickets="tenant task_def task_def_revision queue shared worker_id worker_version stream number",
+    tickets="tenant task_def task_def_revision queue shared worker_id worker_version stream number is_leased",
 )
 
 # Definitions.
@@ -121,6 +121,6 @@ FIRST_ATTEMPT: Final = Shape(
     f"""id task_def_id task_def_revision input_variables masked queue status is_fresh scheduled_at total_attempts
     permits {_POLICY}""",
     source="task_node wf_spec_id trace_parent headers",
-    attempts="status schedule_time start_time task_worker_id task_worker_version worker",
+    attempts="status schedule_time start_time task_worker_id task_worker_version worker lease_end_ms",
 )
 """A call whose first attempt is queued or running. It has no checkpoint, and its body no permits."""

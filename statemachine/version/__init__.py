@@ -460,6 +460,14 @@ COMMAND_LEDGER: Final = Change(7)
 """A ledger records which commands of a process have run, and an empty result is not stored."""
 PACED_SPLITS: Final = Change(7)
 """The census of a split is paced like its sweep, and the batches of both have a limit in bytes."""
+STRICT_WORKFLOWS: Final = Change(7)
+"""A workflow can have all its inputs, events and answers checked strictly."""
+CLASS_VERDICTS: Final = Change(7)
+"""A strict check refuses a key that the class forbids, and an object that could be several members of a union."""
+WHOLE_FLOATS: Final = Change(7)
+"""In this language version, `2.0` is read as an `int`."""
+LEASES: Final = Change(7)
+"""A ticket can ask for an attempt that its worker must renew."""
 
 
 class UnknownVersion(Exception):

@@ -198,6 +198,10 @@ _ADDED_IN_6: Final = {
 
 _ADDED_IN_7: Final = {
     "BackupReport": "is_encrypted",
+    "PutExternalEventRequest": "needs_receiver",
+    "PutCorrelatedEventRequest": "needs_receiver",
+    "RenewLeaseRequest": "task_run_id attempt_number",
+    "Ticket": "is_leased",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

@@ -43,6 +43,7 @@ CALLEES = {
             "retention": ("timedelta(days=30)", "timedelta(days=60)"),
             "keep_steps": ("500",),
             "hold_failures": _TIME,
+            "strict": ("True",),
         },
     ),
     "WorkflowFunction.options": Callee(r"child_\d+\.options", {"id": ('"chosen"', None), "version": ('"current"',)}),
@@ -74,8 +75,8 @@ CALLEES = {
     "Event.collect": Callee(
         r"\.collect", {"key": _KEYS, "up_to": ("1", "3"), "quiet": _TIME, "within": _TIME, "timeout": _TIME}
     ),
-    "Event.send": Callee(r"\.send", {"key": _KEYS, "content": _TEXT}),
-    "Event.interrupt": Callee(r"\.interrupt", {"run": ('"other"',), "content": _TEXT}),
+    "Event.send": Callee(r"\.send", {"key": _KEYS, "content": _TEXT, "needs_receiver": ("True",)}),
+    "Event.interrupt": Callee(r"\.interrupt", {"run": ('"other"',), "content": _TEXT, "needs_receiver": ("True",)}),
     "Request": Callee("= Request", {"name": ('"other"',), "content": ("str | int",), "reply": ("int | None",)}),
     "WorkflowEvent": Callee("= WorkflowEvent", {"name": ('"other"',), "content": ("str | None",)}),
     "WorkflowEvent.throw": Callee(r"\.throw", {"content": _TEXT}),

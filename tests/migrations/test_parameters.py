@@ -21,6 +21,7 @@ NOT_IN_WORKFLOWS = {
     "TaskStart( RepeatedTask(",
     "it chooses how a deploy works, and is not compiled": "workflow(from_now_on)",
     "it is for declarations, and workflows/schemas/test_declared_results.py migrates one": "task(strict)",
+    "it compiles to the call of a task": "validate(",
     "a function with edits makes it": "Answer( Assignment( Escalation( Permit( Reminder( Task( WorkflowFunction(",
 }
 """The beginnings of the names that need no edit, by the reason."""

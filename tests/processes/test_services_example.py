@@ -88,7 +88,7 @@ class Shop:
 
     def requests(self):
         """For each order, the distinct requests to the payment provider and the carrier."""
-        found, line = defaultdict(set), r"^(?:Java|Go): (\w+) \w+-(\d+) \w+ (\S+), key (\S+)\n"
+        found, line = defaultdict(set), r"^(?:Java|Go|TypeScript): (\w+) \w+-(\d+) \w+ (\S+), key (\S+)\n"
         for action, number, subject, key in re.findall(line, self._output.read_text(), re.MULTILINE):
             found[int(number)].add((action, subject, key))
         return found
@@ -108,7 +108,12 @@ class Shop:
 def check(number, outcome, requests):
     customer = number % len(CUSTOMERS)
     total, (status, value) = TOTALS[customer], outcome
-    others = [[("ship", "DE")], [("ship", "PL")], [], [("refund", total), ("ship", "AQ")]][customer]
+    others = [
+        [("receipt", total), ("ship", "DE")],
+        [("receipt", total), ("ship", "PL")],
+        [],
+        [("refund", total), ("ship", "AQ")],
+    ][customer]
     assert sorted(each[:2] for each in requests) == [("charge", total), *others], "each call has one key"
     failures = {DECLINED: ("card-declined", "the card has expired"), REFUNDED: ("no-carrier", "no carrier serves AQ")}
     if customer in failures:

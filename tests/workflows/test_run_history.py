@@ -112,6 +112,7 @@ WITH_OWN_TESTS = """RunWf CompleteUserTaskRun DeleteWfRun CreateBulkJob PutSwitc
     MigrateWfSpec TriggerSchedule BackfillSchedule"""
 ONLY_IN_THE_FORM = "SaveUserTaskRunProgress PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment"
 DATA_FOR_THE_CODE = """PutExternalEvent PutCorrelatedEvent DeleteCorrelatedEvent PutRequest ReportTask CompleteTask
+RenewLease
     PutCheckpoint AcquireTaskPermit ReleaseTaskPermit"""
 OF_NO_RUN = """PutTenant PutPrincipal DeletePrincipal PutQuota DeleteQuota PutLimit OverrideLimit DeleteLimit
     CancelBulkJob DeleteBulkJob PauseQueues PutRetention PutWfSpec DeleteWfSpec PutStandaloneTask RegisterTaskWorker

@@ -17,7 +17,7 @@ from konik.api.auth.callers import Listener, caller
 from konik.api.http import calls, openapi
 from konik.api.http.json_messages import ENCODING
 from konik.api.http.origins import Origins
-from konik.api.http.plain import forms, runs
+from konik.api.http.plain import forms, runs, tasks
 from konik.api.http.plain.exchange import HttpExchange, body_of
 from konik.api.http.plain.responses import Problem
 from konik.api.programs import http_routes
@@ -54,6 +54,11 @@ _HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (
     (http_routes.LIST_FORMS, forms.list_forms),
     (http_routes.GET_FORM, forms.get_form),
     (http_routes.ANSWER_FORM, forms.answer_form),
+    (http_routes.CLAIM_CALL, tasks.claim),
+    (http_routes.SEND_HEARTBEAT, tasks.heartbeat),
+    (http_routes.REPORT_RESULT, tasks.report),
+    (http_routes.REPORT_ERROR, tasks.report_error),
+    (http_routes.REPORT_FAILURE, tasks.report),
     (_DOCUMENT, _document),
 )
 _PATTERNS: Final = {each.path: re.compile(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", each.path)) for each, _ in _HANDLERS}
@@ -106,7 +111,7 @@ def _route(request: Request) -> tuple[JsonRoute, Handler, dict[str, str]]:
     path, others = request.scope["raw_path"].decode(), list[str]()
     for route, handler in _HANDLERS:
         if found := _PATTERNS[route.path].fullmatch(path):
-            if route.method == request.method:
+            if route.method == ("GET" if request.method == "HEAD" else request.method):
                 return route, handler, {x: unquote(each, errors="strict") for x, each in found.groupdict().items()}
             others.append(route.method)
     if not others:
@@ -136,6 +141,8 @@ def _checked(what: str, value: str, schema: Schema) -> str:
     match schema:
         case {"minimum": low, "maximum": high} if not (re.fullmatch("[0-9]{1,9}", value) and low <= int(value) <= high):
             raise invalid(f"{what} must be a whole number from {low} to {high}")
+        case {"type": "boolean"} if value.lower() not in ("true", "false"):
+            raise invalid(f"{what} must be true or false")
         case {"enum": choices} if value not in choices:
             raise invalid(f"{what} must be one of {', '.join(choices)}")
         case {"pattern": pattern} if not re.fullmatch(pattern, value):

@@ -9,13 +9,16 @@ from functools import cached_property
 from hashlib import blake2b
 from http import HTTPStatus
 from typing import Final
+from weakref import WeakKeyDictionary
 
+from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import Message
 from starlette.requests import Request
 
 from konik.api.auth.callers import Caller
 from konik.api.http.plain.responses import Problem
 from konik.api.inputs.documents import parse_json
+from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.programs.http_routes import JsonRoute
 from konik.api.responses import observed
 from konik.cluster.gateway.router import Router
@@ -29,6 +32,9 @@ _NO_KEYS: Final = (
     f"Idempotency-Key needs version {version.IDEMPOTENCY_KEYS.version} of the state machine, so nothing was run. "
     "Finish the cluster's upgrade"
 )
+
+_ACTIVE: Final = WeakKeyDictionary[Router, int]()
+"""The version that each server has last seen. It never decreases."""
 
 
 @dataclass
@@ -49,6 +55,14 @@ class HttpExchange:
     @property
     def wait_seconds(self) -> int:
         return int(self.query.get("wait", 0))
+
+    async def require_version(self, change: version.Change, feature: str) -> None:
+        """Until then, the cluster would ignore the feature's fields."""
+        if _ACTIVE.get(self.serving, 0) < change.version:
+            _ACTIVE[self.serving] = MachineVersion.FromString(await self.ask("GetMachineVersion", Empty())).active
+        if _ACTIVE[self.serving] < change.version:
+            message = f"{feature} needs version {change.version} of the state machine. Finish the cluster's upgrade"
+            raise Problem.of(Code.UNIMPLEMENTED, message)
 
     async def ask(self, method: str, request: Message, seconds: float | None = None, *, stale: bool = False) -> bytes:
         call = Call(method, self.by.tenant, self.by.principal, stale=stale)

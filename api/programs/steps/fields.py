@@ -151,6 +151,7 @@ FIELDS: Final[Mapping[Kind, Sequence[StepField]]] = {
         StepField("correlation_key", ARGUMENT, MOVES, 3),
         StepField("wf_run_id", ARGUMENT, MOVES, 3),
         StepField("content", ARGUMENT, MOVES, 3),
+        StepField("needs_receiver", OPTION, MOVES, 7),
     ],
     Kind.RUN_CHILD_WF: [
         StepField("wf_spec_name", SUBJECT, STAYS),

@@ -177,6 +177,7 @@ function Send({ name }: { name: string }) {
   const defined = useCalled("littlehorse.LittleHorse/GetExternalEventDef", { name });
   const [texts, change] = useState<Record<string, string>>({});
   const [isOpen, open] = useState(false);
+  const [needsReceiver, demand] = useState(false);
   const { fields, isLoading, trouble, submit } = useContent(isOpen ? name : undefined);
   if (!defined.answer) return null;
   const hasKey = defined.answer.correlatedEventConfig !== undefined;
@@ -185,12 +186,13 @@ function Send({ name }: { name: string }) {
     const [{ to = "" }, externalEventDefId] = [texts, { name }];
     if (hasKey)
       return submit((content) =>
-        call("littlehorse.LittleHorse/PutCorrelatedEvent", { externalEventDefId, content, key: to }),
+        call("littlehorse.LittleHorse/PutCorrelatedEvent", { externalEventDefId, content, key: to, needsReceiver }),
       );
     const wfRunId = idOf(to);
     const run = await call("littlehorse.LittleHorse/GetWfRun", wfRunId).catch(() => undefined); // It may start later.
     return submit(
-      (content) => call("littlehorse.LittleHorse/PutExternalEvent", { externalEventDefId, content, wfRunId }),
+      (content) =>
+        call("littlehorse.LittleHorse/PutExternalEvent", { externalEventDefId, content, wfRunId, needsReceiver }),
       run?.wfSpecId,
     );
   };
@@ -210,6 +212,10 @@ function Send({ name }: { name: string }) {
       <Fields of={asked} texts={texts} changed={change} />
       <Trouble of={trouble} />
       {fields}
+      <label class="check">
+        <input type="checkbox" checked={needsReceiver} onChange={(event) => demand(event.currentTarget.checked)} />
+        Send it only if a run can take it now
+      </label>
     </Action>
   );
 }

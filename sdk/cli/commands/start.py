@@ -16,6 +16,7 @@ from konik.api.pb.schemas_pb2 import CheckEventRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs.event_keys import case_advice
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.outcomes import Timeout, ended, print_result
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -50,6 +51,7 @@ Delay = Annotated[
     str | None,
     typer.Option(metavar="DURATION|TIME", help="Begin later: 1h30m, or 2026-12-31T18:00. `konik abort` cancels that."),
 ]
+NeedsReceiver = Annotated[bool, typer.Option("--needs-receiver", help="Fail unless a run can take the event now.")]
 Wait = Annotated[bool, typer.Option("--wait", help="Wait for the run to finish, and print its result.")]
 
 
@@ -178,6 +180,7 @@ def send(
     ] = False,
     server: Server = None,
     certificates: Certificates = None,
+    needs_receiver: NeedsReceiver = False,
 ) -> None:
     """Send an event to the runs that wait for its key, now or later."""
 
@@ -185,7 +188,7 @@ def send(
         with owned_by(lambda: Owner(tenant_of(client), "events", (event, key))):
             value = await event_content(client, event, content)
             await _check_event(client, event, to_value(value), is_required=check)
-            return await client.put_correlated_event(key, event, value, guid=id)
+            return await client.put_correlated_event(key, event, value, guid=id, needs_receiver=needs_receiver)
 
     sent = ask_cluster(server, certificates, put)
     subject = printable(f"{event} with the key {key}")
@@ -193,9 +196,10 @@ def send(
         typer.echo(f"{subject} and the id {printable(id or '')} was sent before; nothing was sent now")
     elif sent.events_ahead:
         typer.echo(f"the event is number {sent.events_ahead + 1} in the event queue of {subject}")
-    elif not sent.external_events:
+    elif not sent.external_events and not needs_receiver:
         typer.echo(f"no run waits for {subject} yet; the event is stored")
-        typer.echo("Only a `wait` receives it. To reach an @interrupt handler, use `konik interrupt`.", err=True)
+        advice = case_advice(key) or "Only a `wait` receives it. To reach an @interrupt handler, use `konik interrupt`"
+        typer.echo(f"{advice}.", err=True)
 
 
 async def _check_event(client: Client, event: str, value: VariableValue, is_required: bool) -> None:
@@ -217,6 +221,7 @@ def interrupt(
     content: Content = None,
     server: Server = None,
     certificates: Certificates = None,
+    needs_receiver: NeedsReceiver = False,
 ) -> None:
     """Send an event to one run. It interrupts the run if the workflow has a handler for it."""
 
@@ -224,7 +229,7 @@ def interrupt(
         found = await existing(client, run)
         with sending_to(client, found.id):
             value = await event_content(client, event, content, found.wf_spec_id)
-            sent = await client.put_external_event(found.id, event, value)
+            sent = await client.put_external_event(found.id, event, value, needs_receiver=needs_receiver)
         if reason := await dropped_events.reason_of(client, sent):
             typer.echo(f"the event {printable(event)} was dropped: {printable(reason)}", err=True)
 

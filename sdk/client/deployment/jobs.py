@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.sdk.client.deployment import unchecked_values
 from konik.sdk.client.standalone import register
 from konik.sdk.errors import InvalidArgument, PermissionDenied, ResourceExhausted
 from konik.sdk.language.retries import InvalidOption
@@ -59,6 +60,8 @@ async def plan(client: ApiClient, tasks: Sequence[Task[Any]], called: Collection
         if has_jobs or schedules or task.name not in called:
             signature = await task_change(client, task)
             only_jobs = signature is not None and signature.is_refused and await has_only_jobs(client, task)
+            if current is None or signature is not None:
+                unchecked_values.warn_of_job(task)
             changes.append(JobChange(task, current, signature, only_jobs, live, schedules))
     return changes
 

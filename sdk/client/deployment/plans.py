@@ -17,7 +17,7 @@ from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, DeleteWfSpe
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.notes import NOTES
-from konik.sdk.client.deployment import child_rules, families, shared_types
+from konik.sdk.client.deployment import child_rules, families, shared_types, unchecked_values
 from konik.sdk.errors import DeployError, FailedPrecondition, PermissionDenied, abridged
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
@@ -45,13 +45,10 @@ from konik.sdk.registration.workflows import (
     stored_module,
 )
 from konik.sdk.registration.zone_rules import Zones, with_latest
-from konik.sdk.resources.machine_version import FACTORIES, FACTORY_SYNTAX, MASKS, language_of, require_version
+from konik.sdk.resources.machine_version import FACTORIES, FACTORY_SYNTAX, MASKS, STRICT, language_of, require_version
 from konik.sdk.resources.migrations import Destination
 from konik.sdk.resources.schedules import list_schedules
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
-from konik.sdk.values.notes import NoteReader
-from konik.sdk.values.records import record_of
-from konik.sdk.values.schema import has_mask_outside_envelopes
 from konik.sdk.workflow_function import WorkflowFunction, with_children
 
 _PROTECTS_DEPLOYS_VERSION = 3
@@ -163,7 +160,8 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         if not planned.is_changed:
             await meanings.warn_of_registered(client, candidate(fitting, planned.current, compiled, refused))
         else:
-            _warn_of_form_fields(fitting)
+            is_strict = STRICT in fitting.needs
+            unchecked_values.warn_of_workflow(planned.name, fitting.exchanged, fitting.tasks, is_strict=is_strict)
     return DeployPlan(every, changes, changed_tasks, [*declared.refusals.values(), *values], declared.deployed)
 
 
@@ -173,19 +171,6 @@ async def only_recompiles(client: ApiClient, plan: DeployPlan, stored: WfSpec) -
     if language_of(stored.module) >= language_of(plan.changes[number].request.module):
         return False
     return await is_earlier_output(client, stored, [each.compiled for each in with_children(plan.workflows[number])])
-
-
-def _warn_of_form_fields(workflow: declarations.Workflow) -> None:
-    for (kind, name), form in workflow.exchanged.items():
-        if kind == "form":
-            (reader := NoteReader(str)).read(form)
-            if listed := ", ".join(f"{field} ({reason})" for field, reason in reader.unchecked.items()):
-                log.warning("the cluster accepts answers to the form %s without checking %s", name, listed)
-            if masked := [key for key, each in record_of(form).fields.items() if has_mask_outside_envelopes(each.type)]:
-                log.warning(
-                    "everybody who can see the form %s can read the masked data in %s. Use Sealed() for a secret",
-                    *(name, ", ".join(masked)),
-                )
 
 
 def _pins_older_child(

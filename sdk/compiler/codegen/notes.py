@@ -37,12 +37,20 @@ def with_notes(workflow: str, text: str, exchanged: Mapping[Key, Any], to: Trans
     return extended
 
 
+def as_strict(workflow: str, text: str) -> str:
+    module = json.loads(text)
+    if module.get(NOTES) == "{}":
+        raise WorkflowError(f"{workflow} is too large to store its constraints, which strict=True needs. Split it")
+    notes = json.loads(module.get(NOTES, "{}")) | {"is_strict": True}
+    return json.dumps(module | {NOTES: json.dumps(notes, separators=(",", ":"))})
+
+
 def _notes(exchanged: Mapping[Key, Any], to: Translator) -> Notes:
     module, tasks = to.module, to.definitions.tasks.values()
     contents = Module()  # A further class in the workflow's own module would change its fingerprint.
     contents.class_ids |= module.class_ids
     reader, notes = NoteReader(contents.class_id), Notes(classes=contents.classes)
-    kinds = ["input", "result", "event", *("failure" for each in tasks if each.is_strict)]
+    kinds = ["input", "result", "event", *("failure" for each in tasks if is_stub(each))]
     for (kind, name), annotation in exchanged.items():
         if kind in kinds and (note := reader.read(annotation)) != BLANK:
             notes.values.setdefault(kind, Note()).parts[name] = note

@@ -64,9 +64,11 @@ class Outbox(BaseOutbox):
         self._add(*(starts := starts_of(workflow, items, self._interceptors, self._tenant)))
         return [each.id for each in starts]
 
-    def send(self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None) -> None:
+    def send(
+        self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None, needs_receiver: bool = False
+    ) -> None:
         """Sends an event like `client.send`, once the transaction has committed, and in order for its key."""
-        self._add(Send(event, key, content, id, self._tenant))
+        self._add(Send(event, key, content, id, self._tenant, needs_receiver))
 
     def once(self, part: str = "") -> bool:
         """In a task: returns False if an earlier attempt has committed this transaction: `if outbox.once(): …`.

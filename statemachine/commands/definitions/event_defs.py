@@ -39,6 +39,7 @@ def put_external_event_def(context: Context, request: PutExternalEventDefRequest
     stored = context.load(EXTERNAL_EVENT_DEFS, key)
     if stored is not None:
         event_def.created_at.CopyFrom(stored.created_at)
+        event_def.strict_readers.extend(stored.strict_readers)
         if same(event_def, stored):
             return stored
     set_timestamp(event_def.created_at, context.now_ms)

@@ -25,6 +25,7 @@ from konik.statemachine.plan.checks.references import dialect_for
 from konik.statemachine.plan.versions import copy_sources, succeed
 from konik.statemachine.registry import command, survey
 from konik.statemachine.rejection import already_exists, not_found
+from konik.statemachine.runs.events import receivers
 from konik.statemachine.runs.tasks import job_versions
 from konik.statemachine.storage import counts
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -62,6 +63,7 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
         successor.json_path_dialect = dialect_for(successor)
     switch_rules.on_registering(context, successor)
     store(context, successor)
+    receivers.on_deployed(context, successor)
     return successor
 
 

@@ -122,6 +122,8 @@ class PythonEngine(Engine):
         return mirror.current(reader, plan, stored)
 
     def check_inputs(self, context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
+        if refusal := checks.of_inputs(context, plan, given):
+            raise refusal
         (standalone.check_start if plan.is_task else inputs.check)(context, plan, given)
 
     def reads_alike(

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.notes import BLANK, ITEM, Note, Notes
 from konik.statemachine.limits import WRONG_FIELDS_MAX
+from konik.statemachine.programs.codec import verdicts
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
 from konik.statemachine.programs.codec.messages import Document, document_of
@@ -92,6 +93,8 @@ class ValueCheck:
     """The key of a dict may be masked, so a path has `*` in its place."""
     rounded: Container[float]
     """The numbers that have lost digits when their JSON was parsed."""
+    sender: verdicts.Sender | None = None
+    """Adds the rules of `verdicts.py` to a strict check."""
     wrong: dict[str, str] = field(default_factory=dict)
     """What is expected, by path."""
     is_complete: bool = False
@@ -151,6 +154,10 @@ class ValueCheck:
             Constraint(x, scalars[kind], bound) for x, (kind, bound) in note.checks.items() if kind in scalars
         ]
         part, count = part._replace(type=of, document=document), len(self.wrong)
+        if self.sender and isinstance(of, UnionType) and type(document) is dict:
+            if doubt := verdicts.doubt(of, document, note, self.sender, self.meter, dialect):
+                self._refuse(pointer(path, doubt.key) if doubt.key else path, doubt.expected)
+                return
         if (inside := self._inside(part)) is not None:
             yield from inside
             if not constraints or len(self.wrong) > count:
@@ -210,6 +217,9 @@ class ValueCheck:
         for key, tag in of.format.tag.items():
             if bare(given.get(key, tag)) != tag:
                 self._refuse(pointer(part.path, key), str(tag))
+        if self.sender and notes.forbids_extra:
+            for key in verdicts.unknown_keys(of, given, self.meter):
+                self._refuse(pointer(part.path, key), "no field with this name")
         for index, (key, each) in enumerate(fields.items()):
             self.meter.spend(_PART_COST)
             path = part.path if of.format.is_root else pointer(part.path, index if type(part.document) is list else key)

@@ -193,6 +193,9 @@ class IntType(FieldType):
         return {"$int": str(value)}
 
     def convert(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
+        if type(document) is float and document.is_integer() and version.WHOLE_FLOATS.is_in(meter.language):
+            if abs(document) < 2**53:  # A larger one may have been rounded.
+                return int(document)
         return self.from_text(escaped(document, "$int"), meter, document)
 
     def parse(self, text: str) -> int:

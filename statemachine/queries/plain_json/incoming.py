@@ -2,8 +2,9 @@
 
 import json
 from base64 import b64decode
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from contextlib import suppress
+from decimal import Decimal
 from itertools import islice
 from typing import Final, Self
 
@@ -13,10 +14,11 @@ from konik.api.programs.exchanges import UNKNOWN
 from konik.api.programs.notes import BLANK, Note
 from konik.api.programs.tree import Json
 from konik.statemachine import limits
-from konik.statemachine.context import Context
+from konik.statemachine.context import Context, Reader
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.checks import is_kept_by_float, pointer
+from konik.statemachine.programs.codec.containers import ArrayType, DictType
 from konik.statemachine.programs.codec.foreign import folded
 from konik.statemachine.programs.codec.messages import SCALAR_CASES, RunIdDocument, message_of
 from konik.statemachine.programs.codec.scalars import BytesType, DecimalType, StrType
@@ -27,6 +29,8 @@ from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.rejection import Rejection, invalid, wrong_fields
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.values import struct_defs, types, work
+from konik.statemachine.values.errors import InvalidValue
+from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.numbers import INT_MAX, INT_MIN
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.work import WorkMeter
@@ -80,6 +84,14 @@ def parse_object(meter: WorkMeter, text: str) -> dict[str, Json]:
     return document
 
 
+def well_formed(reader: Reader, value: VariableValue) -> VariableValue:
+    """Raises INVALID_ARGUMENT for a value that no command would store."""
+    try:
+        return ingest(value, None, "the value", reader)
+    except InvalidValue as error:
+        raise invalid(str(error)) from None
+
+
 def unchecked(document: Json, declared: TypeDefinition) -> VariableValue | None:
     """Converts a document that has passed its screen. Returns None if it needs a `Conversion` after all."""
     if document is None:
@@ -106,6 +118,11 @@ class Conversion:
         self.wrong |= {pointer(path, name): "no field with this name" for name in given if name not in known}
         self.wrong |= {pointer(path, name): "a value, because it is required" for name in required if name not in given}
 
+    def omitted_nones(self, missing: Mapping[str, Json]) -> dict[str, Json]:
+        """Takes the types of the required names that a request lacks. Java leaves out each of them that is None."""
+        typed = {name: each for name, each in missing.items() if each not in (UNKNOWN, "any")}
+        return {x: None for x, each in typed.items() if Place.of_value(self._context, self._plan, each).allows_none}
+
     def value(
         self, document: Json, declared: TypeDefinition, described: Json, path: str, note: Note = BLANK
     ) -> VariableValue:
@@ -119,6 +136,7 @@ class Conversion:
         return value
 
     def _convert(self, document: Json, declared: TypeDefinition, place: Place, path: str) -> VariableValue:
+        document = _as_meant(document, place)
         match declared.WhichOneof("defined_type"), document:
             case _, None:
                 return VariableValue()
@@ -160,7 +178,7 @@ class Conversion:
         self._check_spelling(document, fields, path)
         for name, each in document.items():
             of, inner = fields[name].field_type if name in fields else ANY_TYPE, pointer(path, name)
-            if each is None and name in fields and not fields[name].is_nullable:
+            if _as_meant(each, place.inner(name)) is None and name in fields and not fields[name].is_nullable:
                 self.wrong[inner] = "a value other than null"
             value.struct.struct.fields[name].value.CopyFrom(self._convert(each, of, place.inner(name), inner))
         return value
@@ -181,13 +199,14 @@ class Conversion:
 
     def _respelt(self, document: Json, place: Place, path: str) -> Json:
         """Gives amounts and large integers the spellings in which stored JSON keeps their digits, in place."""
-        kind = type(document)
+        kind = type(document := _as_meant(document, place))
         if kind is list:
             for index, each in enumerate(document):
                 if type(each) is not str:
                     document[index] = self._respelt(each, place.inner(index), f"{path}/{index}")
         elif kind is dict:
             self._check_spelling(document, fields := place.fields, path)
+            document |= dict.fromkeys(place.omitted_nones(document) if len(document) < len(fields) else ())
             for key, each in document.items():
                 if type(each) is not str:  # The key of a dict may be masked.
                     document[key] = self._respelt(each, place.inner(key), pointer(path, key if key in fields else "*"))
@@ -212,6 +231,17 @@ class Conversion:
                 if (other := unknown.get(folded(key))) is not None:
                     self.wrong[pointer(path, key)] = f"the key {key}, not {other[:100]}"
                     self._misspelt.add(pointer(path, key))
+
+
+def _as_meant(document: Json, place: Place) -> Json:
+    """Go writes an empty collection as null, and many programs write an integer as `2.0`."""
+    if document is None and not place.allows_none:
+        return [] if place.kinds == {ArrayType} else {} if place.kinds == {DictType} else None
+    if type(document) is _Fraction and place.is_integer and 0 < abs(document) <= INT_MAX:
+        return int(exact) if (exact := Decimal(document.text)) == int(exact) else document
+    if type(document) is _Fraction and place.is_integer and not document.text.strip("-0."):
+        return 0
+    return document
 
 
 def _by_class(document: Json) -> VariableValue:

@@ -26,14 +26,20 @@ _WITH_ZONE: Final = re.compile(r"([0-9]{4}-[-+:.0-9TZ]+)\[[-+/.\w]+\]")
 """Most parsers know only RFC 3339, which has no name of a zone."""
 
 
-def plain(value: VariableValue, place: Place) -> Json:
+def depends_on_type(value: VariableValue) -> bool:
+    """Returns False if the value is the same plain JSON in every place."""
+    text = value.json_obj or value.json_arr
+    return '"$' in text or ']"' in text or value.WhichOneof("value") in ("struct", "array", "map")
+
+
+def plain(value: VariableValue, place: Place | None = None) -> Json:
     """NaN and the infinities keep their escapes, because JSON has no spelling for them."""
-    if (text := value.json_obj or value.json_arr) and '"$' not in text and ']"' not in text:
+    if (text := value.json_obj or value.json_arr) and not depends_on_type(value):
         return json.loads(text)
     meter = Meter()
     meter.refill(MESSAGE_COST * limits.OBJECT_BYTES_MAX)  # The value's size bounds the work.
     try:
-        return _plain(document_of(value, meter), place)
+        return _plain(document_of(value, meter), place or Place(meter))
     except Raised:
         raise failed_precondition("the value has a malformed time zone, so JSON cannot show it; use gRPC") from None
 

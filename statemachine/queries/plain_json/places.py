@@ -1,16 +1,17 @@
 """The Python types that a part of a JSON document can have. Within a union, a place has several."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Final
 
 from konik.api.programs.exchanges import UNKNOWN
 from konik.api.programs.tree import Json
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.programs.codec.choices import BackReference, UnionType
+from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
 from konik.statemachine.programs.codec.models import CheckedType
-from konik.statemachine.programs.codec.records import RecordType, WireField
+from konik.statemachine.programs.codec.records import CLASS_KEY, RecordType, WireField
+from konik.statemachine.programs.codec.scalars import DecimalType, FloatType, IntType, NullType
 from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
 from konik.statemachine.programs.codec.wire_type import WireType
 from konik.statemachine.values import work
@@ -26,6 +27,7 @@ class Place:
     def __init__(self, meter: WorkMeter, declared: Iterable[WireType] = ()) -> None:
         self._meter = meter
         self.types: list[WireType] = []
+        self.allows_none = False
         pending, seen = list(declared), set[WireType]()
         for of in pending:
             if of not in seen:
@@ -45,6 +47,7 @@ class Place:
     def _add(self, of: WireType) -> Iterable[WireType]:
         """Returns the further types that it stands for."""
         if type(of) is UnionType:
+            self.allows_none |= of.is_optional
             return of.members
         if type(of) is CheckedType:
             return [of.inner]
@@ -54,6 +57,7 @@ class Place:
             return [of.carrier]
         if type(of) is RecordType and of.format.is_root:
             return [_type_in(of, each) for each in of.format.fields.values()]
+        self.allows_none |= type(of) in (NullType, AnyType)
         self.types.append(of)
         return of.subclasses.values() if type(of) is RecordType else ()
 
@@ -69,6 +73,32 @@ class Place:
             self._meter.spend(len(keys))
             found.update(keys)
         return found
+
+    @cached_property
+    def is_integer(self) -> bool:
+        """Whether the only numbers that it takes are integers."""
+        kinds = {type(of.base) if type(of) is LiteralType else type(of) for of in self.types}
+        has_int_enum = any(type(of) is EnumType and of.cls.mixin == "int" for of in self.types)
+        return (IntType in kinds or has_int_enum) and kinds.isdisjoint((FloatType, DecimalType, AnyType))
+
+    def omitted_nones(self, given: Mapping[str, Json]) -> list[str]:
+        """Returns the required keys that the object lacks, if they all allow None, and it has no unknown key."""
+        found = set[tuple[str, ...]]()
+        for of in self.types:
+            if type(of) is RecordType:
+                required = [key for key, each in of.format.fields.items() if not each.has_default]
+                types = {key: _type_in(of, each) for key, each in of.format.fields.items()}
+                known = {*types, *of.format.tag, CLASS_KEY}
+            elif type(of) is TypedDictType:
+                required, types, known = list(of.required), dict(of.fields), set(of.fields)
+            else:
+                continue
+            self._meter.spend(len(types) + len(given))
+            missing = tuple(key for key in required if key not in given)
+            if given.keys() <= known and not _has_other_tag(of, types, given):
+                if all(Place(self._meter, [types.get(key, of.untyped)]).allows_none for key in missing):
+                    found.add(missing)
+        return list(found.pop()) if len(found) == 1 else []
 
     def inner(self, key: str | int) -> "Place":
         """Returns the place of an object's member or of an array's item. One that no type knows has the type `any`."""
@@ -101,3 +131,9 @@ class Place:
 
 def _type_in(record: RecordType, field: WireField) -> WireType:
     return record.types.get(field.name, field.type)
+
+
+def _has_other_tag(of: WireType, types: Mapping[str, WireType], given: Mapping[str, Json]) -> bool:
+    choices = {key: each.documents for key, each in types.items() if type(each) is LiteralType}
+    choices |= {key: [tag] for key, tag in of.format.tag.items()} if type(of) is RecordType else {}
+    return any(key in given and given[key] not in documents for key, documents in choices.items())

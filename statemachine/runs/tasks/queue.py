@@ -34,7 +34,7 @@ from operator import attrgetter
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED
 from konik.api.pb.internal_pb2 import AttemptRef, RemainingKeys, Ticket, TicketRef
 from konik.api.pb.task_requests_pb2 import TaskSet
-from konik.statemachine import messages, version
+from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Delivery, Process, ProcessLost, QueueChanged
 from konik.statemachine.meta import signatures
@@ -354,6 +354,8 @@ def _assign(task: Task, assigned: AttemptRef, process: tuple[str, bytes], ticket
         attempt.task_worker_version = ticket.worker_version
     if ticket.HasField("shared"):
         task.supervise(ticket.shared.worker)
+    elif ticket.is_leased:
+        attempt.lease_end_ms = context.now_ms + limits.LEASE_MS
     task.start_timeout(assigned)
     task.set_started(True)
     task.save()

@@ -46,13 +46,19 @@ def _on_review(context: Context, id: TaskRunId) -> None:
         return
     task.attempt.is_lost = not presence.is_known(context, task.attempt.worker)
     task.save()
-    can_continue = task.has_retry_left or task.has_postponed_end
-    if not task.attempt.is_lost:
-        context.txn.delete(task.lost_key)
-    elif task.attempt.HasField("overdue_until") or (can_continue and not _is_under_lock(task)):
-        attempts.end(task, TASK_TIMEOUT, context.now_ms)
+    if task.attempt.is_lost:
+        on_lost(task)
     else:
-        context.txn.put(task.lost_key, id.task_guid.encode())
+        context.txn.delete(task.lost_key)
+
+
+def on_lost(task: Task) -> None:
+    """Ends an attempt that `is_lost`, or lists it for a rescue if it must wait for its timeout."""
+    can_continue = task.has_retry_left or task.has_postponed_end
+    if task.attempt.HasField("overdue_until") or (can_continue and not _is_under_lock(task)):
+        attempts.end(task, TASK_TIMEOUT, task.context.now_ms)
+    else:
+        task.context.txn.put(task.lost_key, task.task_run.id.task_guid.encode())
 
 
 def _is_under_lock(task: Task) -> bool:

@@ -3,7 +3,8 @@
 A running attempt has exactly one timeout timer. It is due `timeout_seconds` after the attempt's start, last checkpoint
 or last heartbeat, whichever is latest. The due time is part of the timer's key, and is computed again to find the
 timer. So the timer must be moved whenever one of those times changes. An attempt that awaits its completion from
-outside has a fixed deadline instead, and so has an overdue one (`supervision.py`).
+outside has a fixed deadline instead, and so has an overdue one (`supervision.py`). The end of a lease brings the timer
+forward (`leases.py`).
 
 Retries are in `attempts.py`.
 """
@@ -219,10 +220,17 @@ class Task:
 
     def start_timeout(self, assigned: AttemptRef) -> None:
         """Starts the timeout of the latest attempt, which has just been assigned to a ticket, or has become overdue."""
+        self._start_timer(self._due_ms(self.context.now_ms, None), assigned)
+
+    def resume_timeout(self, assigned: AttemptRef) -> None:
+        """Starts the timer again, after it has fired for the attempt's lease."""
+        self._start_timer(self._timeout_due_ms, assigned)
+
+    def _start_timer(self, due_ms: int, assigned: AttemptRef) -> None:
         timer = Timer()
         timer.task_timeout.CopyFrom(assigned)
         timer.subject_created_ms = milliseconds(self.task_run.scheduled_at)
-        timers.start(self.context, self._due_ms(self.context.now_ms, None), self.attempt_key, timer)
+        timers.start(self.context, due_ms, self.attempt_key, timer)
 
     def add_checkpoint(self, checkpoint: Checkpoint) -> None:
         """Stores a checkpoint of the running attempt, and restarts its timeout."""
@@ -265,6 +273,9 @@ class Task:
             self.leave_worker()
             self.attempt.ClearField("worker")
             self.attempt.ClearField("overdue_until")
+        if self.attempt.lease_end_ms:
+            self.attempt.lease_end_ms = 0
+            self.context.txn.delete(self.lost_key)
 
     def is_timed_out_at(self, due_ms: int) -> bool:
         """Returns whether `due_ms` is the current deadline of the latest attempt."""
@@ -276,9 +287,26 @@ class Task:
         return self._due_ms(milliseconds(self.attempt.start_time), heartbeat)
 
     def _due_ms(self, started_ms: int, heartbeat: Timestamp | None) -> int:
+        """Returns the due time of the timer: the attempt's deadline, or the end of its lease."""
+        attempt = self.attempt
+        if attempt.HasField("completion_deadline"):
+            return milliseconds(attempt.completion_deadline)
+        due_ms = self._deadline_ms(started_ms, heartbeat)
+        return min(due_ms, attempt.lease_end_ms) if attempt.lease_end_ms and not attempt.is_lost else due_ms
+
+    @property
+    def is_due_for_lease(self) -> bool:
+        """Whether the timer is due before the attempt's deadline."""
+        if not self.attempt.lease_end_ms or self.awaits_completion:
+            return False
+        started_ms, heartbeat = (
+            milliseconds(self.attempt.start_time),
+            self.context.load(HEARTBEATS, heartbeat_key(self.key)),
+        )
+        return self._due_ms(started_ms, heartbeat) < self._deadline_ms(started_ms, heartbeat)
+
+    def _deadline_ms(self, started_ms: int, heartbeat: Timestamp | None) -> int:
         """Returns the deadline of the latest attempt, from its start, its last heartbeat and the last checkpoint."""
-        if self.attempt.HasField("completion_deadline"):
-            return milliseconds(self.attempt.completion_deadline)
         if self.attempt.HasField("overdue_until"):
             return milliseconds(self.attempt.overdue_until)
         active_ms = started_ms if heartbeat is None else max(started_ms, milliseconds(heartbeat))

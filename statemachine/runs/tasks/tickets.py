@@ -49,6 +49,7 @@ def _follows(ticket: Ticket, last: Ticket) -> bool:
     return (
         ticket.number == last.number + 1
         and ticket.stream == last.stream
+        and ticket.is_leased == last.is_leased
         and ticket.worker_id == last.worker_id
         and ticket.worker_version == last.worker_version
         and ticket.HasField("worker_version") == last.HasField("worker_version")

@@ -34,6 +34,10 @@ class Gateway:
         self.engines, self.stale, self.principal, self.logged = engines, None, "anonymous", []
         self._application = Starlette(routes=origins.shared([PlainRoutes(self, Listener(self._identify), origins)]))
 
+    @property
+    def now_ms(self):
+        return self.engines[0].now_ms
+
     async def _identify(self, context):
         return self.principal
 

@@ -70,6 +70,8 @@ def test_a_file_gives_the_document_of_the_cluster(cluster):
 def test_every_route_is_described(cluster):
     paths = document_of(cluster)["paths"]
     for route in (x for x in vars(http_routes).values() if isinstance(x, http_routes.JsonRoute) and "/v1/" in x.path):
+        if route.path.startswith("/v1/tasks/"):
+            continue  # json_routes/test_other_languages.py has a declared task.
         named = (route.path.replace("{name}", each) for each in ("cart", "price", "paid", "add-line", "refund"))
         assert any(route.method.lower() in paths.get(each, ()) for each in named), route.path
 
@@ -77,8 +79,8 @@ def test_every_route_is_described(cluster):
 def test_workflows_jobs_and_requests_share_a_class(cluster):
     found = classes(document_of(cluster))
     assert " ".join(found) == (
-        "AddLineRequestReply Card CartInputs CartRun Delivery Line Order PlaceOrderInputs PlaceOrderRun PriceJobInputs "
-        "PriceJobRun RefundFormAnswer SaveCardInputs SaveCardRun Size Status"
+        "AddLineRequestReply Card CartInputs CartRun Delivery EmptyFailure Line Order PlaceOrderInputs PlaceOrderRun "
+        "PriceJobInputs PriceJobRun RefundFormAnswer SaveCardInputs SaveCardRun Size Status"
     )
     assert found["PriceJobRun"]["properties"]["result"] == reference("Line")
     assert found["Line"]["properties"]["currency"] == {"type": "string"}

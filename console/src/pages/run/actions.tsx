@@ -31,7 +31,12 @@ function Interrupt({ run, spec }: { run: WfRun; spec: WfSpec }) {
   if (names.length === 0) return null;
   const send = () =>
     submit((content) =>
-      call("littlehorse.LittleHorse/PutExternalEvent", { wfRunId: run.id, externalEventDefId: { name }, content }),
+      call("littlehorse.LittleHorse/PutExternalEvent", {
+        wfRunId: run.id,
+        externalEventDefId: { name },
+        content,
+        needsReceiver: true,
+      }),
     );
   return (
     <Action

@@ -55,6 +55,7 @@ from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import primitives
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.tasks import Task
+from konik.sdk.language.validation import validate
 from konik.sdk.values.records import is_record
 
 _CONSTANT_CLASSES = (
@@ -397,6 +398,7 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     primitives.restart: restarts.restart,
     primitives.spawn: tasks.spawn,
     primitives.first: races.first,
+    validate: tasks.validate,
     asyncio.sleep: waits.asyncio_sleep,
     asyncio.gather: awaitables.gather,
     asyncio.wait_for: deadlines.wait_for,

@@ -12,12 +12,13 @@ from konik.sdk.compiler.constructs.steps import tasks, waits
 from konik.sdk.compiler.translation.operands import NONE, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.language.primitives import Event, Request
+from konik.sdk.resources.machine_version import STRICT_WORKFLOWS
 from konik.sdk.values import schema
 
 
 def send(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     given = bind_for_step(event.send, node, to)
-    step = _step(event, given["content"], node, to)
+    step = _step(event, given["content"], given["needs_receiver"], node, to)
     shown = "searches show the key of an event, and this one is masked. Use another key, or send it in a @task"
     key = ir.call("str", to.code(given["key"], node))
     to.argument(step, step.node.send_event.correlation_key, key, "str", unless_masked=shown)
@@ -27,13 +28,13 @@ def send(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
 def interrupt(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     given = bind_for_step(event.interrupt, node, to)
     to.check_type(given["run"], str, node, "the id of the run")
-    step = _step(event, given["content"], node, to)
+    step = _step(event, given["content"], given["needs_receiver"], node, to)
     shown = "the id of a run is not hidden, and this one is computed from masked data. Send the event in a @task"
     to.argument(step, step.node.send_event.wf_run_id, to.code(given["run"], node), "str", unless_masked=shown)
     return NONE
 
 
-def _step(event: Event[Any], content: Operand, node: ast.Call, to: Translator) -> ir.Step:
+def _step(event: Event[Any], content: Operand, needs_receiver: Operand, node: ast.Call, to: Translator) -> ir.Step:
     """The recipient's code was compiled without this workflow, so only the event's type can keep content masked."""
     if isinstance(cast(object, event), Request):
         raise to.refuse(node, f"{event.name} is a Request, and a workflow cannot wait for its reply. Send an Event")
@@ -50,6 +51,10 @@ def _step(event: Event[Any], content: Operand, node: ast.Call, to: Translator) -
         raise to.refuse(node, f"{event.name} has Stored content: {reason}. Send it with a client, in a @task")
     to.needs["sending an event from a workflow"] = 3
     sending = Node(send_event={"external_event_def_id": {"name": event.name}})
+    if not isinstance(needs_receiver, Known):
+        raise to.refuse(node, "needs_receiver must be a constant. Choose between two calls with `if`")
+    if needs_receiver.value:
+        sending.send_event.needs_receiver, to.needs["needs_receiver="] = True, STRICT_WORKFLOWS
     step = to.step(f"send-{event.name}", sending, node)
     problem = f"this content is masked, and the type of {event.name} is not"
     shown = "" if schema.is_masked(event.content) else f"{problem}. Declare it with Annotated[…, Var(masked=True)]"

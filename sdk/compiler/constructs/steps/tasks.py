@@ -22,10 +22,11 @@ from konik.sdk.compiler.constructs.common.refusals import ONLY_FOR_STARTS
 from konik.sdk.compiler.constructs.steps import permits
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.target import Feature
-from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none
+from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, hints_of, named
 from konik.sdk.errors import WorkflowError
+from konik.sdk.language import validation
 from konik.sdk.language.limits import DEFAULT_QUEUE
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.primitives import Callee, CurrentVersion
@@ -37,6 +38,7 @@ from konik.sdk.registration.standalone import public_default
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
 from konik.sdk.values.codec.messages import without_unset
+from konik.sdk.values.records import is_record
 
 _WIDE_IDS = {"a child's id with punctuation": 5}
 _ID_TYPES = "the id of a child workflow is a string or a UUID. Write str(…)"
@@ -218,7 +220,18 @@ def output(annotation: Annotation, node: ast.AST, to: Translator, given: Sequenc
 
 
 def call_task(called: object, node: ast.Call, to: Translator) -> Operand:
-    call = task_call(called, task_arguments(node, to), node, to)
+    return _step(task_call(called, task_arguments(node, to), node, to), node, to)
+
+
+def validate(node: ast.Call, to: Translator) -> Operand:
+    arguments = task_arguments(node, to)
+    given = bind(inspect.signature(validation.validate), arguments, node, to)["value"]
+    if not is_record(kind := class_of(type_of(given))):
+        raise to.refuse(node, validation.RECORDS_ONLY)
+    return _step(task_call(validation.task_for(kind), arguments, node, to), node, to)
+
+
+def _step(call: TaskCall, node: ast.Call, to: Translator) -> Operand:
     task = call.configured.task
     step = to.step(task.name, Node(task=TaskNode()), node)
     fill(step, step.node.task, call, node, to)

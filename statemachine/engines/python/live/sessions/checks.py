@@ -1,19 +1,24 @@
-"""Checks an answer or an event with the codec of the version that will read it."""
+"""Checks an input, an answer or an event with the codec of the version that will read it."""
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from itertools import islice
 from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.notes import BLANK, DeclaredTask, Note, Notes
 from konik.api.programs.tree import Json
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.programs.codec.checks import ValueCheck, is_kept_by_float
+from konik.statemachine.programs.codec.checks import ValueCheck, is_kept_by_float, pointer
+from konik.statemachine.programs.codec.verdicts import Sender
 from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.session import Session
+from konik.statemachine.rejection import Rejection, wrong_fields
+from konik.statemachine.runs import failures
+from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.values import work
 
 SMALLER_RESULT: Final = "a smaller result"
@@ -32,16 +37,53 @@ def of_event(context: Context, plan: Plan, name: str, content: VariableValue, se
     wrong: dict[str, str] = {}
     note, rounded = plan.programs.notes.on_value("event", name), _rounded(context, [sent])
     for described in plan.programs.event_types[name]:
-        if not (wrong := of_value(context, plan, described, content, note, rounded)):
+        if plan.is_strict_in(context.txn):
+            wrong = _of_whole(context, plan, described, content, note, rounded)
+        else:
+            wrong = _run(context, plan, described, content, note, rounded, _shared_fuel(context), True).wrong
+        if not wrong:
             break
     return wrong
+
+
+def require_inputs(context: Context, plan: Plan, given: Mapping[str, VariableValue], *classes: str) -> None:
+    """Fails the step that starts a strict workflow with wrong inputs. It raises a ValueError with these classes too."""
+    if refusal := of_inputs(context, plan, given):
+        text = refusal.message
+        raise NodeFailed(failures.technical("VAR_SUB_ERROR", text, (*classes, "ValueError"), text))
+
+
+def of_inputs(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> Rejection | None:
+    """Returns the refusal of a strict workflow's inputs, if they do not fit."""
+    if not plan.is_strict_in(context.txn):
+        return None
+    wrong: dict[str, str] = {}
+    for name, declared in plan.programs.strict_inputs.items():
+        if name in given and declared.needs_check(given[name]):
+            inner = _of_whole(context, plan, declared.task.result, given[name], declared.task.note, set())
+            wrong |= {pointer("", name) + path: expected for path, expected in inner.items()}
+    listed = dict(islice(wrong.items(), limits.WRONG_FIELDS_MAX))
+    return wrong_fields(f"the inputs do not fit {plan.name}", listed) if wrong else None
+
+
+def _of_whole(
+    context: Context, plan: Plan, described: Json, value: VariableValue, note: Note, rounded: set[float]
+) -> dict[str, str]:
+    check = _run(context, plan, described, value, note, rounded, FUEL_MAX, True)
+    return check.wrong or ({} if check.is_complete else {"": "a smaller value"})
 
 
 def of_value(
     context: Context, plan: Plan, described: Json, value: VariableValue, note: Note, rounded: set[float]
 ) -> dict[str, str]:
-    """Like `of_answer`, for a query. All its checks share their fuel."""
-    return _run(context, plan, described, value, note, rounded, limits.FUEL_PER_EVENT_CHECK - context.fuel, True).wrong
+    """Like `of_answer`, for a query with plain JSON."""
+    fuel = _shared_fuel(context)
+    return _run(context, plan, described, value, note, rounded, fuel, True, sender=Sender.PLAIN_JSON).wrong
+
+
+def _shared_fuel(context: Context) -> int:
+    """All checks of one query share their fuel."""
+    return limits.FUEL_PER_EVENT_CHECK - context.fuel
 
 
 def of_result(
@@ -62,12 +104,15 @@ def _run(
     fuel: int,
     is_strict: bool,
     hides_keys: bool = False,
+    sender: Sender | None = None,
 ) -> ValueCheck:
     programs = plan.programs.typed
     session = Session(programs.module, GivenInputs(context, {}))
     session.meter.refill(fuel)
     hides_keys |= programs.has_masks
-    check = ValueCheck(session.meter, programs.notes if is_strict else Notes(), is_strict, hides_keys, rounded)
+    if is_strict and version.CLASS_VERDICTS.is_active(context.txn):
+        sender = sender or Sender.ANY
+    check = ValueCheck(session.meter, programs.notes if is_strict else Notes(), is_strict, hides_keys, rounded, sender)
     session.call(check.run, programs.module.definitions.codec.link(described), value, note)
     context.fuel += session.meter.used
     return check

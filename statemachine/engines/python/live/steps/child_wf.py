@@ -7,13 +7,13 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import abort, discarding
 from konik.statemachine.engines.python.live.scheduling import wakeups
-from konik.statemachine.engines.python.live.sessions import masks, recording
+from konik.statemachine.engines.python.live.sessions import checks, masks, recording
 from konik.statemachine.engines.python.live.steps import child_ids, current_version
 from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs import run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
-from konik.statemachine.runs.failures import NodeFailed, of_arguments, of_child
+from konik.statemachine.runs.failures import CHILD_NOT_STARTED, NodeFailed, of_arguments, of_child
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.nodes.child_wf import WAIT_FOR_CHILD_WF_NODE, start_child
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
@@ -28,9 +28,7 @@ def _start(at: At) -> None:
     if is_chosen:
         child_ids.make_available(at)
     try:
-        start_child(
-            at, _current_version if at.plan.node.run_child_wf.prefers_current else None, is_id_checked=is_chosen
-        )
+        start_child(at, _version, is_id_checked=is_chosen)
     except NodeFailed as error:
         raise NodeFailed(of_arguments(error, at.plan.node)) from None
     finally:
@@ -44,10 +42,14 @@ def _start(at: At) -> None:
         masks.protect(child, masked)
 
 
-def _current_version(at: At, pinned: Plan, inputs: Mapping[str, VariableValue]) -> Plan:
-    choice = current_version.choose(at, pinned, inputs)
-    at.node_run.logs.extend(choice.warnings)
-    return choice.plan
+def _version(at: At, pinned: Plan, inputs: Mapping[str, VariableValue]) -> Plan:
+    plan = pinned
+    if at.plan.node.run_child_wf.prefers_current:
+        choice = current_version.choose(at, pinned, inputs)
+        at.node_run.logs.extend(choice.warnings)
+        plan = choice.plan
+    checks.require_inputs(at.run.context, plan, inputs, CHILD_NOT_STARTED)
+    return plan
 
 
 def _child_id(at: At) -> VariableValue:

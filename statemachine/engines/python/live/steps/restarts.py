@@ -14,7 +14,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.history import pruning
 from konik.statemachine.engines.python.live.scheduling import wakeups
-from konik.statemachine.engines.python.live.sessions import masks
+from konik.statemachine.engines.python.live.sessions import checks, masks
 from konik.statemachine.engines.python.live.steps import current_version
 from konik.statemachine.moves.switch import origins as switch_origins
 from konik.statemachine.plan.compiled import Plan
@@ -41,7 +41,9 @@ def prepare(at: At) -> Restart:
     """Encodes the inputs, which can fail the node. It changes nothing."""
     given = at.plan.node.exit.restart.inputs
     inputs = {name: evaluate(given[name], variables.Scope(at.run, at.thread)) for name in sorted(given)}
-    return Restart(current_version.choose(at, at.run.plan, inputs), inputs)
+    choice = current_version.choose(at, at.run.plan, inputs)
+    checks.require_inputs(at.run.context, choice.plan, inputs)
+    return Restart(choice, inputs)
 
 
 def restart(at: At, prepared: Restart) -> None:

@@ -29,6 +29,7 @@ def _send(at: At) -> None:
         sending.wf_run_id = _recipient(at, node.wf_run_id, "the id of a run")
         run = WfRunId(id=sending.wf_run_id)
         sent.to_run.CopyFrom(PutExternalEventRequest(wf_run_id=run, external_event_def_id=definition, content=content))
+    sends.request_of(sent).needs_receiver = node.needs_receiver
     at.run.context.fuel += limits.FUEL_PER_NODE
     sends.send(at.run.context, sent, is_masked=node.content.masked)
 

@@ -1,0 +1,91 @@
+"""The queries behind the routes of workers over plain JSON. See `conversions.py`."""
+
+import json
+from itertools import chain, repeat
+
+from konik.api.pb.enums_pb2 import TASK_EXCEPTION, TASK_SUCCESS
+from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.schemas_pb2 import ConvertCallRequest, ConvertedCall, ConvertReportRequest
+from konik.api.pb.security_pb2 import ACL_TASK, READ, RUN
+from konik.api.pb.task_requests_pb2 import ReportTaskRun
+from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.values_pb2 import TypeDefinition
+from konik.api.programs import exchanges
+from konik.api.programs.exchanges import UNKNOWN
+from konik.api.programs.json_schema import Schemas, has_keyword
+from konik.api.programs.notes import BLANK, Note
+from konik.api.programs.tree import Json
+from konik.statemachine.context import Reader
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.queries.plain_json import incoming, outgoing
+from konik.statemachine.queries.plain_json.incoming import ANY_TYPE, Conversion
+from konik.statemachine.queries.plain_json.places import Place
+from konik.statemachine.registry import query
+from konik.statemachine.rejection import not_found
+from konik.statemachine.runs.tasks import revisions
+from konik.statemachine.storage import tables
+
+
+@query("ConvertCall", ConvertCallRequest, (ACL_TASK, READ), "task_run_id")
+def convert_call(reader: Reader, request: ConvertCallRequest) -> ConvertedCall:
+    """It converts only the values in the request, so it shows nothing that a mask hides. Raises NOT_FOUND."""
+    call, plan = _require(reader, request.task_run_id)
+    types = chain([] if plan is None else plan.programs.argument_types(call.task_def_id.name), repeat(UNKNOWN))
+    arguments = {
+        each.var_name: outgoing.plain(incoming.well_formed(reader, each.value), Place.of_value(reader, plan, described))
+        for each, described in zip(request.variables, types, strict=False)
+    }
+    return ConvertedCall(json=json.dumps(arguments, ensure_ascii=False))
+
+
+@query("ConvertReport", ConvertReportRequest, (ACL_TASK, RUN), "task_run_id")
+def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskRun:
+    """Raises NOT_FOUND, or INVALID_ARGUMENT with the wrong fields."""
+    call, plan = _require(reader, request.task_run_id)
+    if (name := call.task_def_id.name) != request.name:
+        raise not_found(f"this is the id of a call of {name}, and not of {request.name}")
+    report = ReportTaskRun(task_run_id=call.id, status=TASK_EXCEPTION if request.failure else TASK_SUCCESS)
+    if request.failure:
+        declared, (described, note), target = ANY_TYPE, _content_type(plan, request.failure), report.exception.content
+        report.exception.name, report.exception.masked = request.failure, _is_masked(plan, described, note)
+    else:
+        declared, (described, note), target = _declared_result(reader, call), _result_type(plan, name), report.output
+    with reader.as_context() as context:
+        conversion = Conversion(context, plan)
+        target.MergeFrom(conversion.value(incoming.parse(reader, request.json), declared, described, "", note))
+    if conversion.wrong:
+        raise conversion.refusal(
+            f"the {'content' if request.failure else 'result'} does not fit {request.failure or name}"
+        )
+    report.MergeFrom(ReportTaskRun(exception={"message": target.str}) if request.failure else ReportTaskRun(output={}))
+    return report
+
+
+def _require(reader: Reader, id: TaskRunId) -> tuple[TaskRun, Plan | None]:
+    if (call := reader.load(tables.TASK_RUNS, tables.task_run_key(reader.tenant, id))) is None:
+        raise not_found("there is no such call. Its run may have been deleted")
+    return call, reader.plan(tables.wf_spec_key(reader.tenant, call.source.wf_spec_id))
+
+
+def _declared_result(reader: Reader, call: TaskRun) -> TypeDefinition:
+    signatures = revisions.signatures(reader, call.task_def_id.name)
+    return (signatures and signatures.of(call.task_def_revision).result) or ANY_TYPE
+
+
+def _result_type(plan: Plan | None, task: str) -> tuple[Json, Note]:
+    declared = None if plan is None else plan.programs.typed.declared_result(task)
+    return (UNKNOWN, BLANK) if declared is None else (declared.task.result, declared.task.note)
+
+
+def _content_type(plan: Plan | None, failure: str) -> tuple[Json, Note]:
+    if plan is None or (entry := exchanges.failures(plan.programs.document).get(failure)) is None:
+        return UNKNOWN, BLANK
+    return entry.get("content") or UNKNOWN, plan.programs.notes.on_value("failure", entry["name"])
+
+
+def _is_masked(plan: Plan | None, described: Json, note: Note) -> bool:
+    """A Python worker says so in its report."""
+    if plan is None:
+        return False
+    schema = Schemas(plan.programs.document, plan.programs.notes).of_value(described, note)
+    return has_keyword(schema, schema, "x-masked")

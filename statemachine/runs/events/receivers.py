@@ -1,0 +1,90 @@
+"""Refuses an event that nobody would take, or whose content does not fit a strict workflow.
+
+An event for a key, or for a run that has not started, has no receiver yet. Its definition therefore lists the strict
+workflows that read it, and the content must fit the latest version of one of them.
+"""
+
+from konik.api.pb.external_event_pb2 import ExternalEventDef
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventId, WfRunId
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs.event_keys import case_advice
+from konik.api.programs.steps.kinds import Kind
+from konik.statemachine.context import Context
+from konik.statemachine.definitions import latest_plan
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.rejection import failed_precondition, invalid, wrong_fields
+from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.engine import engine_of
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import EXTERNAL_EVENT_DEFS, correlation_waiters_prefix, external_event_def_key
+
+
+def waits_for(plan: Plan, name: str) -> bool:
+    nodes = (node for thread in plan.threads.values() for node in thread.nodes.values())
+    return any(
+        x.kind == Kind.EXTERNAL_EVENT and x.node.external_event.external_event_def_id.name == name for x in nodes
+    )
+
+
+def takes(plan: Plan, name: str) -> bool:
+    """Returns whether the version has a wait or a handler for the event."""
+    return any(name in thread.interrupts for thread in plan.threads.values()) or waits_for(plan, name)
+
+
+def require_run(context: Context, id: ExternalEventId) -> None:
+    """Raises NOT_FOUND or FAILED_PRECONDITION unless the event's run can take it."""
+    run, name, text = (
+        wf_runs.require(context, id.wf_run_id),
+        id.external_event_def_id.name,
+        keys.wf_run_text(id.wf_run_id),
+    )
+    if run.wf_run.status in wf_runs.TERMINAL:
+        raise failed_precondition(f"WfRun {text} has finished, so it cannot take the event {name}")
+    if not takes(run.plan, name):
+        raise failed_precondition(f"WfRun {text} of {run.plan.name} has no wait and no handler for the event {name}")
+
+
+def require_waiter(context: Context, id: CorrelatedEventId) -> None:
+    """Raises FAILED_PRECONDITION unless a NodeRun waits for the key, or INVALID_ARGUMENT for a misspelt UUID."""
+    name = id.external_event_def_id.name
+    prefix = correlation_waiters_prefix(context.tenant, name, id.key)
+    if context.txn.first(prefix, keys.after(prefix)) is None:
+        if advice := case_advice(id.key):
+            raise invalid(f"no run waits for the event {name} with this key. {advice}")
+        raise failed_precondition(
+            f"no run waits for the event {name} with this key now. To reach an @interrupt handler, send it to the run"
+        )
+
+
+def on_deployed(context: Context, spec: WfSpec) -> None:
+    """Lists a strict workflow in the definitions of its events."""
+    if not (plan := Plan(spec)).is_strict_in(context.txn):
+        return
+    for name in sorted(plan.programs.event_types):
+        event_def = context.load(EXTERNAL_EVENT_DEFS, key := external_event_def_key(context.tenant, name))
+        if event_def is not None and spec.id.name not in event_def.strict_readers:
+            event_def.strict_readers.append(spec.id.name)
+            context.save(EXTERNAL_EVENT_DEFS, key, event_def)
+
+
+def require_fit(
+    context: Context,
+    event_def: ExternalEventDef,
+    content: VariableValue,
+    sent: VariableValue,
+    to: WfRunId | None = None,
+) -> None:
+    """Raises INVALID_ARGUMENT with the wrong fields. `sent` is the content as it was before `ingest`."""
+    if not event_def.strict_readers:
+        return
+    name, run = event_def.id.name, None if to is None else wf_runs.find(context, to)
+    plans = (latest_plan(context, each) for each in event_def.strict_readers) if run is None else [run.plan]
+    first: dict[str, str] = {}
+    for plan in plans:
+        if plan is not None and plan.is_strict_in(context.txn) and name in plan.programs.event_types:
+            if not (wrong := engine_of(plan).check_event(context, plan, name, content, sent)):
+                return
+            first = first or wrong
+    if first:
+        raise wrong_fields(f"the content does not fit the event {name}", first)

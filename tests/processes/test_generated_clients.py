@@ -1,0 +1,86 @@
+"""Real generated clients run the recipes of docs/guides/http.md, and keep the members of unions and the defaults."""
+
+import shlex
+import shutil
+import subprocess
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+import requests
+
+from konik.sdk import SyncClient
+from tests import programs
+from tests.processes.other_languages.callers.ledger import book
+from tests.processes.server_processes import Cluster
+from tests.processes.test_json_routes import blocks
+from tests.processes.test_services_example import EXAMPLE, UNOPTIMISED
+
+pytestmark = [pytest.mark.slow, pytest.mark.fuzz(minutes=3)]
+
+CALLERS = Path(__file__).parent / "other_languages" / "callers"
+GENERATOR = "org.openapitools:openapi-generator-cli:7.27.0"
+OAPI_CODEGEN = "github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen@v2.9.0"
+EXPECTED = ["39.80", "rejected", "Refund ['new'] post"]
+
+
+@pytest.fixture(scope="module")
+def address(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("node")
+    (folder / "quotes_for_clients.py").write_text(blocks("python"))
+    with pytest.MonkeyPatch.context() as patch, Cluster(folder, 1) as cluster:
+        patch.syspath_prepend(folder)
+        with SyncClient(cluster.bootstrap().addresses) as client:
+            client.deploy(import_module("quotes_for_clients").quote, book)
+        yield next(iter(cluster.http.values()))
+
+
+@pytest.fixture
+def run(address, tmp_path, monkeypatch):
+    for name, value in (UNOPTIMISED | {"REDOCLY_TELEMETRY": "off", "REDOCLY_SUPPRESS_UPDATE_NOTICE": "true"}).items():
+        monkeypatch.setenv(name, value)
+    (tmp_path / "openapi.json").write_text(requests.get(f"http://{address}/openapi.json").text)
+
+    def output(program, *arguments):
+        return subprocess.check_output([programs.require(program), *arguments], cwd=tmp_path, text=True)
+
+    return output
+
+
+def write_caller(name, language, address, folder):
+    text = (CALLERS / name).read_text().replace("// The guide's recipe", blocks(language))
+    (folder / name).write_text(text.replace("localhost:4023", address))
+
+
+def command(start):
+    return next(shlex.split(line)[1:] for line in blocks("text").splitlines() if line.startswith(start))
+
+
+def test_java(run, address, tmp_path):
+    run("mvn", "-q", "-B", "dependency:copy", f"-Dartifact={GENERATOR}", "-DoutputDirectory=.", "-Dmdep.stripVersion")
+    run("java", "-jar", "openapi-generator-cli.jar", *command("openapi-generator-cli"))
+    run("mvn", "-q", "-B", "-f", "konik", "dependency:build-classpath", "-Dmdep.outputFile=../classpath")
+    write_caller("Caller.java", "java", address, sources := tmp_path / "konik/src/main/java")
+    jars, javac = (tmp_path / "classpath").read_text(), ("-m", "jdk.compiler/com.sun.tools.javac.Main")
+    run("java", *javac, "-nowarn", "-cp", jars, "-sourcepath", sources, "-d", "classes", sources / "Caller.java")
+    assert run("java", "-cp", f"classes:{jars}", "Caller").splitlines() == EXPECTED
+
+
+def test_go(run, address, tmp_path):
+    (tmp_path / "oapi.yaml").write_text(blocks("yaml"))
+    write_caller("main.go", "go", address, tmp_path)
+    run("go", "mod", "init", "caller")
+    run("go", "run", OAPI_CODEGEN, *command("oapi-codegen"))
+    run("go", "mod", "tidy")
+    assert run("go", "run", ".").splitlines() == EXPECTED
+
+
+def test_typescript_and_the_lint(run, address, tmp_path):
+    for name in ("package.json", "package-lock.json", "tsconfig.json"):
+        shutil.copy(EXAMPLE / "storefront" / name, tmp_path)
+    write_caller("storefront.ts", "typescript", address, tmp_path)
+    (tmp_path / "worker.ts").touch()
+    run("npm", "install", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", "@redocly/cli@2")
+    for tool in "redocly lint openapi.json", "openapi-typescript openapi.json -o konik.d.ts", "tsc":
+        run("node", *f"node_modules/.bin/{tool}".split())
+    assert run("node", "build/storefront.js").splitlines() == EXPECTED

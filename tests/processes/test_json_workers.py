@@ -1,0 +1,90 @@
+"""Workers over plain JSON on real nodes. tests/workflows/json_routes/test_workers.py has their rules."""
+
+import os
+import re
+import runpy
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+
+import pytest
+
+from konik.sdk import Limit, SyncClient, task, workflow
+from tests.polling import eventually
+from tests.processes.server_processes import Cluster
+from tests.processes.test_http_api import post
+from tests.processes.test_services_example import EXAMPLE, example, make, running  # noqa: F401
+
+pytestmark = pytest.mark.slow
+
+one_at_a_time = Limit("one-at-a-time", concurrent=1)
+
+
+@task(strict=True, queue="eu", limit=one_at_a_time)
+def double(number: int) -> int: ...
+
+
+@workflow
+def doubled(number: int) -> int:
+    return double(number)
+
+
+@pytest.mark.parametrize("partitions", [1, 2])
+def test_a_claim_waits_for_its_queue_and_its_limit_and_any_node_takes_the_report(tmp_path, partitions):
+    with Cluster(tmp_path, 3, partitions=partitions) as cluster, SyncClient(cluster.bootstrap().addresses) as client:
+        one, other, _ = cluster.http.values()
+        client.deploy(doubled)
+        assert post(one, "/v1/tasks/doubel/claim", b"").status == 404
+        with ThreadPoolExecutor() as pool:
+            waiting = pool.submit(post, one, "/v1/tasks/double/claim?queue=eu&wait=60", b"")
+            runs = [client.start(doubled, number) for number in (1, 2)]
+            call = waiting.result().json
+        for queue in ("eu", "default"):
+            assert post(other, f"/v1/tasks/double/claim?queue={queue}&wait=1", b"").status == 204
+        for is_last in False, True:
+            path, result = f"/v1/tasks/double/{call['id']}", str(2 * call["inputs"]["number"]).encode()
+            assert post(other, f"{path}/heartbeat", b"").json == {"is_cancelled": False}
+            assert [post(each, f"{path}/result", result).status for each in (other, one)] == [204, 204]
+            call = is_last or post(other, "/v1/tasks/double/claim?queue=eu", b"").json
+        assert [each.result(timeout=60) for each in runs] == [2, 4]
+
+
+def test_the_typescript_worker_loses_no_call_while_its_node_the_leader_and_itself_are_killed(example, tmp_path):  # noqa: F811
+    make(example, "storefront/build/storefront.js")
+    shop, now, output = runpy.run_path(str(EXAMPLE / "shop.py")), datetime.now(UTC), tmp_path / "output"
+    payment, count = shop["Payment"]("p", Decimal(1), now, None), 400
+    items = [(shop["Order"](number, now, "visa", "DE", []), payment) for number in range(count)]
+
+    def receipts():
+        return re.findall(r"order-(\d+) for 1, key (\S+)\n", output.read_text())
+
+    def worker(node):
+        url, command = f"http://{cluster.http[node.name]}", ("node", example / "storefront/build/worker.js")
+        return running(*command, stdout=file, stderr=subprocess.DEVNULL, env=os.environ | {"KONIK_URL": url})
+
+    def lose(node):
+        done = len(receipts())
+        eventually(lambda: len(receipts()) > done + 10, "the worker is busy", 60)
+        node.kill()
+
+    with (
+        Cluster(tmp_path / "cluster", 3) as cluster,
+        SyncClient(cluster.bootstrap().addresses) as client,
+        output.open("a") as file,
+    ):
+        jobs, own = (
+            client.start_many(shop["send_receipt"].options(timeout=timedelta(hours=1)), items),
+            cluster.followers()[0],
+        )
+        with worker(own) as process:
+            for node in own, cluster.leader():
+                lose(node)
+                node.start()
+                cluster.whole()
+            lose(process)
+        with worker(own) as process:
+            assert [each.result(timeout=120) for each in jobs] == [None] * count
+            process.terminate()
+            assert process.wait(60) == 0
+    assert len(set(receipts())) == len(dict(receipts())) == count, "each order has one key"
