@@ -262,6 +262,9 @@ benchmark-json: setup ## Compare the CPU time of a start and of a worker over pl
 	$(V)/python -m scripts.benchmark_json $(OPTIONS)
 	$(V)/python -m scripts.benchmark_json_worker
 
+benchmark-uploads: setup ## Compare a job's latency with and without ten uploads
+	$(V)/python -m scripts.benchmark_uploads
+
 benchmark-dbos: comparison-setup ## Compare workflows with DBOS; POSTGRES is the folder with initdb; WRITE=--write updates docs/performance.md
 	.venv-comparison/bin/python -m scripts.benchmark_dbos "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
 

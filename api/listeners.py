@@ -24,9 +24,10 @@ from konik.api.http.connect import Connect, Follow
 from konik.api.http.event_source import EventSources
 from konik.api.http.origins import Origins
 from konik.api.http.plain.dispatch import PlainRoutes
+from konik.api.http.plain.file_store import FileStore
 from konik.api.http.server import CALLERS_MAX, Http
 from konik.api.runtime import client_budget
-from konik.cluster.config import Config, ListenerConfig
+from konik.cluster.config import FILE_BYTES_MAX, Config, ListenerConfig
 from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
@@ -53,6 +54,7 @@ class Server:
     def __init__(self, router: Router, config: Config) -> None:
         """Raises OSError if a certificate or key cannot be used."""
         self._serving, self._administration = router, Administration(router.partitions, config)
+        self._data_dir = config.data_dir
         self.health = self._administration.health
         announced, pulses = partial(announcement, router.partitions), PulseHandler(router.partitions)
         self._grpc_port = partial(Port, announcement=announced, pulses=pulses)
@@ -73,7 +75,8 @@ class Server:
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
         # These routes authenticate nobody, so they must give local callers no more than plaintext gRPC already does.
         if config.http is not None and config.http.is_loopback and plain is not None:
-            api = self._api(Listener(unverified, _own_address(config, plain)), Origins(is_local_only=True))
+            files = FileStore(config.http_files, FILE_BYTES_MAX, config.data_dir)
+            api = self._api(Listener(unverified, _own_address(config, plain)), Origins(is_local_only=True), files)
             self.local_routes += [visitors.LOGIN] if visitors.are_allowed else []
             self.local_routes += [*console.routes(), EventSources(router, CALLERS_MAX // 4).route, *api]
 
@@ -83,10 +86,10 @@ class Server:
     def _admin(self, listener: Listener) -> AdminService:
         return AdminService(self._administration, self._serving, listener)
 
-    def _api(self, listener: Listener, origins: Origins) -> list[BaseRoute]:
+    def _api(self, listener: Listener, origins: Origins, files: FileStore) -> list[BaseRoute]:
         follows = followed(self._serving, self._admin(listener), listener)
         connect = Connect(self._handlers(listener), follows, listener.identify, origins)
-        return origins.shared([PlainRoutes(self._serving, listener, origins), connect.route])
+        return origins.shared([PlainRoutes(self._serving, listener, origins, files), connect.route])
 
     def _port(self, settings: ListenerConfig, listener: Listener) -> "Port | Http":
         certificates = Certificates(settings)
@@ -98,7 +101,8 @@ class Server:
             credentials = certificates.credentials()
             return self._grpc_port(settings.listen, credentials, served, self._connections_max, interceptors)
         sources = EventSources(self._serving, self._connections_max // 2)
-        api = self._api(listener, Origins(settings.allowed_origins))
+        files = FileStore(settings.files, settings.file_bytes_max, self._data_dir)
+        api = self._api(listener, Origins(settings.allowed_origins), files)
         application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, *api])
         limits = self._connections_max, ANSWER_SECONDS_MAX
         return Http(settings.listen, application, CLIENTS, certificates.context(), *limits)

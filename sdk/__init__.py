@@ -75,6 +75,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.language.completion import CompleteLater as CompleteLater
     from konik.sdk.language.forms import Answer as Answer
     from konik.sdk.language.forms import Assignment as Assignment
+    from konik.sdk.language.forms import Comment as Comment
     from konik.sdk.language.forms import Escalation as Escalation
     from konik.sdk.language.interceptors import Interceptor as Interceptor
     from konik.sdk.language.limits import Limit as Limit
@@ -96,6 +97,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.language.primitives import run_id as run_id
     from konik.sdk.language.primitives import sleep as sleep
     from konik.sdk.language.primitives import spawn as spawn
+    from konik.sdk.language.primitives import stage as stage
     from konik.sdk.language.primitives import started_by as started_by
     from konik.sdk.language.primitives import timeout as timeout
     from konik.sdk.language.primitives import undo as undo
@@ -103,6 +105,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.language.rehearsal import ChildNotStarted as ChildNotStarted
     from konik.sdk.language.rehearsal import InvalidChildId as InvalidChildId
     from konik.sdk.language.retries import RetryAfter as RetryAfter
+    from konik.sdk.language.searches import Words as Words
     from konik.sdk.language.streams import Stream as Stream
     from konik.sdk.language.task_context import TaskContext as TaskContext
     from konik.sdk.language.task_context import task_context as task_context
@@ -130,6 +133,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.resources.migration_reports import LoopSwitch as LoopSwitch
     from konik.sdk.resources.migration_reports import MigrationGroup as MigrationGroup
     from konik.sdk.resources.migration_reports import MigrationReport as MigrationReport
+    from konik.sdk.resources.run_history import ChangedValue as ChangedValue
     from konik.sdk.resources.run_history import RunAction as RunAction
     from konik.sdk.resources.run_history import RunHistory as RunHistory
     from konik.sdk.resources.runs import Run as Run
@@ -141,11 +145,17 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.resources.starts import WithOptions as WithOptions
     from konik.sdk.resources.stream_readers import StreamReader as StreamReader
     from konik.sdk.resources.stream_readers import SyncStreamReader as SyncStreamReader
+    from konik.sdk.values.annotations import Masked as Masked
     from konik.sdk.values.conversion import from_value as from_value
     from konik.sdk.values.conversion import to_value as to_value
+    from konik.sdk.values.files import File as File
+    from konik.sdk.values.markers import Buttons as Buttons
+    from konik.sdk.values.markers import Fixed as Fixed
+    from konik.sdk.values.markers import Labels as Labels
     from konik.sdk.values.markers import Multiline as Multiline
     from konik.sdk.values.markers import Sealed as Sealed
     from konik.sdk.values.markers import Stored as Stored
+    from konik.sdk.values.markers import Total as Total
     from konik.sdk.values.registry import convert as convert
     from konik.sdk.values.registry import struct as struct
     from konik.sdk.values.settings import configure_values as configure_values
@@ -177,15 +187,16 @@ _NAMES_BY_MODULE = {
     ),
     "ids": "task_run_id_text wf_run_id wf_run_id_text",
     "language.completion": "CompleteLater",
-    "language.forms": "Answer Assignment Escalation",
+    "language.forms": "Answer Assignment Comment Escalation",
     "language.interceptors": "Interceptor",
     "language.limits": "Limit Permit Rate",
     "language.primitives": (
         "Aborted Event Failure Reminder Request WorkflowEvent ask first interrupt parallel "
-        "reassign reminder restart run_id sleep spawn started_by timeout undo wait_until"
+        "reassign reminder restart run_id sleep spawn stage started_by timeout undo wait_until"
     ),
     "language.rehearsal": "ChildNotStarted InvalidChildId",
     "language.retries": "RetryAfter",
+    "language.searches": "Words",
     "language.streams": "Stream",
     "language.task_context": "TaskContext task_context",
     "language.tasks": "RepeatedTask Task TaskStart task",
@@ -199,13 +210,15 @@ _NAMES_BY_MODULE = {
     "resources.long_polls": "Published",
     "resources.matches": "FoundRun FoundRuns",
     "resources.migration_reports": "CarriedVariable Finding LoopSwitch MigrationGroup MigrationReport",
-    "resources.run_history": "RunAction RunHistory",
+    "resources.run_history": "ChangedValue RunAction RunHistory",
     "resources.runs": "Run",
     "resources.schedules": "SCHEDULED_TIME Firing Repeated Schedule ScheduleStatus",
     "resources.starts": "WithOptions",
     "resources.stream_readers": "StreamReader SyncStreamReader",
     "values.conversion": "from_value to_value",
-    "values.markers": "Multiline Sealed Stored",
+    "values.annotations": "Masked",
+    "values.files": "File",
+    "values.markers": "Buttons Fixed Labels Multiline Sealed Stored Total",
     "values.registry": "convert struct",
     "values.settings": "configure_values",
     "values.typedefs": "Var",

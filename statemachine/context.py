@@ -228,6 +228,9 @@ class Reader:
         """Whether the caller has the permission for that name. The empty name stands for all, and None for any one."""
         return access.allows(self.txn, self.tenant, self._caller, permission, name)
 
+    def supervised_groups(self) -> set[str]:
+        return access.supervised_groups(self.txn, self.tenant, self._caller)
+
     def only_views(self, resource: ACLResource, name: str) -> bool:
         """Whether the caller has VIEW for that name, but not READ."""
         return access.only_views(self.txn, self.tenant, self._caller, resource, name)

@@ -56,6 +56,7 @@ from konik.sdk.resources.searches import RunFilters, every_page
 from konik.sdk.resources.starts import start_one
 from konik.sdk.values.codec.times import require_aware
 from konik.statemachine import meta
+from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import no_retries
 from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock, finish
 from konik.testing.engine import Engine
@@ -442,17 +443,24 @@ class Cluster:
         return reply_of(handler, request, namespace_of(run.workflow))
 
     @contextmanager
-    def called_by(self, name: str) -> Generator[None]:
-        """Makes this name the authenticated caller in the block. `started_by()` and `Answer.caller` give it."""
-        outer, self.engine.principal = self.engine.principal, name
+    def called_by(self, name: str, *, ignore_case: bool = False) -> Generator[None]:
+        """Makes this name the authenticated caller in the block. `started_by()` and `Answer.caller` give it.
+
+        `ignore_case` is the listener's setting of that name.
+        """
+        caller = CallerIdentity(name.lower(), ignores_case=True).pack() if ignore_case else name
+        outer, self.engine.principal = self.engine.principal, caller
         try:
             yield
         finally:
             self.engine.principal = outer
 
-    def forms(self, run: AnyRun | None = None, *, user: str | None = None, group: str | None = None) -> list[OpenForm]:
+    def forms(
+        self, run: AnyRun | None = None, *, user: str | None = None, group: str | None = None, children: bool = False
+    ) -> list[OpenForm]:
         """Returns the open forms, like `Client.forms`."""
-        return finish(self._client.forms(None if run is None else self._remote(run), user=user, group=group))
+        remote = None if run is None else self._remote(run)
+        return finish(self._client.forms(remote, user=user, group=group, children=children))
 
     def answer(self, form: object, user: str = "somebody", *, id: str | None = None) -> None:
         """Completes the form with this `id` as `user`, like `Client.answer`.

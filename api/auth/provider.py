@@ -90,9 +90,9 @@ class ProviderFailed(Exception):
 class RequestRefused(ProviderFailed):
     """The provider works, but refuses one request. This starts no pause, because any caller can cause it."""
 
-    def __init__(self, message: str, is_about_client: bool) -> None:
+    def __init__(self, message: str, is_about_client: bool, code: object = None) -> None:
         super().__init__(message)
-        self.is_about_client = is_about_client
+        self.is_about_client, self.code = is_about_client, code
 
 
 class Provider:
@@ -166,7 +166,14 @@ class Provider:
     async def refresh(self, client: str, refresh_token: str) -> dict[str, Any]:
         """Redeems a public client's refresh token. Raises RequestRefused if the login is over, or ProviderFailed."""
         form = {"grant_type": "refresh_token", "client_id": client, "refresh_token": refresh_token}
-        return await self._request(await self.endpoint("token_endpoint"), data=form)
+        endpoint = await self.endpoint("token_endpoint")
+        try:
+            return await self._request(endpoint, data=form)
+        except RequestRefused as refusal:
+            if refusal.code != "invalid_request":
+                raise
+            # Entra ID needs the scope. Other providers refuse one that they have not granted.
+            return await self._request(endpoint, data=form | {"scope": self._settings.login_scope})
 
     async def revoke(self, client: str, refresh_token: str) -> None:
         """Revokes a public client's refresh token, if the provider can (RFC 7009). Raises ProviderFailed."""
@@ -251,7 +258,8 @@ class Provider:
             if response.status not in REFUSALS:
                 raise self._failed(reason)
             error_code = (answer or {}).get("error")
-            raise RequestRefused(reason, response.status != HTTPStatus.BAD_REQUEST or error_code == "invalid_client")
+            is_about_client = response.status != HTTPStatus.BAD_REQUEST or error_code == "invalid_client"
+            raise RequestRefused(reason, is_about_client, error_code)
         if answer is None and needs_answer:
             raise self._failed(f"{url} does not answer with a JSON object")
         return answer or {}

@@ -153,7 +153,9 @@ def identity_of(claims: Claims, settings: OAuth) -> CallerIdentity:
     """Returns the caller that a verified token describes. Raises UNAUTHENTICATED."""
     name = principal_name(claims, settings)
     groups = None if settings.groups_claim is None else _groups(claims, settings.groups_claim)
-    return CallerIdentity(name, groups, is_login=not _is_service(claims))
+    is_login = not _is_service(claims)
+    ignores_case = is_login and settings.ignore_case
+    return CallerIdentity(name.lower() if ignores_case else name, groups, is_login, ignores_case=ignores_case)
 
 
 def _groups(claims: Claims, claim: str) -> tuple[str, ...]:

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import os
 import signal
 import sys
 import time
@@ -162,6 +163,7 @@ class DevCluster:
             console.print(f"for clients: export KONIK_CERTIFICATES={self._certificates}", soft_wrap=True)
         used = (f"{_span(self._ports[kind])} for {purpose} ({flag})" for kind, (flag, purpose) in PORTS.items())
         console.print(f"ports: {', '.join(used)}", soft_wrap=True)
+        console.print(f"files: KONIK_OBJECTS={_objects(self._directory)}", soft_wrap=True, markup=False)
         if (count := len(partitions)) > 1:
             console.print(f"partitions: {count}; each uses the peer ports of the one before it plus {PORT_STEP}")
         if self._partitions not in (1, count):
@@ -237,12 +239,18 @@ def _recorded(file: Path) -> object:
         raise ConfigurationError(f"{file} cannot be read ({error}); delete it, or use another --data-dir") from error
 
 
+def _objects(directory: Path) -> str:
+    """The location of files, which clients and workers must share."""
+    return os.environ.get("KONIK_OBJECTS", "").strip() or str((directory / "objects").absolute())
+
+
 def _toml(members: dict[str, dict[str, str]], name: str, directory: Path, partitions: int) -> str:
     lines = [
         'cluster_id = "dev"',
         f"node = {json.dumps(name)}",
         f"data_dir = {json.dumps(str(directory / name), ensure_ascii=False)}",
         f"http = {json.dumps(members[name]['http'])}",
+        f"http_files = {json.dumps(_objects(directory), ensure_ascii=False)}",
         f"partitions = {partitions}",
         "follow_clock_jumps = true",
         "",

@@ -20,7 +20,8 @@ KINDS = {
 HEADERS = {
     # The page loads nothing from other origins, sends nothing to them, and cannot run stored user data as a script.
     "content-security-policy": "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
-    "font-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    "font-src 'self'; img-src data: blob:; frame-src blob:; object-src blob:; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     "x-content-type-options": "nosniff",
     "referrer-policy": "no-referrer",
     "cache-control": "no-cache",

@@ -26,6 +26,9 @@ HEAD_BYTES_MAX: Final = 64 << 10
 
 CERTIFICATE: Final = "certificate"
 """The key in a request's state for the caller's certificate, in the form of gRPC's `auth_context`."""
+ALLOW_TIME: Final = "allow_time"
+"""The key in a request's state for a function that gives the rest of its body UPLOAD_PAUSE_SECONDS_MAX more."""
+UPLOAD_PAUSE_SECONDS_MAX: Final = 60.0
 
 
 class Http:
@@ -102,6 +105,7 @@ class _Connection(H11Protocol):
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in its base
         super().connection_made(transport)
         self.app_state = {CERTIFICATE: auth_context_of(transport.get_extra_info("ssl_object"))}
+        self.app_state[ALLOW_TIME] = self._allow_time
         self._callers[self] = None
         if len(self._callers) > self._callers_max:
             next((each for each in self._callers if not each._is_busy), self).disconnect()
@@ -118,6 +122,10 @@ class _Connection(H11Protocol):
         super().data_received(data)
         if self.conn.their_state not in (h11.IDLE, h11.SEND_BODY):
             self._clear_deadline()
+
+    def _allow_time(self) -> None:
+        if self.conn.their_state is h11.SEND_BODY:
+            self._set_deadline(UPLOAD_PAUSE_SECONDS_MAX)
 
     def pause_writing(self) -> None:
         super().pause_writing()

@@ -358,7 +358,7 @@ class KeptValue(_message.Message):
     def __init__(self, value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: bool = ...) -> None: ...
 
 class RunInputs(_message.Message):
-    __slots__ = ("id", "wf_spec_name", "start_time", "inputs")
+    __slots__ = ("id", "wf_spec_name", "start_time", "inputs", "stage")
     class Input(_message.Message):
         __slots__ = ("path", "text")
         PATH_FIELD_NUMBER: _ClassVar[int]
@@ -370,11 +370,23 @@ class RunInputs(_message.Message):
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     START_TIME_FIELD_NUMBER: _ClassVar[int]
     INPUTS_FIELD_NUMBER: _ClassVar[int]
+    STAGE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     wf_spec_name: str
     start_time: _timestamp_pb2.Timestamp
     inputs: _containers.RepeatedCompositeFieldContainer[RunInputs.Input]
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[RunInputs.Input, _Mapping]]] = ...) -> None: ...
+    stage: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[RunInputs.Input, _Mapping]]] = ..., stage: _Optional[str] = ...) -> None: ...
+
+class ClosedForm(_message.Message):
+    __slots__ = ("guid", "repairs_made", "wf_spec_id")
+    GUID_FIELD_NUMBER: _ClassVar[int]
+    REPAIRS_MADE_FIELD_NUMBER: _ClassVar[int]
+    WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
+    guid: str
+    repairs_made: int
+    wf_spec_id: _ids_pb2.WfSpecId
+    def __init__(self, guid: _Optional[str] = ..., repairs_made: _Optional[int] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class VariableChange(_message.Message):
     __slots__ = ("variable", "next")

@@ -25,21 +25,23 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Caller(_message.Message):
-    __slots__ = ("name", "groups", "acls", "tenants", "is_login")
+    __slots__ = ("name", "groups", "acls", "tenants", "is_login", "ignores_case")
     NAME_FIELD_NUMBER: _ClassVar[int]
     GROUPS_FIELD_NUMBER: _ClassVar[int]
     ACLS_FIELD_NUMBER: _ClassVar[int]
     TENANTS_FIELD_NUMBER: _ClassVar[int]
     IS_LOGIN_FIELD_NUMBER: _ClassVar[int]
+    IGNORES_CASE_FIELD_NUMBER: _ClassVar[int]
     name: str
     groups: _containers.RepeatedScalarFieldContainer[str]
     acls: _security_pb2.ServerACLs
     tenants: _containers.RepeatedScalarFieldContainer[str]
     is_login: bool
-    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ..., tenants: _Optional[_Iterable[str]] = ..., is_login: bool = ...) -> None: ...
+    ignores_case: bool
+    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ..., tenants: _Optional[_Iterable[str]] = ..., is_login: bool = ..., ignores_case: bool = ...) -> None: ...
 
 class RunSummary(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name", "delayed_until", "call_state")
+    __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name", "delayed_until", "call_state", "stage")
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -51,6 +53,7 @@ class RunSummary(_message.Message):
     FAILURE_NAME_FIELD_NUMBER: _ClassVar[int]
     DELAYED_UNTIL_FIELD_NUMBER: _ClassVar[int]
     CALL_STATE_FIELD_NUMBER: _ClassVar[int]
+    STAGE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     wf_spec_id: _ids_pb2.WfSpecId
     status: _enums_pb2.LHStatus
@@ -62,7 +65,8 @@ class RunSummary(_message.Message):
     failure_name: str
     delayed_until: _timestamp_pb2.Timestamp
     call_state: _calls_pb2.OpenCall.State
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[_incidents_pb2.CurrentStep, _Mapping]]] = ..., inputs: _Optional[_Iterable[_Union[_incidents_pb2.IdentifyingInput, _Mapping]]] = ..., failure_name: _Optional[str] = ..., delayed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ...) -> None: ...
+    stage: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[_incidents_pb2.CurrentStep, _Mapping]]] = ..., inputs: _Optional[_Iterable[_Union[_incidents_pb2.IdentifyingInput, _Mapping]]] = ..., failure_name: _Optional[str] = ..., delayed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ..., stage: _Optional[str] = ...) -> None: ...
 
 class RunList(_message.Message):
     __slots__ = ("results", "bookmark")
@@ -105,14 +109,16 @@ class RunMatch(_message.Message):
     def __init__(self, run: _Optional[_Union[RunSummary, _Mapping]] = ..., source: _Optional[_Union[RunMatch.Source, str]] = ..., field: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
 
 class RunMatchList(_message.Message):
-    __slots__ = ("results", "bookmark", "incomplete")
+    __slots__ = ("results", "bookmark", "incomplete", "unsearched")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    UNSEARCHED_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[RunMatch]
     bookmark: bytes
     incomplete: bool
-    def __init__(self, results: _Optional[_Iterable[_Union[RunMatch, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., incomplete: bool = ...) -> None: ...
+    unsearched: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, results: _Optional[_Iterable[_Union[RunMatch, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., incomplete: bool = ..., unsearched: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListSchedulesRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "wf_spec_name")

@@ -68,16 +68,18 @@ class RepairWfRunRequest(_message.Message):
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., action: _Optional[_Union[RepairAction, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class RepairResult(_message.Message):
-    __slots__ = ("is_done", "steps", "verdict", "unread")
+    __slots__ = ("is_done", "steps", "verdict", "unread", "outdated_forms")
     IS_DONE_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     VERDICT_FIELD_NUMBER: _ClassVar[int]
     UNREAD_FIELD_NUMBER: _ClassVar[int]
+    OUTDATED_FORMS_FIELD_NUMBER: _ClassVar[int]
     is_done: bool
     steps: int
     verdict: Verdict
     unread: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, is_done: bool = ..., steps: _Optional[int] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., unread: _Optional[_Iterable[str]] = ...) -> None: ...
+    outdated_forms: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, is_done: bool = ..., steps: _Optional[int] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., unread: _Optional[_Iterable[str]] = ..., outdated_forms: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Verdict(_message.Message):
     __slots__ = ("kind", "findings", "moves")

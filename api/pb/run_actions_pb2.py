@@ -24,23 +24,26 @@ _sym_db = _symbol_database.Default()
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1akonik/v1/run_actions.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\"\xf1\x04\n\tRunAction\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12&\n\x04kind\x18\x03 \x01(\x0e\x32\x18.konik.v1.RunAction.Kind\x12\x0e\n\x06\x63\x61ller\x18\x04 \x01(\t\x12\x0c\n\x04user\x18\x05 \x01(\t\x12\x0e\n\x06reason\x18\x06 \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x07 \x01(\t\x12$\n\x03via\x18\x08 \x01(\x0e\x32\x17.konik.v1.RunAction.Via\x12\x0e\n\x06via_id\x18\t \x01(\t\x12%\n\x04\x66orm\x18\n \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\"\xe5\x01\n\x04Kind\x12\x0b\n\x07STARTED\x10\x00\x12\x0c\n\x08\x41NSWERED\x10\x01\x12\x0c\n\x08\x41SSIGNED\x10\x02\x12\r\n\tCANCELLED\x10\x03\x12\n\n\x06PAUSED\x10\x04\x12\x0b\n\x07RESUMED\x10\x05\x12\x0b\n\x07\x41\x42ORTED\x10\x06\x12\x0e\n\nTERMINATED\x10\x07\x12\x0b\n\x07RESCUED\x10\x08\x12\x0b\n\x07SKIPPED\x10\t\x12\n\n\x06\x46\x41ILED\x10\n\x12\r\n\tDISMISSED\x10\x0b\x12\x0b\n\x07REWOUND\x10\x0c\x12\x07\n\x03SET\x10\r\x12\x0c\n\x08MIGRATED\x10\x0e\x12\t\n\x05MOVED\x10\x0f\x12\x0b\n\x07\x44\x45LETED\x10\x10\"i\n\x03Via\x12\n\n\x06\x44IRECT\x10\x00\x12\x0c\n\x08\x42ULK_JOB\x10\x01\x12\x0c\n\x08SCHEDULE\x10\x02\x12\n\n\x06PARENT\x10\x03\x12\t\n\x05\x43HILD\x10\x04\x12\x0f\n\x0bSWITCH_RULE\x10\x05\x12\x12\n\x0eMIGRATION_PLAN\x10\x06\"\x7f\n\x15ListRunActionsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12$\n\twf_run_id\x18\x03 \x01(\x0b\x32\x11.konik.v1.WfRunIdB\x0b\n\t_bookmarkB\x08\n\x06_limit\"\x8e\x01\n\rRunActionList\x12$\n\x07results\x18\x01 \x03(\x0b\x32\x13.konik.v1.RunAction\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\x19\n\x11has_dropped_steps\x18\x03 \x01(\x08\x12\x18\n\x10has_hidden_forms\x18\x04 \x01(\x08\x42\x0b\n\t_bookmarkb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1akonik/v1/run_actions.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xb2\x06\n\tRunAction\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12&\n\x04kind\x18\x03 \x01(\x0e\x32\x18.konik.v1.RunAction.Kind\x12\x0e\n\x06\x63\x61ller\x18\x04 \x01(\t\x12\x0c\n\x04user\x18\x05 \x01(\t\x12\x0e\n\x06reason\x18\x06 \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x07 \x01(\t\x12$\n\x03via\x18\x08 \x01(\x0e\x32\x17.konik.v1.RunAction.Via\x12\x0e\n\x06via_id\x18\t \x01(\t\x12%\n\x04\x66orm\x18\n \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12+\n\x07\x63hanges\x18\x0b \x03(\x0b\x32\x1a.konik.v1.RunAction.Change\x1an\n\x06\x43hange\x12\x0c\n\x04name\x18\x01 \x01(\t\x12*\n\told_value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12*\n\tnew_value\x18\x03 \x01(\x0b\x32\x17.konik.v1.VariableValue\"\x89\x02\n\x04Kind\x12\x0b\n\x07STARTED\x10\x00\x12\x0c\n\x08\x41NSWERED\x10\x01\x12\x0c\n\x08\x41SSIGNED\x10\x02\x12\r\n\tCANCELLED\x10\x03\x12\n\n\x06PAUSED\x10\x04\x12\x0b\n\x07RESUMED\x10\x05\x12\x0b\n\x07\x41\x42ORTED\x10\x06\x12\x0e\n\nTERMINATED\x10\x07\x12\x0b\n\x07RESCUED\x10\x08\x12\x0b\n\x07SKIPPED\x10\t\x12\n\n\x06\x46\x41ILED\x10\n\x12\r\n\tDISMISSED\x10\x0b\x12\x0b\n\x07REWOUND\x10\x0c\x12\x07\n\x03SET\x10\r\x12\x0c\n\x08MIGRATED\x10\x0e\x12\t\n\x05MOVED\x10\x0f\x12\x0b\n\x07\x44\x45LETED\x10\x10\x12\t\n\x05STAGE\x10\x11\x12\x17\n\x13NOTIFICATION_FAILED\x10\x12\"i\n\x03Via\x12\n\n\x06\x44IRECT\x10\x00\x12\x0c\n\x08\x42ULK_JOB\x10\x01\x12\x0c\n\x08SCHEDULE\x10\x02\x12\n\n\x06PARENT\x10\x03\x12\t\n\x05\x43HILD\x10\x04\x12\x0f\n\x0bSWITCH_RULE\x10\x05\x12\x12\n\x0eMIGRATION_PLAN\x10\x06\"\x95\x01\n\x15ListRunActionsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12$\n\twf_run_id\x18\x03 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x14\n\x0cwith_details\x18\x04 \x01(\x08\x42\x0b\n\t_bookmarkB\x08\n\x06_limit\"\x8e\x01\n\rRunActionList\x12$\n\x07results\x18\x01 \x03(\x0b\x32\x13.konik.v1.RunAction\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\x19\n\x11has_dropped_steps\x18\x03 \x01(\x08\x12\x18\n\x10has_hidden_forms\x18\x04 \x01(\x08\x42\x0b\n\t_bookmarkb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.run_actions_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_RUNACTION']._serialized_start=94
-  _globals['_RUNACTION']._serialized_end=719
-  _globals['_RUNACTION_KIND']._serialized_start=383
-  _globals['_RUNACTION_KIND']._serialized_end=612
-  _globals['_RUNACTION_VIA']._serialized_start=614
-  _globals['_RUNACTION_VIA']._serialized_end=719
-  _globals['_LISTRUNACTIONSREQUEST']._serialized_start=721
-  _globals['_LISTRUNACTIONSREQUEST']._serialized_end=848
-  _globals['_RUNACTIONLIST']._serialized_start=851
-  _globals['_RUNACTIONLIST']._serialized_end=993
+  _globals['_RUNACTION']._serialized_start=117
+  _globals['_RUNACTION']._serialized_end=935
+  _globals['_RUNACTION_CHANGE']._serialized_start=450
+  _globals['_RUNACTION_CHANGE']._serialized_end=560
+  _globals['_RUNACTION_KIND']._serialized_start=563
+  _globals['_RUNACTION_KIND']._serialized_end=828
+  _globals['_RUNACTION_VIA']._serialized_start=830
+  _globals['_RUNACTION_VIA']._serialized_end=935
+  _globals['_LISTRUNACTIONSREQUEST']._serialized_start=938
+  _globals['_LISTRUNACTIONSREQUEST']._serialized_end=1087
+  _globals['_RUNACTIONLIST']._serialized_start=1090
+  _globals['_RUNACTIONLIST']._serialized_end=1232
 # @@protoc_insertion_point(module_scope)

@@ -2,6 +2,7 @@ import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
+from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -12,7 +13,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class RunAction(_message.Message):
-    __slots__ = ("wf_run_id", "time", "kind", "caller", "user", "reason", "detail", "via", "via_id", "form")
+    __slots__ = ("wf_run_id", "time", "kind", "caller", "user", "reason", "detail", "via", "via_id", "form", "changes")
     class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STARTED: _ClassVar[RunAction.Kind]
@@ -32,6 +33,8 @@ class RunAction(_message.Message):
         MIGRATED: _ClassVar[RunAction.Kind]
         MOVED: _ClassVar[RunAction.Kind]
         DELETED: _ClassVar[RunAction.Kind]
+        STAGE: _ClassVar[RunAction.Kind]
+        NOTIFICATION_FAILED: _ClassVar[RunAction.Kind]
     STARTED: RunAction.Kind
     ANSWERED: RunAction.Kind
     ASSIGNED: RunAction.Kind
@@ -49,6 +52,8 @@ class RunAction(_message.Message):
     MIGRATED: RunAction.Kind
     MOVED: RunAction.Kind
     DELETED: RunAction.Kind
+    STAGE: RunAction.Kind
+    NOTIFICATION_FAILED: RunAction.Kind
     class Via(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         DIRECT: _ClassVar[RunAction.Via]
@@ -65,6 +70,15 @@ class RunAction(_message.Message):
     CHILD: RunAction.Via
     SWITCH_RULE: RunAction.Via
     MIGRATION_PLAN: RunAction.Via
+    class Change(_message.Message):
+        __slots__ = ("name", "old_value", "new_value")
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        OLD_VALUE_FIELD_NUMBER: _ClassVar[int]
+        NEW_VALUE_FIELD_NUMBER: _ClassVar[int]
+        name: str
+        old_value: _values_pb2.VariableValue
+        new_value: _values_pb2.VariableValue
+        def __init__(self, name: _Optional[str] = ..., old_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., new_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -75,6 +89,7 @@ class RunAction(_message.Message):
     VIA_FIELD_NUMBER: _ClassVar[int]
     VIA_ID_FIELD_NUMBER: _ClassVar[int]
     FORM_FIELD_NUMBER: _ClassVar[int]
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     time: _timestamp_pb2.Timestamp
     kind: RunAction.Kind
@@ -85,17 +100,20 @@ class RunAction(_message.Message):
     via: RunAction.Via
     via_id: str
     form: _ids_pb2.UserTaskRunId
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., kind: _Optional[_Union[RunAction.Kind, str]] = ..., caller: _Optional[str] = ..., user: _Optional[str] = ..., reason: _Optional[str] = ..., detail: _Optional[str] = ..., via: _Optional[_Union[RunAction.Via, str]] = ..., via_id: _Optional[str] = ..., form: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ...) -> None: ...
+    changes: _containers.RepeatedCompositeFieldContainer[RunAction.Change]
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., kind: _Optional[_Union[RunAction.Kind, str]] = ..., caller: _Optional[str] = ..., user: _Optional[str] = ..., reason: _Optional[str] = ..., detail: _Optional[str] = ..., via: _Optional[_Union[RunAction.Via, str]] = ..., via_id: _Optional[str] = ..., form: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., changes: _Optional[_Iterable[_Union[RunAction.Change, _Mapping]]] = ...) -> None: ...
 
 class ListRunActionsRequest(_message.Message):
-    __slots__ = ("bookmark", "limit", "wf_run_id")
+    __slots__ = ("bookmark", "limit", "wf_run_id", "with_details")
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    WITH_DETAILS_FIELD_NUMBER: _ClassVar[int]
     bookmark: bytes
     limit: int
     wf_run_id: _ids_pb2.WfRunId
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+    with_details: bool
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., with_details: bool = ...) -> None: ...
 
 class RunActionList(_message.Message):
     __slots__ = ("results", "bookmark", "has_dropped_steps", "has_hidden_forms")

@@ -117,14 +117,16 @@ class ListedSchema(_message.Message):
     def __init__(self, kind: _Optional[_Union[ListedSchema.Kind, str]] = ..., name: _Optional[str] = ..., schema: _Optional[str] = ..., may_send: bool = ..., may_read: bool = ..., failures: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ConvertInputsRequest(_message.Message):
-    __slots__ = ("wf_spec_name", "json", "will_wait")
+    __slots__ = ("id", "wf_spec_name", "json", "will_wait")
+    ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     JSON_FIELD_NUMBER: _ClassVar[int]
     WILL_WAIT_FIELD_NUMBER: _ClassVar[int]
+    id: str
     wf_spec_name: str
     json: str
     will_wait: bool
-    def __init__(self, wf_spec_name: _Optional[str] = ..., json: _Optional[str] = ..., will_wait: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., json: _Optional[str] = ..., will_wait: bool = ...) -> None: ...
 
 class ConvertEventRequest(_message.Message):
     __slots__ = ("external_event_def_id", "json", "wf_run_id")

@@ -35,6 +35,7 @@ class ACLAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ANSWER: _ClassVar[ACLAction]
     REASSIGN: _ClassVar[ACLAction]
     VIEW: _ClassVar[ACLAction]
+    SUPERVISE: _ClassVar[ACLAction]
 ACL_WORKFLOW: ACLResource
 ACL_TASK: ACLResource
 ACL_EXTERNAL_EVENT: ACLResource
@@ -54,6 +55,7 @@ REPAIR: ACLAction
 ANSWER: ACLAction
 REASSIGN: ACLAction
 VIEW: ACLAction
+SUPERVISE: ACLAction
 
 class Principal(_message.Message):
     __slots__ = ("id", "created_at", "per_tenant_acls", "global_acls")
@@ -101,16 +103,18 @@ class ServerACLs(_message.Message):
     def __init__(self, acls: _Optional[_Iterable[_Union[ServerACL, _Mapping]]] = ...) -> None: ...
 
 class ServerACL(_message.Message):
-    __slots__ = ("resources", "allowed_actions", "name", "prefix")
+    __slots__ = ("resources", "allowed_actions", "name", "prefix", "user_groups")
     RESOURCES_FIELD_NUMBER: _ClassVar[int]
     ALLOWED_ACTIONS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
+    USER_GROUPS_FIELD_NUMBER: _ClassVar[int]
     resources: _containers.RepeatedScalarFieldContainer[ACLResource]
     allowed_actions: _containers.RepeatedScalarFieldContainer[ACLAction]
     name: str
     prefix: str
-    def __init__(self, resources: _Optional[_Iterable[_Union[ACLResource, str]]] = ..., allowed_actions: _Optional[_Iterable[_Union[ACLAction, str]]] = ..., name: _Optional[str] = ..., prefix: _Optional[str] = ...) -> None: ...
+    user_groups: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, resources: _Optional[_Iterable[_Union[ACLResource, str]]] = ..., allowed_actions: _Optional[_Iterable[_Union[ACLAction, str]]] = ..., name: _Optional[str] = ..., prefix: _Optional[str] = ..., user_groups: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PutPrincipalRequest(_message.Message):
     __slots__ = ("id", "per_tenant_acls", "global_acls", "overwrite")

@@ -1,4 +1,5 @@
 from konik.api.pb import expressions_pb2 as _expressions_pb2
+from konik.api.pb import wf_spec_pb2 as _wf_spec_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -8,7 +9,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class PutStandaloneTaskRequest(_message.Message):
-    __slots__ = ("task", "inputs", "fingerprint", "is_of_caller", "module", "limits_digest", "is_named", "retention_seconds", "types")
+    __slots__ = ("task", "inputs", "fingerprint", "is_of_caller", "module", "limits_digest", "is_named", "retention_seconds", "types", "searchable")
     TASK_FIELD_NUMBER: _ClassVar[int]
     INPUTS_FIELD_NUMBER: _ClassVar[int]
     FINGERPRINT_FIELD_NUMBER: _ClassVar[int]
@@ -18,6 +19,7 @@ class PutStandaloneTaskRequest(_message.Message):
     IS_NAMED_FIELD_NUMBER: _ClassVar[int]
     RETENTION_SECONDS_FIELD_NUMBER: _ClassVar[int]
     TYPES_FIELD_NUMBER: _ClassVar[int]
+    SEARCHABLE_FIELD_NUMBER: _ClassVar[int]
     task: _expressions_pb2.TaskNode
     inputs: _containers.RepeatedCompositeFieldContainer[_expressions_pb2.VariableDef]
     fingerprint: str
@@ -27,7 +29,8 @@ class PutStandaloneTaskRequest(_message.Message):
     is_named: bool
     retention_seconds: int
     types: str
-    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: bool = ..., module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., is_named: bool = ..., retention_seconds: _Optional[int] = ..., types: _Optional[str] = ...) -> None: ...
+    searchable: _containers.RepeatedCompositeFieldContainer[_wf_spec_pb2.IndexedInput]
+    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: bool = ..., module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., is_named: bool = ..., retention_seconds: _Optional[int] = ..., types: _Optional[str] = ..., searchable: _Optional[_Iterable[_Union[_wf_spec_pb2.IndexedInput, _Mapping]]] = ...) -> None: ...
 
 class TaskOptions(_message.Message):
     __slots__ = ("task", "fields", "masked", "defaulted")

@@ -27,7 +27,7 @@ from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 from konik.api.pb import incidents_pb2 as konik_dot_v1_dot_incidents__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19konik/v1/step_times.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/incidents.proto\"\x83\x02\n\x13GetStepTimesRequest\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\"\n\x15wf_spec_major_version\x18\x02 \x01(\x05H\x00\x88\x01\x01\x12\x1d\n\x10wf_spec_revision\x18\x03 \x01(\x05H\x01\x88\x01\x01\x12\x32\n\x0e\x65\x61rliest_start\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x30\n\x0clatest_start\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampB\x18\n\x16_wf_spec_major_versionB\x13\n\x11_wf_spec_revision\"x\n\tStepTimes\x12!\n\x05steps\x18\x01 \x03(\x0b\x32\x12.konik.v1.StepTime\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\x13\n\x0bis_estimate\x18\x03 \x01(\x08\x12\x0f\n\x07sampled\x18\x04 \x01(\x05\x12\x11\n\ttruncated\x18\x05 \x01(\x05\"\xe4\x03\n\x08StepTime\x12&\n\nwf_spec_id\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x18\n\x10thread_spec_name\x18\x02 \x01(\t\x12\x11\n\tnode_name\x18\x03 \x01(\t\x12\x1c\n\x04step\x18\x04 \x01(\x0b\x32\x0e.konik.v1.Step\x12\x0e\n\x06passed\x18\x05 \x01(\x05\x12\x0f\n\x07waiting\x18\x06 \x01(\x05\x12\x0e\n\x06visits\x18\x07 \x01(\x05\x12-\n\x06median\x18\x08 \x01(\x0b\x32\x1d.konik.v1.StepTime.Percentile\x12*\n\x03p95\x18\t \x01(\x0b\x32\x1d.konik.v1.StepTime.Percentile\x12\x10\n\x08total_ms\x18\n \x01(\x03\x12\x12\n\nis_slowest\x18\x0b \x01(\x08\x12\x30\n\x0cslowest_runs\x18\x0c \x03(\x0b\x32\x1a.konik.v1.StepTime.SlowRun\x1a\x30\n\nPercentile\x12\n\n\x02ms\x18\x01 \x01(\x03\x12\x16\n\x0eis_lower_bound\x18\x02 \x01(\x08\x1aO\n\x07SlowRun\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\n\n\x02ms\x18\x02 \x01(\x03\x12\x12\n\nis_waiting\x18\x03 \x01(\x08\"\xbb\x01\n\tRunVisits\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12)\n\x06visits\x18\x02 \x03(\x0b\x32\x19.konik.v1.RunVisits.Visit\x12\x14\n\x0cis_truncated\x18\x03 \x01(\x08\x1aG\n\x05Visit\x12\x0c\n\x04step\x18\x01 \x01(\x0c\x12\x10\n\x08start_ms\x18\x02 \x01(\x03\x12\x13\n\x06\x65nd_ms\x18\x03 \x01(\x03H\x00\x88\x01\x01\x42\t\n\x07_end_msb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19konik/v1/step_times.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/incidents.proto\"\x83\x02\n\x13GetStepTimesRequest\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\"\n\x15wf_spec_major_version\x18\x02 \x01(\x05H\x00\x88\x01\x01\x12\x1d\n\x10wf_spec_revision\x18\x03 \x01(\x05H\x01\x88\x01\x01\x12\x32\n\x0e\x65\x61rliest_start\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x30\n\x0clatest_start\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampB\x18\n\x16_wf_spec_major_versionB\x13\n\x11_wf_spec_revision\"\x9c\x01\n\tStepTimes\x12!\n\x05steps\x18\x01 \x03(\x0b\x32\x12.konik.v1.StepTime\x12\x0f\n\x07wf_runs\x18\x02 \x01(\x03\x12\x13\n\x0bis_estimate\x18\x03 \x01(\x08\x12\x0f\n\x07sampled\x18\x04 \x01(\x05\x12\x11\n\ttruncated\x18\x05 \x01(\x05\x12\"\n\x06stages\x18\x06 \x03(\x0b\x32\x12.konik.v1.StepTime\"\xf3\x03\n\x08StepTime\x12&\n\nwf_spec_id\x18\x01 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x18\n\x10thread_spec_name\x18\x02 \x01(\t\x12\x11\n\tnode_name\x18\x03 \x01(\t\x12\x1c\n\x04step\x18\x04 \x01(\x0b\x32\x0e.konik.v1.Step\x12\x0e\n\x06passed\x18\x05 \x01(\x05\x12\x0f\n\x07waiting\x18\x06 \x01(\x05\x12\x0e\n\x06visits\x18\x07 \x01(\x05\x12-\n\x06median\x18\x08 \x01(\x0b\x32\x1d.konik.v1.StepTime.Percentile\x12*\n\x03p95\x18\t \x01(\x0b\x32\x1d.konik.v1.StepTime.Percentile\x12\x10\n\x08total_ms\x18\n \x01(\x03\x12\x12\n\nis_slowest\x18\x0b \x01(\x08\x12\x30\n\x0cslowest_runs\x18\x0c \x03(\x0b\x32\x1a.konik.v1.StepTime.SlowRun\x12\r\n\x05stage\x18\r \x01(\t\x1a\x30\n\nPercentile\x12\n\n\x02ms\x18\x01 \x01(\x03\x12\x16\n\x0eis_lower_bound\x18\x02 \x01(\x08\x1aO\n\x07SlowRun\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\n\n\x02ms\x18\x02 \x01(\x03\x12\x12\n\nis_waiting\x18\x03 \x01(\x08\"\xcf\x01\n\tRunVisits\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12)\n\x06visits\x18\x02 \x03(\x0b\x32\x19.konik.v1.RunVisits.Visit\x12\x14\n\x0cis_truncated\x18\x03 \x01(\x08\x1a[\n\x05Visit\x12\x0c\n\x04step\x18\x01 \x01(\x0c\x12\x10\n\x08start_ms\x18\x02 \x01(\x03\x12\x13\n\x06\x65nd_ms\x18\x03 \x01(\x03H\x00\x88\x01\x01\x12\x12\n\nis_aborted\x18\x04 \x01(\x08\x42\t\n\x07_end_msb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -36,16 +36,16 @@ if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_GETSTEPTIMESREQUEST']._serialized_start=119
   _globals['_GETSTEPTIMESREQUEST']._serialized_end=378
-  _globals['_STEPTIMES']._serialized_start=380
-  _globals['_STEPTIMES']._serialized_end=500
-  _globals['_STEPTIME']._serialized_start=503
-  _globals['_STEPTIME']._serialized_end=987
-  _globals['_STEPTIME_PERCENTILE']._serialized_start=858
-  _globals['_STEPTIME_PERCENTILE']._serialized_end=906
-  _globals['_STEPTIME_SLOWRUN']._serialized_start=908
-  _globals['_STEPTIME_SLOWRUN']._serialized_end=987
-  _globals['_RUNVISITS']._serialized_start=990
-  _globals['_RUNVISITS']._serialized_end=1177
-  _globals['_RUNVISITS_VISIT']._serialized_start=1106
-  _globals['_RUNVISITS_VISIT']._serialized_end=1177
+  _globals['_STEPTIMES']._serialized_start=381
+  _globals['_STEPTIMES']._serialized_end=537
+  _globals['_STEPTIME']._serialized_start=540
+  _globals['_STEPTIME']._serialized_end=1039
+  _globals['_STEPTIME_PERCENTILE']._serialized_start=910
+  _globals['_STEPTIME_PERCENTILE']._serialized_end=958
+  _globals['_STEPTIME_SLOWRUN']._serialized_start=960
+  _globals['_STEPTIME_SLOWRUN']._serialized_end=1039
+  _globals['_RUNVISITS']._serialized_start=1042
+  _globals['_RUNVISITS']._serialized_end=1249
+  _globals['_RUNVISITS_VISIT']._serialized_start=1158
+  _globals['_RUNVISITS_VISIT']._serialized_end=1249
 # @@protoc_insertion_point(module_scope)

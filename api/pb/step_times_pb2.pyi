@@ -26,21 +26,23 @@ class GetStepTimesRequest(_message.Message):
     def __init__(self, wf_spec_name: _Optional[str] = ..., wf_spec_major_version: _Optional[int] = ..., wf_spec_revision: _Optional[int] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class StepTimes(_message.Message):
-    __slots__ = ("steps", "wf_runs", "is_estimate", "sampled", "truncated")
+    __slots__ = ("steps", "wf_runs", "is_estimate", "sampled", "truncated", "stages")
     STEPS_FIELD_NUMBER: _ClassVar[int]
     WF_RUNS_FIELD_NUMBER: _ClassVar[int]
     IS_ESTIMATE_FIELD_NUMBER: _ClassVar[int]
     SAMPLED_FIELD_NUMBER: _ClassVar[int]
     TRUNCATED_FIELD_NUMBER: _ClassVar[int]
+    STAGES_FIELD_NUMBER: _ClassVar[int]
     steps: _containers.RepeatedCompositeFieldContainer[StepTime]
     wf_runs: int
     is_estimate: bool
     sampled: int
     truncated: int
-    def __init__(self, steps: _Optional[_Iterable[_Union[StepTime, _Mapping]]] = ..., wf_runs: _Optional[int] = ..., is_estimate: bool = ..., sampled: _Optional[int] = ..., truncated: _Optional[int] = ...) -> None: ...
+    stages: _containers.RepeatedCompositeFieldContainer[StepTime]
+    def __init__(self, steps: _Optional[_Iterable[_Union[StepTime, _Mapping]]] = ..., wf_runs: _Optional[int] = ..., is_estimate: bool = ..., sampled: _Optional[int] = ..., truncated: _Optional[int] = ..., stages: _Optional[_Iterable[_Union[StepTime, _Mapping]]] = ...) -> None: ...
 
 class StepTime(_message.Message):
-    __slots__ = ("wf_spec_id", "thread_spec_name", "node_name", "step", "passed", "waiting", "visits", "median", "p95", "total_ms", "is_slowest", "slowest_runs")
+    __slots__ = ("wf_spec_id", "thread_spec_name", "node_name", "step", "passed", "waiting", "visits", "median", "p95", "total_ms", "is_slowest", "slowest_runs", "stage")
     class Percentile(_message.Message):
         __slots__ = ("ms", "is_lower_bound")
         MS_FIELD_NUMBER: _ClassVar[int]
@@ -69,6 +71,7 @@ class StepTime(_message.Message):
     TOTAL_MS_FIELD_NUMBER: _ClassVar[int]
     IS_SLOWEST_FIELD_NUMBER: _ClassVar[int]
     SLOWEST_RUNS_FIELD_NUMBER: _ClassVar[int]
+    STAGE_FIELD_NUMBER: _ClassVar[int]
     wf_spec_id: _ids_pb2.WfSpecId
     thread_spec_name: str
     node_name: str
@@ -81,19 +84,22 @@ class StepTime(_message.Message):
     total_ms: int
     is_slowest: bool
     slowest_runs: _containers.RepeatedCompositeFieldContainer[StepTime.SlowRun]
-    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., step: _Optional[_Union[_incidents_pb2.Step, _Mapping]] = ..., passed: _Optional[int] = ..., waiting: _Optional[int] = ..., visits: _Optional[int] = ..., median: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., p95: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., total_ms: _Optional[int] = ..., is_slowest: bool = ..., slowest_runs: _Optional[_Iterable[_Union[StepTime.SlowRun, _Mapping]]] = ...) -> None: ...
+    stage: str
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., step: _Optional[_Union[_incidents_pb2.Step, _Mapping]] = ..., passed: _Optional[int] = ..., waiting: _Optional[int] = ..., visits: _Optional[int] = ..., median: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., p95: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., total_ms: _Optional[int] = ..., is_slowest: bool = ..., slowest_runs: _Optional[_Iterable[_Union[StepTime.SlowRun, _Mapping]]] = ..., stage: _Optional[str] = ...) -> None: ...
 
 class RunVisits(_message.Message):
     __slots__ = ("wf_run_id", "visits", "is_truncated")
     class Visit(_message.Message):
-        __slots__ = ("step", "start_ms", "end_ms")
+        __slots__ = ("step", "start_ms", "end_ms", "is_aborted")
         STEP_FIELD_NUMBER: _ClassVar[int]
         START_MS_FIELD_NUMBER: _ClassVar[int]
         END_MS_FIELD_NUMBER: _ClassVar[int]
+        IS_ABORTED_FIELD_NUMBER: _ClassVar[int]
         step: bytes
         start_ms: int
         end_ms: int
-        def __init__(self, step: _Optional[bytes] = ..., start_ms: _Optional[int] = ..., end_ms: _Optional[int] = ...) -> None: ...
+        is_aborted: bool
+        def __init__(self, step: _Optional[bytes] = ..., start_ms: _Optional[int] = ..., end_ms: _Optional[int] = ..., is_aborted: bool = ...) -> None: ...
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     VISITS_FIELD_NUMBER: _ClassVar[int]
     IS_TRUNCATED_FIELD_NUMBER: _ClassVar[int]

@@ -83,7 +83,7 @@ class WfSpec(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., frozen_variables: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.MetadataStatus, str]] = ..., thread_specs: _Optional[_Mapping[str, ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[WorkflowRetentionPolicy, _Mapping]] = ..., migration: _Optional[_Union[WfSpecVersionMigration, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[WfSpec.ParentWfSpecReference, _Mapping]] = ..., module: _Optional[str] = ..., json_path_dialect: _Optional[int] = ..., input_index: _Optional[_Union[InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., job: _Optional[_Union[JobVersion, _Mapping]] = ..., declares_retention: bool = ...) -> None: ...
 
 class JobVersion(_message.Message):
-    __slots__ = ("module", "limits_digest", "first_revision", "is_superseded", "others", "types")
+    __slots__ = ("module", "limits_digest", "first_revision", "is_superseded", "others", "types", "searchable")
     class Function(_message.Message):
         __slots__ = ("module", "parameters")
         MODULE_FIELD_NUMBER: _ClassVar[int]
@@ -97,13 +97,15 @@ class JobVersion(_message.Message):
     IS_SUPERSEDED_FIELD_NUMBER: _ClassVar[int]
     OTHERS_FIELD_NUMBER: _ClassVar[int]
     TYPES_FIELD_NUMBER: _ClassVar[int]
+    SEARCHABLE_FIELD_NUMBER: _ClassVar[int]
     module: str
     limits_digest: str
     first_revision: int
     is_superseded: bool
     others: _containers.RepeatedCompositeFieldContainer[JobVersion.Function]
     types: str
-    def __init__(self, module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., first_revision: _Optional[int] = ..., is_superseded: bool = ..., others: _Optional[_Iterable[_Union[JobVersion.Function, _Mapping]]] = ..., types: _Optional[str] = ...) -> None: ...
+    searchable: _containers.RepeatedCompositeFieldContainer[IndexedInput]
+    def __init__(self, module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., first_revision: _Optional[int] = ..., is_superseded: bool = ..., others: _Optional[_Iterable[_Union[JobVersion.Function, _Mapping]]] = ..., types: _Optional[str] = ..., searchable: _Optional[_Iterable[_Union[IndexedInput, _Mapping]]] = ...) -> None: ...
 
 class InputIndex(_message.Message):
     __slots__ = ("fields", "unindexed")
@@ -114,7 +116,7 @@ class InputIndex(_message.Message):
     def __init__(self, fields: _Optional[_Iterable[_Union[IndexedInput, _Mapping]]] = ..., unindexed: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class IndexedInput(_message.Message):
-    __slots__ = ("path", "keys", "form", "default_value")
+    __slots__ = ("path", "keys", "form", "default_value", "has_words")
     class Form(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         TEXT: _ClassVar[IndexedInput.Form]
@@ -129,11 +131,13 @@ class IndexedInput(_message.Message):
     KEYS_FIELD_NUMBER: _ClassVar[int]
     FORM_FIELD_NUMBER: _ClassVar[int]
     DEFAULT_VALUE_FIELD_NUMBER: _ClassVar[int]
+    HAS_WORDS_FIELD_NUMBER: _ClassVar[int]
     path: str
     keys: _containers.RepeatedScalarFieldContainer[str]
     form: IndexedInput.Form
     default_value: _values_pb2.VariableValue
-    def __init__(self, path: _Optional[str] = ..., keys: _Optional[_Iterable[str]] = ..., form: _Optional[_Union[IndexedInput.Form, str]] = ..., default_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
+    has_words: bool
+    def __init__(self, path: _Optional[str] = ..., keys: _Optional[_Iterable[str]] = ..., form: _Optional[_Union[IndexedInput.Form, str]] = ..., default_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., has_words: bool = ...) -> None: ...
 
 class WorkflowRetentionPolicy(_message.Message):
     __slots__ = ("seconds_after_wf_termination", "steps_kept", "seconds_holding_failures")
@@ -166,18 +170,20 @@ class JsonIndex(_message.Message):
     def __init__(self, field_path: _Optional[str] = ..., field_type: _Optional[_Union[_enums_pb2.VariableType, str]] = ...) -> None: ...
 
 class ThreadVarDef(_message.Message):
-    __slots__ = ("var_def", "required", "searchable", "json_indexes", "access_level")
+    __slots__ = ("var_def", "required", "searchable", "json_indexes", "access_level", "readable")
     VAR_DEF_FIELD_NUMBER: _ClassVar[int]
     REQUIRED_FIELD_NUMBER: _ClassVar[int]
     SEARCHABLE_FIELD_NUMBER: _ClassVar[int]
     JSON_INDEXES_FIELD_NUMBER: _ClassVar[int]
     ACCESS_LEVEL_FIELD_NUMBER: _ClassVar[int]
+    READABLE_FIELD_NUMBER: _ClassVar[int]
     var_def: _expressions_pb2.VariableDef
     required: bool
     searchable: bool
     json_indexes: _containers.RepeatedCompositeFieldContainer[JsonIndex]
     access_level: WfRunVariableAccessLevel
-    def __init__(self, var_def: _Optional[_Union[_expressions_pb2.VariableDef, _Mapping]] = ..., required: bool = ..., searchable: bool = ..., json_indexes: _Optional[_Iterable[_Union[JsonIndex, _Mapping]]] = ..., access_level: _Optional[_Union[WfRunVariableAccessLevel, str]] = ...) -> None: ...
+    readable: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, var_def: _Optional[_Union[_expressions_pb2.VariableDef, _Mapping]] = ..., required: bool = ..., searchable: bool = ..., json_indexes: _Optional[_Iterable[_Union[JsonIndex, _Mapping]]] = ..., access_level: _Optional[_Union[WfRunVariableAccessLevel, str]] = ..., readable: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ThreadSpec(_message.Message):
     __slots__ = ("nodes", "variable_defs", "interrupt_defs", "retention_policy", "temporaries", "deadline", "awaited")
@@ -517,7 +523,7 @@ class ThrowEventNode(_message.Message):
     def __init__(self, event_def_id: _Optional[_Union[_ids_pb2.WorkflowEventDefId, _Mapping]] = ..., content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
 
 class UserTaskNode(_message.Message):
-    __slots__ = ("user_task_def_name", "user_group", "user_id", "actions", "user_task_def_version", "notes", "on_cancellation_exception_name", "title", "shown", "hidden", "initial", "excluded", "distinct", "escalations")
+    __slots__ = ("user_task_def_name", "user_group", "user_id", "actions", "user_task_def_version", "notes", "on_cancellation_exception_name", "title", "shown", "hidden", "initial", "excluded", "distinct", "escalations", "due", "fixed", "secret_fields")
     USER_TASK_DEF_NAME_FIELD_NUMBER: _ClassVar[int]
     USER_GROUP_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -532,6 +538,9 @@ class UserTaskNode(_message.Message):
     EXCLUDED_FIELD_NUMBER: _ClassVar[int]
     DISTINCT_FIELD_NUMBER: _ClassVar[int]
     ESCALATIONS_FIELD_NUMBER: _ClassVar[int]
+    DUE_FIELD_NUMBER: _ClassVar[int]
+    FIXED_FIELD_NUMBER: _ClassVar[int]
+    SECRET_FIELDS_FIELD_NUMBER: _ClassVar[int]
     user_task_def_name: str
     user_group: _expressions_pb2.VariableAssignment
     user_id: _expressions_pb2.VariableAssignment
@@ -546,7 +555,10 @@ class UserTaskNode(_message.Message):
     excluded: _expressions_pb2.VariableAssignment
     distinct: _expressions_pb2.VariableAssignment
     escalations: _containers.RepeatedCompositeFieldContainer[UserTaskEscalationDef]
-    def __init__(self, user_task_def_name: _Optional[str] = ..., user_group: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., user_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., actions: _Optional[_Iterable[_Union[_expressions_pb2.UTActionTrigger, _Mapping]]] = ..., user_task_def_version: _Optional[int] = ..., notes: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., on_cancellation_exception_name: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., title: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shown: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., hidden: _Optional[_Iterable[str]] = ..., initial: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., excluded: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., distinct: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalationDef, _Mapping]]] = ...) -> None: ...
+    due: _expressions_pb2.VariableAssignment
+    fixed: _containers.RepeatedScalarFieldContainer[str]
+    secret_fields: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, user_task_def_name: _Optional[str] = ..., user_group: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., user_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., actions: _Optional[_Iterable[_Union[_expressions_pb2.UTActionTrigger, _Mapping]]] = ..., user_task_def_version: _Optional[int] = ..., notes: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., on_cancellation_exception_name: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., title: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shown: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., hidden: _Optional[_Iterable[str]] = ..., initial: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., excluded: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., distinct: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalationDef, _Mapping]]] = ..., due: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., fixed: _Optional[_Iterable[str]] = ..., secret_fields: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class UserTaskEscalationDef(_message.Message):
     __slots__ = ("delay_seconds", "user_id", "user_group")

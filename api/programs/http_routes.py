@@ -37,7 +37,10 @@ _LISTING: Final[Mapping[str, Schema]] = {
 }
 _ANSWERING: Final = {"user": _text("The user for whom a backend answers.")}
 _SENDING: Final[Mapping[str, Schema]] = {
-    "needs_receiver": {"type": "boolean", "description": "Refuses the event unless a run can take it now."}
+    "needs_receiver": {
+        "type": "boolean",
+        "description": "Refuses the event unless a run waits for its key, or its run is live and has code for it.",
+    }
 }
 _CLAIMING: Final[Mapping[str, Schema]] = {
     "wait": {
@@ -79,6 +82,14 @@ REPORT_RESULT: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/result", (204,))
 REPORT_ERROR: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/error", (204,))
 REPORT_FAILURE: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/failures/{failure}", (204,))
 
+_NAMING: Final = {"filename": _text("The file's name.")}
+UPLOAD_FOR_START: Final = JsonRoute("POST", "/v1/workflows/{name}/{id}/files", (200,), _NAMING)
+UPLOAD_FOR_FORM: Final = JsonRoute("POST", "/v1/forms/{name}/{id}/files", (200,), _NAMING)
+UPLOADS: Final = (UPLOAD_FOR_START, UPLOAD_FOR_FORM)
+"""Their body is the file's content."""
+GET_RUN_FILE: Final = JsonRoute("GET", "/v1/runs/{id}/files/{file}", (200,), _NAMING)
+GET_FORM_FILE: Final = JsonRoute("GET", "/v1/forms/{name}/{id}/files/{file}", (200,), _NAMING)
+
 HEARTBEAT_SECONDS: Final = 10
 
 FAILURE: Final = _object(
@@ -112,7 +123,7 @@ FORM_SUMMARY: Final = _object(
     user={"type": "string"},
     group={"type": "string"},
     created={"type": "string", "format": "date-time"},
-    due=_text("Its next escalation, or else its deadline.", format="date-time"),
+    due=_text("When it should be answered.", format="date-time"),
 )
 FORM_PAGE: Final = _object(
     "forms",

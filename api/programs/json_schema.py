@@ -39,6 +39,7 @@ _TIME: Final = r"^[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]+)?(Z|[-+][0-9:.]+)?$"
 _DURATION: Final = r"^-?P([0-9]+[YMWD])*(T([0-9]+[HM])*([0-9]+(\.[0-9]+)?S)?)?$"
 _JSON_TYPES: Final = {str: "string", int: "integer", float: "number", bool: "boolean"}
 _ENVELOPES: Final = ("$stored", "$sealed", "$stored+sealed")
+_OF_MARKERS: Final = ("x-file", "x-fixed", "x-total", "x-buttons", "x-labels")
 
 _OF_NUMBERS: Final = {
     "gt": "exclusiveMinimum",
@@ -170,6 +171,9 @@ class Schemas:
         self._count(note.title, note.description, note.pattern, note.checks)
         schema = _constrained(self._plain(described, note, place), note)
         remarks = {"title": note.title, "description": note.description, "x-masked": note.is_masked}
+        if isinstance(note.keywords, dict):
+            self._count(note.keywords)
+            remarks |= {keyword: value for keyword, value in note.keywords.items() if keyword in _OF_MARKERS}
         return schema | {keyword: value for keyword, value in remarks.items() if value}
 
     def _plain(self, described: Json, note: Note, place: _Place) -> Schema:

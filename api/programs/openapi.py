@@ -80,6 +80,14 @@ _HEARTBEAT: Final = _RouteOperation(routes.SEND_HEARTBEAT, "send{}Heartbeat", "K
 _RESULT: Final = _RouteOperation(routes.REPORT_RESULT, "report{}Result", "Report the result of a call of {}")
 _ERROR: Final = _RouteOperation(routes.REPORT_ERROR, "report{}Error", "Report an error of {}, which may be retried")
 
+_FILES: Final = (
+    _RouteOperation(routes.UPLOAD_FOR_START, "uploadForStart", "Upload a file for the run that will have this id"),
+    _RouteOperation(routes.UPLOAD_FOR_FORM, "uploadForForm", "Upload a file for an answer"),
+    _RouteOperation(routes.GET_RUN_FILE, "getRunFile", "Fetch a file of a run"),
+    _RouteOperation(routes.GET_FORM_FILE, "getFormFile", "Fetch a file of a form"),
+)
+_BYTES: Final = {"application/octet-stream": {"schema": {"type": "string", "format": "binary"}}}
+
 _FIXED: Final = {
     "KonikStatus": routes.OUTCOME["properties"]["status"],
     "KonikFailure": routes.FAILURE,
@@ -189,7 +197,8 @@ class _DocumentBuilder:
         call["properties"]["inputs"] = self._components.add(f"{owner}Arguments", self._any_of(calls, "output"))
         self._operation(_CLAIM, "tasks", name, owner, answer=self._components.add(f"{owner}Call", call))
         self._operation(_HEARTBEAT, "tasks", name, owner, answer=self._linked(routes.HEARTBEAT))
-        self._operation(_RESULT, "tasks", name, owner, body=self._any_of(calls, "input") if _has_body(calls) else None)
+        result = self._any_of(calls, "input") if _has_body(calls) else None
+        self._operation(_RESULT, "tasks", name, owner, body=result, needs_body=not any(map(_takes_null, calls)))
         self._operation(_ERROR, "tasks", name, owner, body=self._linked(routes.TASK_ERROR))
         for failure in sorted(_failures_of(group) & self._contents.keys()):
             route = routes.REPORT_FAILURE._replace(path=routes.REPORT_FAILURE.path.replace("{failure}", quote(failure)))
@@ -217,10 +226,11 @@ class _DocumentBuilder:
         owner: str = "",
         *,
         body: Schema | None = None,
+        needs_body: bool = True,
         answer: Schema | None = None,
     ) -> None:
         route = operation.route
-        path, method = route.path.replace("{name}", quote(name, safe="")), route.method.lower()
+        path, method = route.path.replace("{name}", quote(name, safe="") or "{name}"), route.method.lower()
         if method in self._paths[path]:
             return
         parameters = [_parameter(x, "path", {"type": "string", "minLength": 1}) for x in re.findall(r"{(\w+)}", path)]
@@ -234,7 +244,7 @@ class _DocumentBuilder:
             "summary": operation.summary.format(name),
             "tags": [tag],
             "parameters": parameters + [{"$ref": f"#/components/parameters/{each}"} for each in headers],
-            **({} if body is None else {"requestBody": {"required": True, **_content(body)}}),
+            **({} if body is None else {"requestBody": {"required": needs_body, **_content(body)}}),
             "responses": responses | {"default": {"$ref": "#/components/responses/KonikError"}},
         }
 
@@ -242,11 +252,24 @@ class _DocumentBuilder:
         self._components.adopt(self._owned)
         self._owned = []
 
+    def _add_files(self, file: Schema) -> None:
+        for operation in _FILES:
+            self._operation(operation, "files", answer=file)
+            described = self._paths[operation.route.path][operation.route.method.lower()]
+            if operation.route in routes.UPLOADS:
+                described["requestBody"] = {"required": True, "content": _BYTES}
+            else:
+                described["responses"]["200"]["content"] = _BYTES
+
     def finished(self) -> Schema:
         for schema, choices in self._choices:
             distinct = list({json.dumps(each): each for each in choices}.values())
             schema.update({"anyOf": distinct} if distinct[1:] else distinct[0])
             schema.pop("title", None)
+        for name, schema in self._components.schemas.items():
+            if schema.get("properties", {}).get("content", {}).get("x-file"):
+                self._add_files({"$ref": f"#/components/schemas/{name}"})
+                break
         add_hints([*self._components.schemas.values(), *(each for each, _ in self._choices)], self._components)
         for error, names in self._errors:
             if known := {name: self._failures[name] for name in sorted(names & self._failures.keys())}:
@@ -276,6 +299,12 @@ def _failures_of(group: list[ListedSchema]) -> set[str]:
 
 def _has_body(calls: list[Schema]) -> bool:
     return any(each["properties"]["input"] != {"type": "null"} for each in calls)
+
+
+def _takes_null(call: Schema) -> bool:
+    """Generated clients send no body for null, and refuse to do that if the body is required."""
+    described = call["properties"]["input"]
+    return any("null" in each.get("type", ()) for each in described.get("anyOf", [described]))
 
 
 def _parameter(name: str, place: str, schema: Schema) -> Schema:

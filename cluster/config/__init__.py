@@ -112,6 +112,9 @@ class Tls(_Settings):
     key: ExistingFile = Field(description="the certificate's private key")
 
 
+FILE_BYTES_MAX = 25_000_000
+
+
 class OAuth(_Settings):
     """The identity provider whose tokens authenticate callers.
 
@@ -141,6 +144,9 @@ class OAuth(_Settings):
         min_length=1,
         description="the claim with the caller's groups, such as `groups` or `realm_access.roles`; "
         "with it, no caller falls back to `anonymous`",
+    )
+    ignore_case: bool = Field(
+        False, description="a user's name counts in lower case, and forms reach the user under any spelling of it"
     )
     client_claim: str | None = Field(
         None, min_length=1, description="the claim that names a service's principal; default: its client id"
@@ -181,9 +187,19 @@ class ListenerConfig(_Settings):
     allowed_origins: Origins = Field(
         default=(), description="other sites whose pages may call this HTTP listener, such as https://shop.example.com"
     )
+    files: str | None = Field(
+        default=None,
+        min_length=1,
+        description="the workers' `KONIK_OBJECTS`; with it, this HTTP listener serves and takes files",
+    )
+    file_bytes_max: int = Field(
+        default=FILE_BYTES_MAX, gt=0, le=1 << 30, description="the size limit of an uploaded file"
+    )
 
     @model_validator(mode="after")
-    def _origins_need_http(self) -> "ListenerConfig":
+    def _require_http(self) -> "ListenerConfig":
+        if self.files and self.protocol != "http":
+            raise ValueError('files needs protocol = "http"')
         if self.allowed_origins and self.protocol != "http":
             raise ValueError('allowed_origins is for browsers, so it needs protocol = "http"')
         return self
@@ -238,6 +254,7 @@ class Config(BaseSettings):
     peer_listen: HostPort | None = Field(
         None, description="the address to listen on for peers; default: the member's peer address"
     )
+    http_files: str | None = Field(None, min_length=1, description="like a listener's `files`, for the API at `http`")
     http: HostPort | None = Field(
         None,
         description=(

@@ -1,6 +1,6 @@
 // Written by scripts/console_contract.py from the contract of the API.
 
-export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR" | "ANSWER" | "REASSIGN" | "VIEW";
+export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR" | "ANSWER" | "REASSIGN" | "VIEW" | "SUPERVISE";
 export type ACLResource = "ACL_WORKFLOW" | "ACL_TASK" | "ACL_EXTERNAL_EVENT" | "ACL_USER_TASK" | "ACL_PRINCIPAL" | "ACL_TENANT" | "ACL_ALL_RESOURCES" | "ACL_TASK_WORKER_GROUP" | "ACL_WORKFLOW_EVENT" | "ACL_STRUCT" | "ACL_QUOTA";
 export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_UPDATES";
 export type BackupReport_Kind = "SINGLE" | "CONTINUOUS" | "VERIFICATION";
@@ -36,7 +36,7 @@ export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
 export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR" | "MOVE";
 export type Retention_Source = "BUILT_IN" | "TENANT" | "CODE" | "OVERRIDE";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
-export type RunAction_Kind = "STARTED" | "ANSWERED" | "ASSIGNED" | "CANCELLED" | "PAUSED" | "RESUMED" | "ABORTED" | "TERMINATED" | "RESCUED" | "SKIPPED" | "FAILED" | "DISMISSED" | "REWOUND" | "SET" | "MIGRATED" | "MOVED" | "DELETED";
+export type RunAction_Kind = "STARTED" | "ANSWERED" | "ASSIGNED" | "CANCELLED" | "PAUSED" | "RESUMED" | "ABORTED" | "TERMINATED" | "RESCUED" | "SKIPPED" | "FAILED" | "DISMISSED" | "REWOUND" | "SET" | "MIGRATED" | "MOVED" | "DELETED" | "STAGE" | "NOTIFICATION_FAILED";
 export type RunAction_Via = "DIRECT" | "BULK_JOB" | "SCHEDULE" | "PARENT" | "CHILD" | "SWITCH_RULE" | "MIGRATION_PLAN";
 export type RunMatch_Source = "ID" | "INPUT" | "VARIABLE";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
@@ -326,6 +326,7 @@ export interface Caller {
   acls?: ServerACLs;
   tenants?: string[];
   isLogin?: boolean;
+  ignoresCase?: boolean;
 }
 
 export interface CancelUserTaskRunRequest {
@@ -457,6 +458,7 @@ export interface ConvertEventRequest {
 }
 
 export interface ConvertInputsRequest {
+  id?: string;
   wfSpecName?: string;
   json?: string;
   willWait?: boolean;
@@ -847,6 +849,9 @@ export interface Form {
   shownSchema?: string;
   refusal?: string;
   json?: string;
+  freeSeat?: UserTaskRun;
+  isSeat?: boolean;
+  failedEvents?: number[];
 }
 
 export interface FormList {
@@ -1041,6 +1046,7 @@ export interface IndexedInput {
   keys?: string[];
   form?: IndexedInput_Form;
   defaultValue?: VariableValue;
+  hasWords?: boolean;
 }
 
 export interface InlineArrayDef {
@@ -1098,6 +1104,7 @@ export interface JobVersion {
   isSuperseded?: boolean;
   others?: JobVersion_Function[];
   types?: string;
+  searchable?: IndexedInput[];
 }
 
 export interface JobVersion_Function {
@@ -1321,6 +1328,7 @@ export interface ListRunActionsRequest {
   bookmark?: string;
   limit?: number;
   wfRunId?: WfRunId;
+  withDetails?: boolean;
 }
 
 export interface ListSchedulesRequest {
@@ -1951,6 +1959,7 @@ export interface PutStandaloneTaskRequest {
   isNamed?: boolean;
   retentionSeconds?: number;
   types?: string;
+  searchable?: IndexedInput[];
 }
 
 export interface PutStructDefRequest {
@@ -2211,6 +2220,7 @@ export interface RepairResult {
   steps?: string;
   verdict?: Verdict;
   unread?: string[];
+  outdatedForms?: string[];
 }
 
 export interface RepairWfRunRequest {
@@ -2325,6 +2335,7 @@ export interface RunAction {
   via?: RunAction_Via;
   viaId?: string;
   form?: UserTaskRunId;
+  changes?: RunAction_Change[];
 }
 
 export interface RunActionList {
@@ -2332,6 +2343,12 @@ export interface RunActionList {
   bookmark?: string;
   hasDroppedSteps?: boolean;
   hasHiddenForms?: boolean;
+}
+
+export interface RunAction_Change {
+  name?: string;
+  oldValue?: VariableValue;
+  newValue?: VariableValue;
 }
 
 export interface RunChildWfNode {
@@ -2369,6 +2386,7 @@ export interface RunMatchList {
   results?: RunMatch[];
   bookmark?: string;
   incomplete?: boolean;
+  unsearched?: string[];
 }
 
 export interface RunSummary {
@@ -2383,6 +2401,7 @@ export interface RunSummary {
   failureName?: string;
   delayedUntil?: string;
   callState?: OpenCall_State;
+  stage?: string;
 }
 
 export interface RunWfRequest {
@@ -2716,6 +2735,7 @@ export interface ServerACL {
   allowedActions?: ACLAction[];
   name?: string;
   prefix?: string;
+  userGroups?: string[];
 }
 
 export interface ServerACLs {
@@ -2835,6 +2855,7 @@ export interface StepTime {
   totalMs?: string;
   isSlowest?: boolean;
   slowestRuns?: StepTime_SlowRun[];
+  stage?: string;
 }
 
 export interface StepTime_Percentile {
@@ -2854,6 +2875,7 @@ export interface StepTimes {
   isEstimate?: boolean;
   sampled?: number;
   truncated?: number;
+  stages?: StepTime[];
 }
 
 export interface StepVariables {
@@ -3330,6 +3352,7 @@ export interface ThreadVarDef {
   searchable?: boolean;
   jsonIndexes?: JsonIndex[];
   accessLevel?: WfRunVariableAccessLevel;
+  readable?: string[];
 }
 
 export interface ThrowEventNode {
@@ -3496,6 +3519,9 @@ export interface UserTaskNode {
   excluded?: VariableAssignment;
   distinct?: VariableAssignment;
   escalations?: UserTaskEscalationDef[];
+  due?: VariableAssignment;
+  fixed?: string[];
+  secretFields?: string[];
 }
 
 export interface UserTaskNodeRun {
@@ -3522,6 +3548,10 @@ export interface UserTaskRun {
   dueTime?: string;
   escalations?: UserTaskEscalation[];
   wfSpecName?: string;
+  givenDueTime?: string;
+  secretFields?: string[];
+  changedVariables?: string[];
+  successor?: string;
 }
 
 export interface UserTaskRunId {
@@ -4182,9 +4212,12 @@ export interface Methods {
 
 export const ROLES: Record<string, { description: string; acls: ServerACL[] }> = {
   reviewer: {"description": "Answers their own forms and those of their groups.", "acls": [{"resources": ["ACL_USER_TASK"], "allowedActions": ["ANSWER"]}]},
-  supervisor: {"description": "A reviewer who also sees all forms, and reassigns them.", "acls": [{"resources": ["ACL_USER_TASK"], "allowedActions": ["READ", "ANSWER", "REASSIGN"]}]},
+  supervisor: {"description": "A reviewer who also sees and reassigns all forms. They can assign any form to themselves, and answer it.", "acls": [{"resources": ["ACL_USER_TASK"], "allowedActions": ["READ", "ANSWER", "REASSIGN"]}]},
+  lead: {"description": "Sees the forms of the named groups, and passes them to other people. Cannot take them.", "acls": [{"resources": ["ACL_USER_TASK"], "allowedActions": ["SUPERVISE"]}]},
   support: {"description": "Finds and reads runs and jobs, and the times of their steps. Changes nothing.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_USER_TASK", "ACL_EXTERNAL_EVENT", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["VIEW"]}]},
   auditor: {"description": "Reads everything in the tenant, and changes nothing.", "acls": [{"resources": ["ACL_ALL_RESOURCES"], "allowedActions": ["VIEW"]}]},
   operator: {"description": "Starts, stops and repairs runs and jobs. Cannot deploy, or answer forms.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_EXTERNAL_EVENT"], "allowedActions": ["READ", "RUN", "REPAIR"]}, {"resources": ["ACL_USER_TASK", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["READ"]}]},
+  backend: {"description": "An application: starts runs and jobs, sends events, and answers forms in the name of its users.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_EXTERNAL_EVENT"], "allowedActions": ["VIEW", "RUN"]}, {"resources": ["ACL_USER_TASK"], "allowedActions": ["READ", "RUN", "REASSIGN"]}, {"resources": ["ACL_WORKFLOW", "ACL_WORKFLOW_EVENT", "ACL_STRUCT"], "allowedActions": ["READ"]}]},
+  deployer: {"description": "Runs `konik deploy`, with its migrations and schedules. It can therefore run any code in the tenant.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_EXTERNAL_EVENT"], "allowedActions": ["READ", "RUN", "WRITE_METADATA", "REPAIR"]}, {"resources": ["ACL_USER_TASK", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["READ", "WRITE_METADATA"]}]},
   worker: {"description": "Registers and runs tasks.", "acls": [{"resources": ["ACL_WORKFLOW"], "allowedActions": ["READ"]}, {"resources": ["ACL_TASK"], "allowedActions": ["READ", "RUN", "WRITE_METADATA"]}]},
 };

@@ -102,7 +102,7 @@ function NoAccess({ caller: { name, groups, tenants } }: { caller: Caller }) {
 
 function Page({ name, rest }: { name: string; rest: string[] }) {
   const [first, second] = rest;
-  if (name === "runs") return first ? <Run key={first} id={first} /> : <Runs />;
+  if (name === "runs") return first ? <Run key={first} id={first} view={second} /> : <Runs />;
   if (name === "find" && first) return <Matches key={first} text={first} workflow={second} />;
   if (name === "incidents" && first && second) return <IncidentPage key={second} workflow={first} id={second} />;
   if (name === "incidents") return <Incidents workflow={first} />;

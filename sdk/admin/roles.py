@@ -1,6 +1,7 @@
 """Roles: presets of ACLs for the command line and the console. The cluster stores only the ACLs."""
 
 from collections.abc import Sequence
+from copy import deepcopy
 from typing import Final, NamedTuple
 
 from konik.api.pb.ids_pb2 import PrincipalId
@@ -8,11 +9,14 @@ from konik.api.pb.queries_pb2 import PrincipalIdList, SearchPrincipalRequest
 from konik.api.pb.security_pb2 import Principal, PutPrincipalRequest, ServerACL, ServerACLs
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, WorkflowError
+from konik.sdk.resources.machine_version import CASES, require_version
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.searches import every_page
 
 GROUP_PREFIX: Final = "/"
 """Starts the id of the principal that holds a group's ACLs."""
+LEAD: Final = "lead"
+"""Its ACL also names the groups that it leads."""
 
 
 class Role(NamedTuple):
@@ -32,7 +36,12 @@ def _acls(*grants: tuple[str, str]) -> ServerACLs:
 ROLES: Final = {
     "reviewer": Role("Answers their own forms and those of their groups.", _acls(("ANSWER", "USER_TASK"))),
     "supervisor": Role(
-        "A reviewer who also sees all forms, and reassigns them.", _acls(("READ ANSWER REASSIGN", "USER_TASK"))
+        "A reviewer who also sees and reassigns all forms. They can assign any form to themselves, and answer it.",
+        _acls(("READ ANSWER REASSIGN", "USER_TASK")),
+    ),
+    LEAD: Role(
+        "Sees the forms of the named groups, and passes them to other people. Cannot take them.",
+        _acls(("SUPERVISE", "USER_TASK")),
     ),
     "support": Role(
         "Finds and reads runs and jobs, and the times of their steps. Changes nothing.",
@@ -46,6 +55,21 @@ ROLES: Final = {
             ("READ", "USER_TASK WORKFLOW_EVENT STRUCT TASK_WORKER_GROUP"),
         ),
     ),
+    "backend": Role(
+        "An application: starts runs and jobs, sends events, and answers forms in the name of its users.",
+        _acls(
+            ("VIEW RUN", "WORKFLOW TASK EXTERNAL_EVENT"),
+            ("READ RUN REASSIGN", "USER_TASK"),
+            ("READ", "WORKFLOW WORKFLOW_EVENT STRUCT"),
+        ),
+    ),
+    "deployer": Role(
+        "Runs `konik deploy`, with its migrations and schedules. It can therefore run any code in the tenant.",
+        _acls(
+            ("READ RUN WRITE_METADATA REPAIR", "WORKFLOW TASK EXTERNAL_EVENT"),
+            ("READ WRITE_METADATA", "USER_TASK WORKFLOW_EVENT STRUCT TASK_WORKER_GROUP"),
+        ),
+    ),
     "worker": Role("Registers and runs tasks.", _acls(("READ", "WORKFLOW"), ("READ RUN WRITE_METADATA", "TASK"))),
 }
 """No two roles share an ACL, so revoking one leaves the others complete."""
@@ -57,25 +81,39 @@ def group_id(name: str) -> str:
 
 
 def roles_in(acls: Sequence[ServerACL]) -> list[str]:
-    return [name for name, role in ROLES.items() if all(acl in acls for acl in role.acls.acls)]
+    held = [_without_groups(acl) for acl in acls]
+    return [name for name, role in ROLES.items() if all(acl in held for acl in role.acls.acls)]
+
+
+def _without_groups(acl: ServerACL) -> ServerACL:
+    plain = deepcopy(acl)
+    plain.ClearField("user_groups")
+    return plain
 
 
 def acls_in(principal: Principal, tenant: str) -> Sequence[ServerACL]:
     return principal.per_tenant_acls.get(tenant, principal.global_acls).acls
 
 
-async def grant(client: Client, role: str, id: str) -> bool:
-    """Adds the role's ACLs to a principal or group, in the client's tenant. Returns False if it has them already."""
-    principal = await _principal(client, id)
-    current = acls_in(principal, tenant_of(client))
-    return await _replace(client, principal, [*current, *(acl for acl in ROLES[role].acls.acls if acl not in current)])
+async def grant(client: Client, role: str, id: str, led_groups: Sequence[str] = ()) -> bool:
+    """Adds the role's ACLs to a principal or group, in the client's tenant. Returns False if it has them already.
+
+    For a lead, `led_groups` replace the earlier ones.
+    """
+    principal, added = await _principal(client, id), deepcopy(ROLES[role].acls).acls
+    current = list(acls_in(principal, tenant_of(client)))
+    if role == LEAD:
+        await require_version(client, "the role lead", needed=CASES)
+        current = [acl for acl in current if _without_groups(acl) not in added]
+        added[0].user_groups.extend(sorted(set(led_groups)))
+    return await _replace(client, principal, [*current, *(acl for acl in added if acl not in current)])
 
 
 async def revoke(client: Client, role: str, id: str) -> bool:
     """The opposite of `grant`. The principal stays, because a caller without one can fall back to `anonymous`."""
     principal = await _principal(client, id)
     current = acls_in(principal, tenant_of(client))
-    others = [acl for acl in current if acl not in ROLES[role].acls.acls]
+    others = [acl for acl in current if _without_groups(acl) not in ROLES[role].acls.acls]
     return role in roles_in(current) and await _replace(client, principal, others)
 
 

@@ -475,7 +475,7 @@ class Client(Connection):
         `status` "failed" means ERROR or EXCEPTION. `where` has the values of searchable inputs, as the run was started
         with them. `since` and `until` bound the start time. A filter that cannot be applied raises InvalidArgument, or
         FailedPrecondition if an earlier version did not index the input. `state` selects the runs with a call in that
-        state, which `Queue` describes.
+        state, which `Queue` describes. `stage` selects those whose latest `stage` has exactly that text.
         """
         require_workflow(typed := standalone.typed(workflow))
         require_searchable(typed, filters.get("where") or ())
@@ -580,11 +580,19 @@ class Client(Connection):
             log.warning("The event %s for the run %s was dropped: %s", event.name, id, reason)
 
     async def forms(
-        self, run: "Run[Any] | str | None" = None, *, user: str | None = None, group: str | None = None
+        self,
+        run: "Run[Any] | str | None" = None,
+        *,
+        user: str | None = None,
+        group: str | None = None,
+        children: bool = False,
     ) -> list[OpenForm]:
-        """Returns the open forms, the oldest first: all, or only those of this run, this user and this group."""
+        """Returns the open forms, the oldest first: all, or only those of this run, this user and this group.
+
+        With `children`, a run's forms include those of its child workflows.
+        """
         id = None if run is None else wf_run_id(run if isinstance(run, str) else run.id)
-        return await open_forms.listed(self, id, user, group)
+        return await open_forms.listed(self, id, user, group, children=children)
 
     async def inbox(
         self,

@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import aclosing, suppress
 from datetime import timedelta
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from typing import Final, TypeVar
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
@@ -41,8 +41,8 @@ from konik.sdk.values.envelopes import envelopes_in, objects_in
 from konik.sdk.values.markers import Marking
 from konik.sdk.values.object_names import (
     CLOCK_SKEW_S_MAX,
+    FOLDERS,
     HOUR_S,
-    OWNER_KINDS,
     ObjectName,
     Owner,
     hour_start_s,
@@ -191,7 +191,7 @@ class _Collector:
 
     def _paths(self, owner: Owner, most: int | None = None) -> list[str]:
         with suppress(ValueConversionError):  # No object can have this owner.
-            return list(islice(self._store.paths(owner.folder), most))
+            return list(islice(chain(*map(self._store.paths, (owner.folder, owner.folder_of_files))), most))
         return []
 
     # Removal
@@ -205,7 +205,7 @@ class _Collector:
         async for holds in self._batches(self._records.all_holds() if self._claim.is_confirmed else iter(())):
             await self._drop_ended(holds)
         kept = Counter[str]()
-        for kind in OWNER_KINDS:
+        for kind in FOLDERS:
             async for paths in self._batches(self._store.paths(f"{segment(self._tenant)}/{kind}")):
                 kept += await self._collect(paths)
         if kept[_FOREIGN] and not self._claim.is_confirmed:

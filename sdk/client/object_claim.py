@@ -22,7 +22,7 @@ from konik.sdk.client.object_records import Records
 from konik.sdk.errors import SettingError
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.values import object_names
-from konik.sdk.values.object_names import CLOCK_SKEW_S_MAX, HOUR_S, OWNER_KINDS, Owner, segment
+from konik.sdk.values.object_names import CLOCK_SKEW_S_MAX, FOLDERS, HOUR_S, Owner, segment
 from konik.sdk.values.object_stores import ObjectStore
 
 _FIRST_KINDS: Final[list[Kind]] = ["wf_run", "external_event", "deleted"]
@@ -101,7 +101,7 @@ class Claim:
         self.is_confirmed = True
 
     async def _knows_an_object(self) -> bool:
-        paths = (path for kind in OWNER_KINDS for path in self._store.paths(f"{segment(self._tenant)}/{kind}"))
+        paths = (path for kind in FOLDERS for path in self._store.paths(f"{segment(self._tenant)}/{kind}"))
         owners = (owner for owner, _ in groupby(each.owner for each in map(object_names.parse, paths) if each))
         while page := await asyncio.to_thread(lambda: list(islice(owners, _PAGE))):
             for owner in page:
@@ -121,5 +121,8 @@ class Claim:
     def _has_unique_objects(self, run: WfRun) -> bool:
         if not _GENERATED_ID.fullmatch(run.id.id) or run.id.HasField("parent_wf_run_id"):
             return False
-        names = map(object_names.parse, self._store.paths(Owner(self._tenant, "runs", (run.id.id,)).folder))
+        owner = Owner(self._tenant, "runs", (run.id.id,))
+        names = (
+            object_names.parse(x) for each in (owner.folder, owner.folder_of_files) for x in self._store.paths(each)
+        )
         return any(each and each.hour_s + HOUR_S + CLOCK_SKEW_S_MAX >= run.start_time.seconds for each in names)

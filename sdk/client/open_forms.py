@@ -45,7 +45,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import ANONYMOUS
 from konik.sdk.resources.machine_version import NAMED_FORMS, require_version
 from konik.sdk.resources.owners import tenant_of
-from konik.sdk.resources.searches import every_page, pages
+from konik.sdk.resources.searches import descendants, every_page, pages
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.envelopes import envelopes_in, opened
@@ -85,7 +85,7 @@ class OpenForm:
     created: datetime
     title: str = ""
     due: datetime | None = field(default=None, compare=False)
-    """Its next escalation, or else its deadline."""
+    """The workflow's `due`, or else its next escalation, its deadline, or its last escalation."""
     answered: datetime | None = None
     """Only `Client.inbox` and `Client.form` also give forms that have their answer."""
 
@@ -152,9 +152,15 @@ def _open_among(forms: list[UserTaskRun]) -> list[UserTaskRun]:
     return sorted((each for each in forms if each.status in _OPEN), key=lambda each: FormId.of(each).scheduled_ms)
 
 
-async def listed(client: "ApiClient", run: WfRunId | None, user: str | None, group: str | None) -> list[OpenForm]:
+async def listed(
+    client: "ApiClient", run: WfRunId | None, user: str | None, group: str | None, *, children: bool = False
+) -> list[OpenForm]:
     """Implements `Client.forms`."""
-    forms = map(summary, await (_search(client, user, group) if run is None else of_run(client, run)))
+    found = await (_search(client, user, group) if run is None else of_run(client, run))
+    for child in await descendants(client, run) if run is not None and children else ():
+        with suppress(PermissionDenied):
+            found += await of_run(client, child)
+    forms = map(summary, _open_among(found))
     return [each for each in forms if user in (None, each.user) and group in (None, each.group)]
 
 
@@ -227,6 +233,8 @@ async def read(client: "ApiClient", id: FormId) -> UserTaskRun:
     with suppress(NotFound):
         form = await client.call("GetUserTaskRun", id.task, UserTaskRun)
         if FormId.of(form).scheduled_ms == id.scheduled_ms:
+            if form.successor:
+                return (await get(client, id)).user_task_run
             if form.status not in _OPEN:  # An older cluster would acknowledge any answer, and drop it.
                 await require_version(client, "checking an answer to a form that has ended", needed=NAMED_FORMS)
             return form

@@ -17,8 +17,9 @@ class StepTime:
     """The sampled runs at one step of one version of a workflow.
 
     `passed` runs have left the step, and `waiting` ones are at it. `median` and `p95` are of single `visits`, and are
-    lower bounds if too few have finished. `total` is the time of all sampled runs, and the step with the most
-    `is_slowest`. `slowest_runs` maps up to ten run ids to their total time at the step, the slowest first.
+    lower bounds if too few have finished. `total` is the time of all sampled runs, and the step with the most,
+    apart from aborted waits, `is_slowest`. `slowest_runs` maps up to ten run ids to their total time at the step, the
+    slowest first.
     """
 
     version: str
@@ -40,7 +41,8 @@ class StepTime:
 class StepTimes:
     """The times of `sampled` of a period's `runs`. With `is_estimate`, `runs` is extrapolated.
 
-    `truncated` sampled runs lack some of their steps. `steps` is ordered by version and source line.
+    `truncated` sampled runs lack some of their steps. `steps` is ordered by version and source line. `stages`
+    has the same figures for each text of `stage`, over all versions.
     """
 
     runs: int
@@ -48,6 +50,7 @@ class StepTimes:
     sampled: int
     truncated: int
     steps: tuple[StepTime, ...]
+    stages: tuple[StepTime, ...] = ()
 
 
 async def read(
@@ -64,13 +67,14 @@ async def read(
     steps = sorted(
         found.steps, key=lambda x: (x.wf_spec_id.major_version, x.wf_spec_id.revision, source_order(x.step.place))
     )
-    return StepTimes(found.wf_runs, found.is_estimate, found.sampled, found.truncated, tuple(map(_step_time, steps)))
+    timed = (tuple(map(_step_time, each)) for each in (steps, found.stages))
+    return StepTimes(found.wf_runs, found.is_estimate, found.sampled, found.truncated, *timed)
 
 
 def _step_time(found: pb.StepTime) -> StepTime:
     return StepTime(
-        version=version_text(found.wf_spec_id),
-        step=found.step.label,
+        version="" if found.stage else version_text(found.wf_spec_id),
+        step=found.stage or found.step.label,
         place=found.step.place,
         passed=found.passed,
         waiting=found.waiting,

@@ -282,11 +282,16 @@ class SyncClient:
         )
 
     def forms(
-        self, run: "SyncRun[Any] | str | None" = None, *, user: str | None = None, group: str | None = None
+        self,
+        run: "SyncRun[Any] | str | None" = None,
+        *,
+        user: str | None = None,
+        group: str | None = None,
+        children: bool = False,
     ) -> list[OpenForm]:
-        """Returns the open forms, the oldest first: all, or only those of this run, this user and this group."""
+        """Returns the open forms, like `Client.forms`."""
         id = run if run is None or isinstance(run, str) else run.id
-        return self.wait_for(self._client.forms(id, user=user, group=group))
+        return self.wait_for(self._client.forms(id, user=user, group=group, children=children))
 
     def answer(
         self, run: "SyncRun[Any] | str", form: object, user: str | None = None, *, id: str | None = None

@@ -60,7 +60,7 @@ class ArgumentType:
 
 def with_stored_paths(task: str, types: Mapping[str, Any], where: Mapping[str, object]) -> dict[str, object]:
     """Replaces the names of fields with their keys in JSON, which the cluster knows. Raises InvalidArgument."""
-    from konik.sdk.compiler.codegen.input_index import stored_path  # Most programs never compile or search.
+    from konik.sdk.registration.input_index import stored_path  # Most programs never compile or search.
 
     known = {name: Any if task_type(each).is_any else each for name, each in types.items()}
     try:

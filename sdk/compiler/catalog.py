@@ -6,7 +6,7 @@ Functions and methods map to the keywords that they accept, or to None if they a
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from konik.api.programs import tree, walker
+from konik.api.programs import stages, tree, walker
 
 DEPTH_MAX = 60
 """How deeply statements, expressions and targets may nest in one program or function, counted together."""
@@ -43,7 +43,7 @@ FUNCTIONS = _table("""
     math.isclose(abs_tol,rel_tol) math.isfinite math.isinf math.isnan math.isqrt math.lcm math.log math.log10 math.log2
     math.pow math.prod(start) math.sqrt math.trunc random.choice random.randint random.random random.randrange
     random.sample(k) random.shuffle random.uniform time.time uuid.UUID(hex,int) uuid.uuid4
-    konik.answered konik.has_own konik.started_by
+    konik.answered konik.comments konik.has_own konik.started_by
 """)
 
 METHODS = _table("""
@@ -103,6 +103,8 @@ SINCE = {
     "dict.fromkeys()": 3,
     ".tzname()": 3,
     "konik.answered()": 6,
+    "konik.comments()": 7,
+    "stage()": 7,
     "konik.has_own()": 6,
     "konik.started_by()": 6,
     **{f"{name}()": 3 for name in EXTENSIONS},
@@ -120,6 +122,8 @@ def features_of(code: walker.Code) -> Iterator[str]:
     """Names what the code uses: `function()`, `.method()`, `.attribute` and `function(keyword=)`."""
     for node in walker.walk(code):
         match node:
+            case tree.WriteLog(stages.LEVEL):
+                yield "stage()"
             case tree.BuiltInCall(name, _, keywords):
                 yield from (f"{name}()", *(f"{name}({each}=)" for each in keywords))
             case tree.MethodCall(_, name, _, keywords):

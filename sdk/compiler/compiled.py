@@ -28,7 +28,6 @@ from konik.sdk.compiler.checks.shared_state.write_guards import add_guards
 from konik.sdk.compiler.codegen.assembler import Assembler
 from konik.sdk.compiler.codegen.constant_listing import constant_lines
 from konik.sdk.compiler.codegen.factory_digests import factory_digests
-from konik.sdk.compiler.codegen.input_index import input_index
 from konik.sdk.compiler.codegen.mask_table import mask_table
 from konik.sdk.compiler.codegen.notes import as_strict, with_notes
 from konik.sdk.compiler.codegen.restart_digests import restart_digests
@@ -55,7 +54,9 @@ from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.refusals import add_refusals
+from konik.sdk.registration.input_index import input_index
 from konik.sdk.resources.machine_version import (
+    CASES,
     DECLARED_RESULTS,
     EXCEPTIONS,
     LANGUAGE,
@@ -238,6 +239,8 @@ def compile_source(
     assembler = Assembler(to)
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
+    if any(each.has_words for each in request.input_index.fields):
+        assembler.needs["Words"] = CASES
     found = to.definitions
     constants = constant_lines([source, *found.sources], request, found)
     request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Generic, TypeVar
+from typing import TYPE_CHECKING, Generic, TypeVar
 
 from konik.api.pb.enums_pb2 import DOUBLE
 from konik.api.pb.user_task_pb2 import (
@@ -25,6 +25,15 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True)
+class Comment:
+    """A comment on a form, as it was when the form was answered."""
+
+    user: str
+    text: str
+    time: datetime
+
+
+@dataclass(frozen=True)
 class Answer(Generic[T]):
     """A completed form, with who answered it and when. `ask.answer` returns it."""
 
@@ -34,6 +43,19 @@ class Answer(Generic[T]):
     caller: str
     """The authenticated caller: that person, a backend that acted for them, or `anonymous`."""
     time: datetime
+
+    if TYPE_CHECKING:  # A further field would change every workflow that has an Answer.
+
+        @property
+        def comments(self) -> list[Comment]:
+            """Only the answer to a form with `comments=True` has them."""
+
+
+@dataclass(frozen=True)
+class CommentedAnswer(Answer[T]):
+    """The `Answer` to a form with `comments=True`."""
+
+    comments: list[Comment]
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from uuid import uuid4
 
 from konik.api.programs.steps import forms
 from konik.sdk.language import rehearsal
-from konik.sdk.language.forms import Answer, Assignment, Escalation
+from konik.sdk.language.forms import Answer, Assignment, CommentedAnswer, Escalation
 from konik.sdk.language.tasks import Task
 
 ANONYMOUS: Final = "anonymous"
@@ -51,10 +51,12 @@ class LocalForm:
             if not isinstance(given, Answer) or not self._four_eyes.refusal([given.user]):
                 return cast(object, given)
 
-    def accept(self, given: object, user: str | None) -> Answer[Any]:
+    def accept(self, given: object, user: str | None, *, has_comments: bool) -> Answer[Any]:
         if not isinstance(given, Answer):
             given = Answer(given, user or "somebody", ANONYMOUS, datetime.now(UTC))
         answer = cast(Answer[object], given)
         if self.distinct is not None:
             rehearsal.distinct_answers().add((self.distinct, forms.folded(answer.user)))
+        if has_comments and not isinstance(answer, CommentedAnswer):
+            return CommentedAnswer(answer.value, answer.user, answer.caller, answer.time, [])
         return answer

@@ -9,8 +9,10 @@ from functools import partial, wraps
 from operator import itemgetter
 from types import NoneType
 from typing import Any, Concatenate, Final, Generic, NoReturn, ParamSpec, Protocol, TypeVar, cast, overload
+from uuid import uuid4
 from weakref import WeakValueDictionary
 
+from konik.api.programs.steps.forms import SEATS
 from konik.sdk.arguments import NO_CONTENT, content_for
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language import rehearsal
@@ -273,6 +275,10 @@ class _Ask(Protocol[P]):
 
     def answer(self, form: type[T], *args: P.args, **kwargs: P.kwargs) -> Answer[T]: ...
 
+    def several(
+        self, form: type[T], *, count: int, until: Callable[[list[Answer[T]]], object] | None = None, **options: Any
+    ) -> list[Answer[T]]: ...
+
 
 def _giving_value(answer: Callable[Concatenate[type[Any], P], Answer[Any]]) -> _Ask[P]:
     """Makes `ask` from `ask.answer`, so that both have the same options."""
@@ -301,6 +307,8 @@ def ask(
     distinct: str | None = None,
     notify: Task[Callable[..., Any]] | None = None,
     escalate: Sequence[Escalation] = (),
+    due: timedelta | datetime | None = None,
+    comments: bool = False,
 ) -> Answer[T]:
     """Asks a person to fill in a form, and returns the answer. `form` is a dataclass.
 
@@ -315,6 +323,13 @@ def ask(
 
     The task `notify` gets an `Assignment` when the form opens, and at each later assignment. `escalate` lists such
     assignments: `[reassign(timedelta(days=2), group="heads")]`.
+
+    An inbox orders and marks the form by `due`, which is by default its next escalation or its deadline. With
+    `comments`, the `Answer` also has the form's `comments`.
+
+    `ask.several(Vote, group="board", count=3)` asks that many different people at once, and returns their `Answer`s in
+    the order of arrival. It has the same options, except `user` and `distinct`. It closes the other forms as soon as
+    `until(answers)` is true.
     """
     rehearsal.refuse_in_task("ask()", _MOVE)
     local = LocalForm(form_name(form), title or "", exclude, distinct, notify)
@@ -331,7 +346,34 @@ def ask(
                     act()
         raise
     local.assign(user, group)
-    return local.accept(answer, user)
+    return local.accept(answer, user, has_comments=comments)
+
+
+def _several(
+    form: type[T], *, count: int, until: Callable[[list[Answer[T]]], object] | None = None, **options: Any
+) -> list[Answer[T]]:
+    """`ask.several` in a local run. `votes.py` has what the cluster runs."""
+    if count < 1:
+        raise ValueError(NO_SEATS)
+    answers, key = list[Answer[T]](), SEATS + uuid4().hex
+    while len(answers) < count and not (answers and until is not None and until(answers)):
+        answers.append(ask.answer(form, distinct=key, **options))
+        options["notify"] = None
+    return answers
+
+
+NO_SEATS = "ask.several() needs a count of at least 1"
+vars(ask)["several"] = _several
+
+
+def stage(text: str) -> None:
+    """Says in plain words where the run is, until the next `stage`: `stage("Waiting for documents")`.
+
+    Lists show the text, searches find it, and the console gives the time at each. It is cut at 200 characters, and
+    cannot have masked data. It is no step, so adding or renaming one never keeps a run from migrating.
+    """
+    rehearsal.refuse_in_task("stage()", _MOVE, is_local=True)
+    del text
 
 
 def sleep(until: timedelta | datetime) -> None:

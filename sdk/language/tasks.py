@@ -6,7 +6,7 @@ import functools
 import inspect
 import math
 import typing
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, replace
@@ -162,6 +162,8 @@ class Task(Generic[Function]):
         """The most attempts that one worker runs concurrently. None selects the worker's setting."""
         self.retention: timedelta | None = None
         """How long its finished jobs are kept. None selects the default."""
+        self.searchable: Sequence[str] = ()
+        """The fields of its arguments by which `find` finds its jobs."""
         self.is_strict = False
         """Whether it is a declaration whose results the cluster checks."""
         self.permits: tuple[Permit, ...] = ()
@@ -489,6 +491,7 @@ def task(
     concurrency: int | None = None,
     retention: timedelta | None = None,
     strict: bool = False,
+    searchable: Sequence[str] = (),
     **options: Unpack[StepOptions],
 ) -> Callable[[Decorated], Task[Decorated]]: ...
 @takes_options
@@ -501,6 +504,7 @@ def task(
     concurrency: int | None = None,
     retention: timedelta | None = None,
     strict: bool = False,
+    searchable: Sequence[str] = (),
     **options: Unpack[StepOptions],
 ) -> Any:
     """Defines a task from a plain or async function: `@task`, or `@task(name="…")`.
@@ -521,7 +525,8 @@ def task(
     serve that queue get the task.
 
     A job, which is a start of the task by a client, is deleted `retention` after it has finished. The default is that
-    of the tenant, or else 7 days.
+    of the tenant, or else 7 days. `find` finds a job by its simple arguments, and by the fields in `searchable`, such
+    as `["mail.to"]`.
 
     A function whose body is `...` declares a task that another program serves. With `strict`, the cluster checks each
     of its results against the whole type, and reads a null list or dict as empty. A deploy then refuses an incompatible
@@ -531,13 +536,16 @@ def task(
         raise TaskSignatureError(
             f"retention is {retention!r}; write a positive timedelta of up to {_TIMEOUT_MAX.days:,} days"
         )
-    if function is not None and not strict:
+    if isinstance(searchable, str):
+        raise TaskSignatureError(f"searchable is a list of paths, such as [{searchable!r}]")
+    if function is not None and not strict and not searchable:
         return Task(function)
 
     def decorate(decorated: Callable[..., Any]) -> Task[Callable[..., Any]]:
         made: Task[Callable[..., Any]] = Task(decorated, name, description, concurrency=concurrency).options(**options)
         made.declared, made.given_options, made.retention = made, (), retention
         made.is_strict = made.plain.is_strict = strict
+        made.searchable = made.plain.searchable = searchable
         if strict and source_files.has_body(inspect.unwrap(getattr(decorated, "__func__", decorated))):
             raise TaskSignatureError(
                 f"{made.name}: strict=True is for a task that another program serves. Write `...` as its body, or "

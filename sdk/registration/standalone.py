@@ -35,6 +35,7 @@ from konik.sdk.registration.signatures import Signature, digest
 from konik.sdk.registration.specs import latest_version, nodes_of, task_calls
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.resources.machine_version import (
+    CASES,
     DECLARED_RESULTS,
     RETENTION_RULES,
     STANDALONE_TASKS,
@@ -192,6 +193,12 @@ async def put(
     if task.retention is not None:
         await require_version(client, f"retention= in the task {task.name}", needed=RETENTION_RULES)
         request.retention_seconds = math.ceil(task.retention.total_seconds())
+    if task.searchable:
+        from konik.sdk.registration import input_index  # Few workers need it.
+
+        await require_version(client, f"searchable= in the task {task.name}", needed=CASES)
+        types = {each.name: each.annotation for each in task.parameters if not each.is_context}
+        request.searchable.extend(input_index.of_job(task.name, types, task.searchable))
     request.task.task_def_id.name, request.task.task_def_revision = task.name, revision
     for parameter in task.parameters:
         if not parameter.is_context:

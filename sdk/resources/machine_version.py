@@ -102,6 +102,9 @@ STRICT_WORKFLOWS: Final = 7
 STRICT: Final = "@workflow(strict=True)"
 """That option among the `needs` of a compiled workflow."""
 
+CASES: Final = 7
+"""The first version of the state machine that has stages, `Masked`, `Fixed()`, `Words` and the role `lead`."""
+
 LANGUAGE: Final = 7
 """The newest language version. A language version has the number of the state machine that introduced it."""
 

@@ -1,6 +1,6 @@
 """Finds the runs of all workflows and jobs by the start of a value or an id."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, Literal
 
@@ -42,6 +42,8 @@ class FoundRuns:
     """More than `limit` runs match."""
     is_incomplete: bool
     """The cluster has skipped candidates. Give more text, or a workflow."""
+    unsearched: tuple[str, ...] = field(default=(), compare=False)
+    """Up to 20 inputs that are not searchable, such as `bill: invoice_number`."""
 
 
 async def best_matches(client: "Caller", text: str, wf_spec: str, limit: int) -> RunMatchList:
@@ -49,19 +51,21 @@ async def best_matches(client: "Caller", text: str, wf_spec: str, limit: int) ->
     if limit < 1:
         raise ValueError(f"limit must be at least 1, but is {limit}")
     request = FindRunsRequest(text=text, wf_spec_name=wf_spec, limit=min(limit + 1, _PAGE_MATCHES))
-    best, is_incomplete = dict[str, RunMatch](), False
+    best, is_incomplete, unsearched = dict[str, RunMatch](), False, dict[str, None]()
     async for page in pages(client, "FindRuns", request, RunMatchList):
         is_incomplete |= page.incomplete
+        unsearched |= dict.fromkeys(page.unsearched)
         for each in page.results:
             best.setdefault(wf_run_id_text(each.run.id), each)
         if len(best) > limit:
             break
-    return RunMatchList(results=best.values(), incomplete=is_incomplete)
+    return RunMatchList(results=best.values(), incomplete=is_incomplete, unsearched=unsearched)
 
 
 async def find_runs(client: "Caller", text: str, wf_spec: str, limit: int) -> FoundRuns:
     found = await best_matches(client, text, wf_spec, limit)
-    return FoundRuns([_found(each) for each in found.results[:limit]], len(found.results) > limit, found.incomplete)
+    runs = [_found(each) for each in found.results[:limit]]
+    return FoundRuns(runs, len(found.results) > limit, found.incomplete, tuple(found.unsearched))
 
 
 def _found(match: RunMatch) -> FoundRun:

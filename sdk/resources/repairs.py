@@ -1,6 +1,7 @@
 """Sets the variables of a live run, rewinds it, and reads its variables at an earlier step."""
 
 import json
+import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from types import NoneType
@@ -56,6 +57,12 @@ async def repair(client: "ApiClient", run: WfRunId, action: RepairAction, reason
         pass
     for name in result.unread:
         log.warning(_TOO_LATE, name, wf_run_id_text(run))
+    if result.outdated_forms:
+        warnings.warn(
+            f"the open form {', '.join(result.outdated_forms)} of {wf_run_id_text(run)} still shows the earlier "
+            "values, and now says so. To ask with the new ones, rewind the run to that form",
+            stacklevel=1,
+        )
     return result
 
 

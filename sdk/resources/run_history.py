@@ -1,12 +1,16 @@
 """Who did what to a run, as `Run.history` returns it."""
 
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from konik.api.pb import run_actions_pb2 as pb
 from konik.api.pb.ids_pb2 import WfRunId
-from konik.sdk.resources.searches import pages
+from konik.sdk.errors import NotFound
+from konik.sdk.ids import wf_run_id_text
+from konik.sdk.resources.searches import descendants, pages
+from konik.sdk.values.codec.messages import document_of
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import Caller
@@ -15,12 +19,21 @@ _PAGE: Final = 1_000
 
 
 @dataclass(frozen=True, slots=True)
+class ChangedValue:
+    """A variable that an operator has set. A value is JSON data, `*****` if it is masked, and None if it is large."""
+
+    name: str
+    old: Any
+    new: Any
+
+
+@dataclass(frozen=True, slots=True)
 class RunAction:
     """One action on a run or on one of its forms. A string that is unknown or does not apply is empty."""
 
     time: datetime
     kind: str
-    """Such as "started", "answered", "paused" or "rewound"."""
+    """Such as "started", "answered", "stage", "paused" or "notification_failed"."""
     caller: str
     """The authenticated caller that did or ordered it."""
     user: str
@@ -32,6 +45,10 @@ class RunAction:
     """One of "direct", "bulk_job", "schedule", "parent", "child", "switch_rule" and "migration_plan"."""
     via_id: str
     """The id of that bulk job, schedule, run or plan."""
+    run: str = field(default="", compare=False)
+    """The id of the run that it concerns."""
+    changes: tuple[ChangedValue, ...] = field(default=(), compare=False)
+    """For "set"."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,11 +62,14 @@ class RunHistory:
     """It leaves out forms that the caller may not read."""
 
 
-async def read(client: "Caller", id: WfRunId) -> pb.RunActionList:
+async def read(client: "Caller", id: WfRunId, *, children: bool = False) -> pb.RunActionList:
     """Returns all pages as one."""
-    found, request = pb.RunActionList(), pb.ListRunActionsRequest(wf_run_id=id, limit=_PAGE)
+    found, request = pb.RunActionList(), pb.ListRunActionsRequest(wf_run_id=id, limit=_PAGE, with_details=True)
     async for page in pages(client, "ListRunActions", request, pb.RunActionList):
         found.MergeFrom(page)
+    for child in await descendants(client, id) if children else ():
+        with suppress(NotFound):  # It was deleted meanwhile.
+            found.MergeFrom(await read(client, child))
     found.ClearField("bookmark")
     found.results.sort(key=lambda each: each.time.ToNanoseconds())
     return found
@@ -62,4 +82,6 @@ def history_of(found: pb.RunActionList) -> RunHistory:
 def described(action: pb.RunAction) -> RunAction:
     kind, via = pb.RunAction.Kind.Name(action.kind).lower(), pb.RunAction.Via.Name(action.via).lower()
     time = action.time.ToDatetime(UTC)
-    return RunAction(time, kind, action.caller, action.user, action.reason, action.detail, via, action.via_id)
+    changes = tuple(ChangedValue(x.name, document_of(x.old_value), document_of(x.new_value)) for x in action.changes)
+    texts = action.caller, action.user, action.reason, action.detail, via, action.via_id
+    return RunAction(time, kind, *texts, wf_run_id_text(action.wf_run_id), changes)

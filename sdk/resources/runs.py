@@ -205,10 +205,13 @@ class Run(Generic[R]):
         _, found = await repairs.variables_at(self._client, self._id, at)
         return await self._converted(partial(repairs.values_before, found, self._types))
 
-    async def history(self) -> run_history.RunHistory:
-        """Returns who started the run, answered or assigned its forms, and controlled or repaired it, when and why."""
+    async def history(self, *, children: bool = False) -> run_history.RunHistory:
+        """Returns who started the run, answered or assigned its forms, and controlled or repaired it, when and why.
+
+        It also has the run's stages and failed notifications, and with `children` all that of its child workflows.
+        """
         await self._read()
-        return run_history.history_of(await run_history.read(self._client, self._id))
+        return run_history.history_of(await run_history.read(self._client, self._id, children=children))
 
     @property
     def _types(self) -> Mapping[str, Any]:

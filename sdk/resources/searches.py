@@ -23,6 +23,7 @@ from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, HALTED, HALTING, RUNNING, STARTING, LHStatus
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
+from konik.api.programs import stages
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.resources.machine_version import CALL_STATES, require_version
 from konik.sdk.values.codec.times import require_aware
@@ -62,6 +63,7 @@ class RunFilters(TypedDict, total=False):
     status: Status | None
     state: CallState | None
     where: Mapping[str, object] | None
+    stage: str | None
     since: datetime | None
     until: datetime | None
 
@@ -82,6 +84,12 @@ async def every_page(client: "Caller", method: str, request: Any, page_type: typ
     return [result async for page in pages(client, method, request, page_type) for result in page.results]
 
 
+async def descendants(client: "Caller", run: WfRunId) -> list[WfRunId]:
+    """Returns a run's children at any depth. It needs the permission to search all workflows."""
+    request = SearchWfRunRequest(parent_wf_run_id=run, show_full_tree=True, limit=_PAGE_IDS)
+    return await every_page(client, "SearchWfRun", request, WfRunIdList)
+
+
 async def count_runs(client: "Caller", request: SearchWfRunRequest) -> int:
     """Returns how many runs match. It overwrites `request.limit`."""
     request.limit = _PAGE_IDS
@@ -94,6 +102,7 @@ def search_request(
     status: str | None = None,
     state: str | None = None,
     where: Mapping[str, object] | None = None,
+    stage: str | None = None,
     since: datetime | None = None,
     until: datetime | None = None,
 ) -> SearchWfRunRequest:
@@ -119,6 +128,8 @@ def search_request(
             request.input_filters.add(path=path, value=to_value(str(value) if is_huge else value))
         except ValueConversionError as error:
             raise ValueConversionError(f"the filter on {path}: {error}") from error
+    if stage is not None:
+        request.input_filters.add(path=stages.PATH, value=to_value(stage))
     if since is not None:
         request.earliest_start.FromDatetime(require_aware(since))
     if until is not None:

@@ -24,6 +24,22 @@ class Var:
     masked: bool = False
 
 
+@dataclass(frozen=True)
+class FieldMask(Var):
+    """The marker of `Masked`."""
+
+    masked: bool = True
+
+
+_T = TypeVar("_T")
+
+Masked = Annotated[_T, FieldMask()]
+"""Masks one field of a record, and leaves the other fields of a workflow's input readable: `iban: Masked[str]`.
+
+In a form's answer, only the run and the person who has entered the value can read it.
+"""
+
+
 def is_union(annotation: Any) -> bool:
     """Whether the annotation is `A | B`, in either spelling."""
     return typing.get_origin(annotation) in (Union, types.UnionType)

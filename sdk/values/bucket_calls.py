@@ -13,23 +13,33 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Literal
 
-Method = Literal["put", "get", "head", "list", "delete"]
+Method = Literal["put", "put_file", "get", "get_part", "head", "list", "delete"]
 
 _owner = 0
 """The id of the process that has obstore's threads, or 0. It also reveals a fork without hooks, such as uWSGI's."""
 
 
-def call(store: Any, method: Method, path: str, *data: bytes) -> Any:
+def call(store: Any, method: Method, path: str, *data: Any) -> Any:
     """Raises OSError: FileNotFoundError for a missing object, and PermissionError for a denied request."""
     global _owner
     _owner = _owner or os.getpid()
     if _owner != os.getpid() and type(store).__name__ != "MemoryStore":
         return _call_in_new_process(store, method, path, *data)
     try:
+        if method == "put_file":
+            store.put(path, *data, max_concurrency=1)  # Each concurrent part is held in memory.
+            return None
+        if method == "get_part":
+            return _part(store, path, *data)
         answer = getattr(store, method)(path, *data)
         return bytes(answer.bytes()) if method == "get" else _paths(answer) if method == "list" else None
     except Exception as error:
         raise _as_os_error(error) from None
+
+
+def _part(store: Any, path: str, start: int, length: int) -> tuple[bytes, int]:
+    size = store.head(path)["size"]
+    return bytes(store.get_range(path, start=start, end=min(start + length, size))) if start < size else b"", size
 
 
 def _paths(pages: Any) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""`Stored` and `Sealed`, which keep a value's content out of the cluster, and `Multiline`.
+"""`Stored` and `Sealed`, which keep a value's content out of the cluster, and the markers of a form's fields.
 
 The cluster gets an *envelope* in place of such a value: a JSON object whose only key names the markers.
 """
@@ -6,7 +6,7 @@ The cluster gets an *envelope* in place of such a value: a JSON object whose onl
 import enum
 import types
 import typing
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Annotated, Any
 
@@ -32,6 +32,51 @@ class Sealed:
 @dataclass(frozen=True)
 class Multiline:
     """Gives a string a text area in forms: `Annotated[str, Multiline()]`."""
+
+
+@dataclass(frozen=True)
+class FileContent(Stored):
+    """Marks the content of a `File`, which has a prefix of its own in the object store."""
+
+
+@dataclass(frozen=True)
+class Fixed:
+    """Shows a form's field, and keeps people from changing it: `Annotated[str, Fixed()]`.
+
+    The cluster refuses an answer that differs from `initial` there. A list with such items keeps its length and order.
+    """
+
+
+@dataclass(frozen=True)
+class Total:
+    """Shows the sum of an amount below the table of its records: `Annotated[Decimal, Total()]`."""
+
+
+@dataclass(frozen=True)
+class Buttons:
+    """Gives each choice of a form's enum, literal or bool a button that answers: `Annotated[Decision, Buttons()]`."""
+
+
+@dataclass(frozen=True, init=False)
+class Labels:
+    """Names the choices of a field for people: `Annotated[bool, Labels({True: "Approve", False: "Reject"})]`."""
+
+    labels: tuple[tuple[str, str], ...]
+
+    def __init__(self, labels: Mapping[Any, str]) -> None:
+        values = (each.value if isinstance(each, enum.Enum) else each for each in labels)
+        keys = (str(each).lower() if isinstance(each, bool) else str(each) for each in values)
+        object.__setattr__(self, "labels", tuple(zip(keys, labels.values(), strict=True)))
+
+
+_KEYWORDS = {FileContent: "x-file", Fixed: "x-fixed", Total: "x-total", Buttons: "x-buttons"}
+
+
+def keywords_of(marker: object) -> dict[str, object]:
+    """Returns what a marker adds to a JSON Schema. One without its parentheses counts too."""
+    if isinstance(marker, Labels):
+        return {"x-labels": dict(marker.labels)}
+    return {keyword: True for kind, keyword in _KEYWORDS.items() if marker is kind or isinstance(marker, kind)}
 
 
 class Marking(enum.Flag):

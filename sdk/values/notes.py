@@ -20,7 +20,7 @@ from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, type_name
 from konik.sdk.values.codec.tags import untagged
-from konik.sdk.values.markers import Multiline, marking_in
+from konik.sdk.values.markers import FileContent, Multiline, keywords_of, marking_in
 from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import hints_of, is_record, record_of
 
@@ -97,7 +97,7 @@ class NoteReader:
         return Note(parts=without_blanks({key: self.read(each, place) for key, each in parts.items()}))
 
     def _annotated(self, inner: Any, metadata: tuple[Any, ...], place: str) -> Note:
-        if marking := marking_in(metadata):
+        if (marking := marking_in(metadata)) and FileContent() not in metadata:
             self.unchecked[place] = marking.title
             self._passed_on.add(place)
         note = self.read(inner, place)
@@ -120,7 +120,10 @@ class NoteReader:
     def _record(self, kind: Any) -> None:
         if kind in self.records or not is_record(kind):
             return
-        self.records[kind] = note = Note(description=_docstring(kind), forbids_extra=_forbids_extra(kind))
+        is_own = kind.__module__.startswith("konik.sdk.")  # Its docstring is for programmers.
+        self.records[kind] = note = Note(
+            description="" if is_own else _docstring(kind), forbids_extra=_forbids_extra(kind)
+        )
         declared = getattr(kind, "__pydantic_fields__", None) or getattr(kind, "model_fields", {})
         for name, field in record_of(kind).fields.items():
             annotation = Annotated[field.type, declared[name]] if name in declared else field.type
@@ -162,6 +165,8 @@ def _add_remarks(note: Note, metadata: Any) -> None:
         note.description = inspect.cleandoc(metadata.documentation)
     if isinstance(key := getattr(metadata, "discriminator", None), str):
         note.discriminator = key
+    if keywords := keywords_of(metadata):
+        note.keywords = (note.keywords or {}) | keywords
     note.is_multiline |= metadata is Multiline or isinstance(metadata, Multiline)
     note.is_masked |= isinstance(metadata, Var) and metadata.masked
 

@@ -1,4 +1,4 @@
-"""The paths of stored values: `TENANT/KIND/OWNER…/HOUR-DIGEST`.
+"""The paths of stored values: `TENANT/KIND/OWNER…/HOUR-DIGEST`. That of a `File` has `files/` before its kind.
 
 An object's owner is the root run, the schedule or the keyed event for which it was written. `HOUR` is the time of
 writing. The collector removes only objects of past hours, and writers use only the current one, so a removal cannot
@@ -10,6 +10,7 @@ import time
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
+from konik.api.programs.object_paths import FILES, escaped
 from konik.sdk.errors import ValueConversionError
 
 DEFAULT_TENANT: Final = "default"
@@ -17,6 +18,8 @@ HOUR_S: Final = 3_600
 CLOCK_SKEW_S_MAX: Final = 600
 """Between the cluster, the collector and the writers. It also covers a message between two partitions."""
 OWNER_KINDS: Final = ("runs", "schedules", "events")
+FOLDERS: Final = (*OWNER_KINDS, FILES)
+"""The folders of a tenant that have objects."""
 SUBSCRIPTION_PREFIX: Final = "objects-"
 """Begins the name of a collector's subscription. The rest is random, so the name identifies a cluster."""
 SEGMENT_CHARACTERS_MAX: Final = 200
@@ -25,7 +28,7 @@ SEGMENT_CHARACTERS_MAX: Final = 200
 _SEGMENT: Final = r"(?:[a-z0-9_-]|=[0-9a-f]{2})++|="
 _HOUR_FORMAT: Final = "%Y%m%d%H"
 _PATH: Final = re.compile(
-    rf"(?P<tenant>{_SEGMENT})/(?P<owner>(?:runs|schedules|events/(?:{_SEGMENT}))/(?:{_SEGMENT}))/"
+    rf"(?P<tenant>{_SEGMENT})/(?:{FILES}/)?(?P<owner>(?:runs|schedules|events/(?:{_SEGMENT}))/(?:{_SEGMENT}))/"
     r"(?P<hour>2\d{9})-(?P<digest>[0-9a-f]{64})"
 )
 
@@ -34,9 +37,8 @@ now = time.time
 
 
 def segment(text: str) -> str:
-    """Encodes a name as one part of a path. Capitals are escaped too, because some file systems ignore case."""
-    encoded = re.sub(r"[^a-z0-9_-]", lambda found: "=" + found[0].encode().hex("="), text) or "="
-    if len(encoded) > SEGMENT_CHARACTERS_MAX:
+    """Encodes a name as one part of a path. Raises ValueConversionError for a long one."""
+    if len(encoded := escaped(text)) > SEGMENT_CHARACTERS_MAX:
         raise ValueConversionError(
             f"{text[:40]!r}… is too long to name a Stored value. Use an id or key of at most {SEGMENT_CHARACTERS_MAX} "
             "characters, where each byte other than a-z, 0-9, '-' and '_' counts as three"
@@ -78,9 +80,13 @@ class Owner(NamedTuple):
         """Raises ValueConversionError for a name that is too long."""
         return "/".join([segment(self.tenant), self.kind, *map(segment, self.names)])
 
-    def path_for(self, digest: bytes) -> str:
+    @property
+    def folder_of_files(self) -> str:
+        return self.folder.replace("/", f"/{FILES}/", 1)
+
+    def path_for(self, digest: bytes, *, is_file: bool = False) -> str:
         """The path of an object that is written now."""
-        return f"{self.folder}/{hour_text(now())}-{digest.hex()}"
+        return f"{self.folder_of_files if is_file else self.folder}/{hour_text(now())}-{digest.hex()}"
 
 
 class ObjectName(NamedTuple):
@@ -95,6 +101,11 @@ class ObjectName(NamedTuple):
     def lasts_for(self, owner: Owner) -> bool:
         """Whether the object stays for as long as the owner has it. A schedule or a key drops its earlier objects."""
         return self.owner == owner and (owner.kind == "runs" or now() < self.hour_s + HOUR_S)
+
+    @property
+    def is_file(self) -> bool:
+        """Whether it is the content of a `File`."""
+        return self.path.split("/")[1] == FILES
 
     @property
     def file(self) -> str:

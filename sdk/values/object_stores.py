@@ -1,11 +1,13 @@
 """The places for `Stored` values: a directory, or a prefix in a bucket. Every method blocks."""
 
 import os
+import shutil
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager, suppress
 from datetime import timedelta
+from io import BytesIO
 from pathlib import Path
-from typing import Any, Final, Protocol, cast
+from typing import IO, Any, Final, Protocol, cast
 
 from konik.sdk.errors import SettingError, ValueAccessError
 from konik.sdk.transport.buckets import client_options, first_line, local_path
@@ -25,6 +27,12 @@ class ObjectStore(Protocol):
 
     def get(self, path: str) -> bytes | None:
         """Returns None if there is no such object."""
+
+    def put_file(self, path: str, source: IO[bytes]) -> None:
+        """Like `put`, without reading the whole file into memory."""
+
+    def get_part(self, path: str, start: int, length: int) -> tuple[bytes, int] | None:
+        """Returns up to `length` bytes and the object's size, or None if there is no such object."""
 
     def has(self, path: str) -> bool:
         """Whether the object is known to exist."""
@@ -60,12 +68,15 @@ class Directory:
         return str(self._root)
 
     def put(self, path: str, data: bytes) -> None:
+        self.put_file(path, BytesIO(data))
+
+    def put_file(self, path: str, source: IO[bytes]) -> None:
         target = self._root / path
         with self._translating_errors():
             descriptor, temporary = self._create_beside(target)
             try:
                 with open(descriptor, "wb") as file:
-                    file.write(data)
+                    shutil.copyfileobj(source, file)
                     file.flush()
                     os.fsync(descriptor)
                 os.replace(temporary, target)
@@ -89,6 +100,12 @@ class Directory:
     def get(self, path: str) -> bytes | None:
         with self._translating_errors(), suppress(FileNotFoundError):
             return (self._root / path).read_bytes()
+        return None
+
+    def get_part(self, path: str, start: int, length: int) -> tuple[bytes, int] | None:
+        with self._translating_errors(), suppress(FileNotFoundError), open(self._root / path, "rb") as file:
+            file.seek(start)
+            return file.read(length), os.fstat(file.fileno()).st_size
         return None
 
     def has(self, path: str) -> bool:
@@ -156,6 +173,15 @@ class Bucket:
     def get(self, path: str) -> bytes | None:
         with self._translating_errors(", or the object is missing"), suppress(FileNotFoundError):
             return cast(bytes, call(self._store, "get", path))
+        return None
+
+    def put_file(self, path: str, source: IO[bytes]) -> None:
+        with self._translating_errors():
+            call(self._store, "put_file", path, source)
+
+    def get_part(self, path: str, start: int, length: int) -> tuple[bytes, int] | None:
+        with self._translating_errors(", or the object is missing"), suppress(FileNotFoundError):
+            return cast(tuple[bytes, int], call(self._store, "get_part", path, start, length))
         return None
 
     def has(self, path: str) -> bool:

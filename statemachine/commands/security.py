@@ -14,6 +14,7 @@ from konik.api.pb.security_pb2 import (
     ANSWER,
     REASSIGN,
     REPAIR,
+    SUPERVISE,
     VIEW,
     WRITE_METADATA,
     ACLAction,
@@ -42,6 +43,7 @@ from konik.statemachine.storage.tables import PRINCIPALS, QUOTAS, TENANTS, princ
 from konik.statemachine.storage.transaction import View
 
 _ACTIONS_SINCE = {REPAIR: version.REPAIR_PERMISSION, **dict.fromkeys((ANSWER, REASSIGN, VIEW), version.PEOPLE)}
+_ACTIONS_SINCE[SUPERVISE] = version.SUPERVISED_GROUPS
 
 # The initial state: the tenant `default`, and the principal `anonymous` with all permissions.
 #
@@ -102,6 +104,10 @@ def put_principal(context: Context, request: PutPrincipalRequest) -> Principal:
     actions = ACLAction.DESCRIPTOR.values_by_number
     inactive = [actions[action] for action, change in _ACTIONS_SINCE.items() if not change.is_active(context.txn)]
     request = admitted(request, f"Principal {request.id}", context, inactive)
+    for acl in (acl for each in (request.global_acls, *request.per_tenant_acls.values()) for acl in each.acls):
+        is_alone = acl.allowed_actions == [SUPERVISE] and not (acl.name or acl.prefix)
+        if (acl.user_groups or SUPERVISE in acl.allowed_actions) and not is_alone:
+            raise invalid("SUPERVISE and its user_groups need an ACL of their own, without a name or prefix")
     key = principal_key(request.id)
     stored = context.load(PRINCIPALS, key)
     if stored is not None and not request.overwrite:

@@ -4,11 +4,12 @@ Each raises PERMISSION_DENIED if the rules of `runs/people.py` or `runs/four_eye
 """
 
 from collections.abc import Mapping
+from copy import deepcopy
 
 from google.protobuf.empty_pb2 import Empty
 
-from konik.api.pb.ids_pb2 import UserTaskDefId, UserTaskRunId
-from konik.api.pb.security_pb2 import ACL_USER_TASK, ANSWER, REASSIGN, RUN, WRITE_METADATA
+from konik.api.pb.ids_pb2 import UserTaskRunId
+from konik.api.pb.security_pb2 import ACL_USER_TASK, ANSWER, REASSIGN, RUN, SUPERVISE, WRITE_METADATA
 from konik.api.pb.user_task_pb2 import (
     DONE,
     AssignUserTaskRunRequest,
@@ -22,11 +23,12 @@ from konik.api.pb.user_task_pb2 import (
     UserTaskRun,
 )
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.forms import folded
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
-from konik.statemachine.runs import four_eyes, people, user_tasks, wf_runs
+from konik.statemachine.runs import form_secrets, form_successors, four_eyes, people, siblings, user_tasks, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.nodes.user_task import cancellation_name
@@ -45,12 +47,13 @@ _FOR_PEOPLE = Traits(alternatives=(ANSWER,))
     AssignUserTaskRunRequest,
     (ACL_USER_TASK, WRITE_METADATA),
     "user_task_run_id",
-    traits=Traits(alternatives=(REASSIGN, RUN, ANSWER)),
+    traits=Traits(alternatives=(REASSIGN, RUN, ANSWER, SUPERVISE)),
 )
 def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) -> Empty:
     """Assigns the task to a user, a group or both. The one that the request omits is cleared.
 
     A caller without WRITE_METADATA or REASSIGN can only claim the task for itself, or release its own claim.
+    With SUPERVISE, it can also release the task, or give it to somebody else within its group.
 
     Raises INVALID_ARGUMENT, NOT_FOUND, or FAILED_PRECONDITION if it has finished, or has a user and `override_claim` is
     not set.
@@ -63,11 +66,13 @@ def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) ->
         raise invalid("UserGroup can't be empty")
     if user_id is None and user_group is None:
         raise invalid("Must specify userGroup or userId")
-    task = require(context, request.user_task_run_id)
+    task = _current(context, request.user_task_run_id)
     if not people.has(context, task, WRITE_METADATA):
         if user_id == context.principal and user_group is None:
             user_group = _group_of(task)  # A claim keeps the group.
-        if not people.has(context, task, REASSIGN):
+        if not people.has(context, task, REASSIGN) and _is_passed_on(context, task, user_id, user_group):
+            user_group = _group_of(task)
+        elif not people.has(context, task, REASSIGN):
             _claim_or_release(context, task, user_id, user_group, request.reason)
             return Empty()
     if task.HasField("user_id") and not request.override_claim:
@@ -76,10 +81,24 @@ def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) ->
     return Empty()
 
 
+def _current(context: Context, id: UserTaskRunId) -> UserTaskRun:
+    return form_successors.latest(context, require(context, id))
+
+
+def _is_passed_on(context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None) -> bool:
+    """Whether the caller is a lead who gives the task to somebody else within its group."""
+    is_own = folded(user_id or "") == folded(context.principal) or (
+        user_id is None and people.is_caller(context, task.user_id)
+    )
+    return not is_own and (user_group is None or _is_group_of(task, user_group)) and people.is_lead(context, task)
+
+
 def _claim_or_release(
     context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None, reason: str
 ) -> None:
     """Changes only whether the caller is the task's user. A repetition does nothing."""
+    if not (people.has(context, task, ANSWER) or people.has(context, task, RUN)):
+        raise people.denied(f"{context.principal} can only pass a form of their groups to somebody else in its group")
     name = people.acting_name(context, task, context.principal)
     if user_id not in (None, name) or (user_group is not None and not _is_group_of(task, user_group)):
         raise people.denied(
@@ -147,11 +166,13 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     another answer.
     """
     task = require(context, request.user_task_run_id)
-    user, is_person = people.acting_name(context, task, request.user_id), people.is_person(context, task)
+    latest = form_successors.latest(context, task)
+    user, is_person = people.acting_name(context, latest, request.user_id), people.is_person(context, task)
     is_named = request.HasField("scheduled_time") and version.NAMED_FORMS.is_active(context.txn)
     if is_named and request.scheduled_time != task.scheduled_time:
         raise not_found("the form no longer exists: a later run has its run's id. List the open forms again")
     must_count, names = is_named or is_person, people.bound_names(context, user)
+    task = _seat_for(context, latest, user) if must_count or siblings.is_seat(task) else task
     if task.status in OPEN:
         if is_person:
             people.require_unclaimed(context, task)
@@ -163,7 +184,7 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
         is_strict = is_person or request.check_constraints or run.plan.is_strict_in(context.txn)
         if wrong := engine_of(run.plan).check_answer(run, task, request.results, is_strict=is_strict):
             raise wrong_fields(f"the answer does not fit the form {task.user_task_def_id.name}", wrong)
-    _check(context, task.user_task_def_id, request, takes_null=run is not None and run.plan.semantics.keeps_null)
+    _check(context, task, request, takes_null=run is not None and run.plan.semantics.keeps_null)
     if task.status not in OPEN:
         _require_repetition(context, task, user, request)
         return Empty()
@@ -184,8 +205,16 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     _add_event(context, task).completed.SetInParent()
     four_eyes.record(context, task, names)
     save(context, task)
+    for sibling in siblings.of_users(context, task, names) if task.distinct else ():
+        if sibling.HasField("user_group"):
+            user_tasks.assign(_thread_position(context, sibling), sibling, None, sibling.user_group)
     wf_runs.wake_thread(context, task.node_run_id)
     return Empty()
+
+
+def _seat_for(context: Context, task: UserTaskRun, user: str) -> UserTaskRun:
+    """Two people can have the same seat of a vote on their screens. The second one gets another."""
+    return (siblings.is_taken(task, user) and siblings.seat_of(context, task, user)) or task
 
 
 def _require_repetition(context: Context, task: UserTaskRun, user: str, request: CompleteUserTaskRunRequest) -> None:
@@ -201,7 +230,8 @@ def _require_repetition(context: Context, task: UserTaskRun, user: str, request:
         )
 
 
-def _check(context: Context, id: UserTaskDefId, request: CompleteUserTaskRunRequest, *, takes_null: bool) -> None:
+def _check(context: Context, task: UserTaskRun, request: CompleteUserTaskRunRequest, *, takes_null: bool) -> None:
+    id = task.user_task_def_id
     form = context.load(USER_TASK_DEFS, user_task_def_key(context.tenant, id))
     if form is None:
         raise failed_precondition(f"UserTaskDef {id.name} version {id.version} was deleted: nobody can fill it in")
@@ -213,7 +243,8 @@ def _check(context: Context, id: UserTaskDefId, request: CompleteUserTaskRunRequ
             continue
         if name not in fields or of is None or of != fields[name].type:
             raise invalid(f"Field [name = {name}] is not defined in UserTask schema or has different type")
-    missing = [field.name for field in form.fields if field.required and field.name not in request.results]
+    given = {*request.results, *(task.results if takes_null and version.SAVED_FIELDS.is_active(context.txn) else ())}
+    missing = [field.name for field in form.fields if field.required and field.name not in given]
     if missing:
         raise invalid(f"[{','.join(missing)}] are mandatory fields")
 
@@ -254,16 +285,19 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
 
     Raises NOT_FOUND, or FAILED_PRECONDITION if it has finished, or another user has it and the policy forbids that.
     """
-    task = require(context, request.user_task_run_id)
-    user = people.acting_name(context, task, request.user_id)
+    task = _current(context, request.user_task_run_id)
+    task = _seat_for(context, task, user := people.acting_name(context, task, request.user_id))
     if task.status in OPEN and people.is_person(context, task):
         people.require_unclaimed(context, task)
     cautious = request.policy == SaveUserTaskRunProgressRequest.FAIL_IF_CLAIMED_BY_OTHER
-    if cautious and task.HasField("user_id") and task.user_id != user:
+    is_own = task.user_id == user or (user == context.principal and people.is_caller(context, task.user_id))
+    if cautious and task.HasField("user_id") and not is_own:
         raise failed_precondition("the task is assigned to another user")
     if task.status not in OPEN:
         raise failed_precondition("the UserTaskRun has ended already")
     _require_eligible(context, task, people.bound_names(context, user))  # A saved result can become part of the answer.
+    if siblings.is_seat(task) and not task.HasField("user_id"):  # A colleague must not get the draft of a vote.
+        _assign(_thread_position(context, task), task, user, _group_of(task), "")
     task.results.clear()
     saved = _add_event(context, task).saved
     saved.user_id = user
@@ -277,7 +311,9 @@ def _save_with_reserve(context: Context, task: UserTaskRun) -> UserTaskRun:
     """Saves the task, if that leaves enough space to record its end later."""
     context.require_capacity(USER_TASK_RUNS, task.ByteSize() + limits.RESERVE_BYTES)
     save(context, task)
-    return task
+    shown = deepcopy(task) if task.secret_fields else task
+    form_secrets.hide(context, shown)
+    return shown
 
 
 @command(
@@ -287,7 +323,7 @@ def put_user_task_run_comment(context: Context, request: PutUserTaskRunCommentRe
     """Adds a comment. Raises INVALID_ARGUMENT or NOT_FOUND."""
     user = _author(context, request.user_task_run_id, request.user_id)
     _check_comment(user, request.comment)
-    task = require(context, request.user_task_run_id)
+    task = _current(context, request.user_task_run_id)
     id = 1 + sum(event.HasField("comment_added") for event in task.events)
     written = _add_event(context, task).comment_added
     written.user_comment_id, written.user_id, written.comment = id, user, request.comment
@@ -337,7 +373,7 @@ def _author(context: Context, id: UserTaskRunId, given: str) -> str:
     if not version.PEOPLE.is_active(context.txn):
         return given
     is_backend = context.allows((ACL_USER_TASK, RUN), "")
-    return given if is_backend else people.acting_name(context, require(context, id), given)
+    return given if is_backend else people.acting_name(context, _current(context, id), given)
 
 
 def _require_id(comment_id: int) -> None:
@@ -354,7 +390,7 @@ def _check_comment(user_id: str, comment: str) -> None:
 
 def _with_comment(context: Context, id: UserTaskRunId, comment_id: int) -> UserTaskRun:
     """Loads the task and checks that it has the comment. Raises NOT_FOUND, or FAILED_PRECONDITION if deleted."""
-    task = require(context, id)
+    task = _current(context, id)
     history = [event for event in task.events if _is_about(event, comment_id)]
     if not history:
         raise not_found(f"Couldn't find comment {comment_id}")

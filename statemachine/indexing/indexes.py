@@ -251,6 +251,11 @@ def ranked_forms(tenant: str, status: int, name: str | None, user: str | None, g
     return keys.INDEX + keys.text(tenant) + RANKED_FORMS + keys.number(status) + _optional_texts(name, user, group)
 
 
+def users_with_forms(tenant: str, status: int) -> bytes:
+    """The common prefix of `ranked_forms` with a user and without a name. The key continues with the user."""
+    return keys.INDEX + keys.text(tenant) + RANKED_FORMS + keys.number(status) + ANY + b"\1"
+
+
 def answers(tenant: str, wf_spec: str | None, person: str | None, name: str | None) -> bytes:
     """Answered UserTaskRuns. The key continues with their rank.
 

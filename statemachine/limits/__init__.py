@@ -589,6 +589,19 @@ NODE_OUTPUT_CHAIN_MAX = 16
 PAGE_RESULTS_DEFAULT = 100
 PAGE_RESULTS_MAX = 1_000
 
+SIBLING_FORMS_MAX = 1_000
+"""The open forms with one `distinct` key among which a free seat or a second claim is looked for."""
+
+FORMS_EXAMINED_MAX = 200
+"""Up to this size, the count of a box leaves out the forms that its reader may not answer."""
+
+CHANGE_SHOWN_BYTES_MAX = 20_000
+"""A run's history lists larger values of a `set` only by their variable's name."""
+
+UNSEARCHED_LISTED_MAX = 20
+WORDS_INDEXED_MAX = 6
+"""The words of a text by which a search finds it, if the workflow asks for that."""
+
 FORMS_COUNTED_MAX = 500
 """Forms that an inbox counts in one box. Counting them costs less than reading a page."""
 

@@ -93,10 +93,10 @@ _FIELDS_BY_LIMIT: Final = {
         RetryCompensationsRequest.reason RepairWfRunRequest.reason MigrateWfRunsRequest.reason
         AssignUserTaskRunRequest.reason CancelUserTaskRunRequest.reason CreateBulkJobRequest.reason
         ApplyWorkflowMigrationPlanRequest.reason ApplyWorkflowMigrationPlanRequest.caller MigrateWfSpecRequest.reason
-        SwitchRule.reason SwitchRule.caller
+        SwitchRule.reason SwitchRule.caller ServerACL.user_groups[]
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
-    RUN_ID_BYTES_MAX: "RunWfRequest.id",
+    RUN_ID_BYTES_MAX: "RunWfRequest.id ConvertInputsRequest.id",
     ID_BYTES_MAX: """
         RunWfRequest.event_guid ScheduleWfRequest.id CreateBulkJobRequest.id PutCorrelatedEventRequest.guid
         PutExternalEventRequest.guid PutRequestRequest.guid ResolveIncidentRequest.id ListIncidentRunsRequest.id
@@ -116,6 +116,7 @@ _FIELDS_BY_LIMIT: Final = {
         Cut.restored_from Founding.id Founding.name Founding.predecessor
         PutStructDefRequest.description PutTaskDefRequest.description PutUserTaskDefRequest.description
         UserTaskField.description UserTaskField.display_name Edge.label UserTaskNode.hidden[]
+        UserTaskNode.fixed[] UserTaskNode.secret_fields[] ThreadVarDef.readable[]
         AssignUserTaskRunRequest.user_id AssignUserTaskRunRequest.user_group CompleteUserTaskRunRequest.user_id
         SaveUserTaskRunProgressRequest.user_id PutUserTaskRunCommentRequest.user_id
         EditUserTaskRunCommentRequest.user_id DeleteUserTaskRunCommentRequest.user_id
@@ -206,7 +207,7 @@ _FIELDS_BY_LIMIT: Final = {
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes
         WorkRequest.chunks StreamChunk.pieces RunWfRequest.headers RunWfsRequest.starts WorkRequest.shared_polls
-        StreamChunk.tags ListFormsRequest.user_groups
+        StreamChunk.tags ListFormsRequest.user_groups ServerACL.user_groups
     """,
     DEFINITION_ITEMS_MAX: """
         PutTaskDefRequest.input_vars PutUserTaskDefRequest.fields PutWfSpecRequest.thread_specs
@@ -215,7 +216,8 @@ _FIELDS_BY_LIMIT: Final = {
         Node.outgoing_edges Node.failure_handlers Node.failure_edges Node.places Edge.variable_mutations
         TaskNode.variables StartThreadNode.variables StartMultipleThreadsNode.variables ThreadGroup.branches
         WaitForThreadsNode.ThreadsToWaitFor.threads WaitForThreadsNode.per_thread_failure_handlers ThreadGroup.counts
-        UserTaskNode.hidden
+        UserTaskNode.hidden UserTaskNode.fixed UserTaskNode.secret_fields ThreadVarDef.readable
+        PutStandaloneTaskRequest.searchable
         UserTaskNode.actions UTActionTrigger.UTATask.mutations RunChildWfNode.inputs Restart.inputs
         RunChildWfNode.passed RunChildWfNode.defaulted Node.action_defaults Node.default_digests
         VariableAssignment.FormatString.args InlineStructBuilder.fields MapBuilder.entries

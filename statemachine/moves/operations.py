@@ -42,6 +42,7 @@ def repair(run: Run, action: RepairAction, *, is_of_job: bool) -> RepairResult:
             result = rewinds.rewind(run, action.rewind, fuel)
         case "assign":
             result = RepairResult(is_done=True, unread=assignments.assign(run, action.assign))
+            result.outdated_forms.extend(assignments.mark_forms(run, action.assign.variables))
         case _:
             raise invalid("the action is missing: migrate, assign or rewind")
     return result

@@ -67,7 +67,7 @@ def check(
     if spec.module:
         with within("PutWfSpecRequest is invalid"):
             check_python(spec, definitions, active)
-            check_input_index(spec)
+            check_input_index(spec, spec.input_index)
         return spec
     check_variables(spec, parent)
     with within("PutWfSpecRequest is invalid"):

@@ -22,9 +22,10 @@ from konik.api.pb.enums_pb2 import BYTES
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment, VariableDef
 from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest, TaskOptions
 from konik.api.pb.task_def_pb2 import TaskDef, TaskDefRevision
-from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, WfSpec
+from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, InputIndex, WfSpec
 from konik.statemachine import limits, version
 from konik.statemachine.limits.names import TASK_OPTIONS, TASK_PREFIX
+from konik.statemachine.plan.checks.python import check_input_index
 from konik.statemachine.plan.intake import admitted
 from konik.statemachine.plan.nodes.task import apply_default_timeout, check_limits
 from konik.statemachine.plan.task_options import CALL
@@ -71,6 +72,9 @@ def spec_of(request: PutStandaloneTaskRequest, task_def: TaskDef, struct_defs: S
         step.task.variables.add(variable_name=given.name, masked=declared.type_def.masked)
     options = thread.variable_defs.add(access_level=PRIVATE_VAR).var_def
     options.name, options.type_def.primitive_type = TASK_OPTIONS, BYTES
+    if request.searchable:
+        spec.job.searchable.extend(request.searchable)
+        check_input_index(spec, InputIndex(fields=request.searchable))
     return spec
 
 

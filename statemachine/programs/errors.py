@@ -59,7 +59,17 @@ class InvalidProgram(Exception):
 class Error(HeapObject):
     """An exception as a value of a program."""
 
-    __slots__ = ("arguments", "attributes", "cause", "classes", "content", "failure", "is_masked", "place")
+    __slots__ = (
+        "arguments",
+        "attributes",
+        "cause",
+        "classes",
+        "content",
+        "failure",
+        "is_literal",
+        "is_masked",
+        "place",
+    )
 
     def __init__(self, classes: tuple[str, ...], arguments: list[Value], failure: bytes = b"") -> None:
         self.address = 0
@@ -73,6 +83,8 @@ class Error(HeapObject):
         self.content: Value = None
         self.failure: Value = failure
         """The serialised `Failure` if the exception came from the engine. Raising it again keeps that failure."""
+        self.is_literal = False
+        """Whether it was made of literals and raised at once, so that no program masks it."""
         self.is_masked = False
         """Whether it was caught as a masked failure. Raising it again masks the new failure."""
         self.place = ""

@@ -49,7 +49,7 @@ def initialize(runtime: Runtime, error: Value, arguments: list[Value]) -> None:
     if cls is None:
         raise unsupported(f"__init__ of this {type_name(error)}")
     made = new_error(runtime, cls, arguments)
-    error.arguments, error.content = made.arguments, made.content
+    error.arguments, error.content, error.is_literal = made.arguments, made.content, False
 
 
 def keep(runtime: Runtime, error: Error, failure: Failure) -> None:
@@ -102,7 +102,7 @@ def set_cause(runtime: Runtime, error: Error, cause: Value) -> None:
         original.has_lost_cause = False
         runtime.spend(original.ByteSize() // 16)
         error.failure = original.SerializeToString(deterministic=True)
-    error.cause = cause
+    error.cause, error.is_literal = cause, False
 
 
 def content_of(runtime: Runtime, error: Error) -> Value:

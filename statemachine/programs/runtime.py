@@ -102,6 +102,7 @@ class Runtime(Meter):
         "logs",
         "place",
         "slots",
+        "stage",
         "visible_slots",
     )
 
@@ -119,6 +120,8 @@ class Runtime(Meter):
         """Whether a log line is being computed. An approximate text is better there than a failed run."""
         self.logs: list[LogLine] = []
         self.place = ""
+        self.stage: str | None = None
+        """The text of the latest `stage`, until the engine takes it."""
         self.slots: dict[tuple[int, str], Slot] = {}
         """By owner and name."""
         self.visible_slots: dict[int, dict[str, Slot]] = {}

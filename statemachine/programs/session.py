@@ -36,10 +36,10 @@ _value_of: Final = attrgetter("value")
 class ProgramFailed(Exception):
     """A program raised an exception or reached a limit. What it had written stays written."""
 
-    def __init__(self, failure: Failure, is_masked: bool = False) -> None:
+    def __init__(self, failure: Failure, is_masked: bool = False, is_literal: bool = False) -> None:
         super().__init__(failure.message)
         self.failure = failure
-        self.is_masked = is_masked
+        self.is_masked, self.is_literal = is_masked, is_literal
         """Whether the failure must be masked even if the program is not."""
 
 
@@ -77,6 +77,11 @@ class Session:
 
     def __del__(self) -> None:
         self._runtime.close()
+
+    def take_stage(self) -> str | None:
+        """Returns the text of the latest `stage` since the last call."""
+        stage, self._runtime.stage = self._runtime.stage, None
+        return stage
 
     def run(self, program: Program, thread: int, places: Sequence[str] = ()) -> int:
         """Returns the number of the edge by which the program leaves its node. Raises ProgramFailed."""
@@ -123,7 +128,7 @@ class Session:
         if isinstance(cause, LimitExceeded):
             return ProgramFailed(self._limit_failure(cause))
         kind = EncodingFailed if isinstance(cause, _NotEncoded) else ProgramFailed
-        return kind(default_decimals().run(self._failure, cause.error), cause.error.is_masked)
+        return kind(default_decimals().run(self._failure, cause.error), cause.error.is_masked, cause.error.is_literal)
 
     def _limit_failure(self, limit: LimitExceeded) -> Failure:
         return failures.plain_failure(BUILT_IN_ERRORS["LimitExceeded"], str(limit), self._runtime.place)

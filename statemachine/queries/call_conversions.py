@@ -21,7 +21,7 @@ from konik.statemachine.queries.plain_json import incoming, outgoing
 from konik.statemachine.queries.plain_json.incoming import ANY_TYPE, Conversion
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.registry import query
-from konik.statemachine.rejection import not_found
+from konik.statemachine.rejection import invalid, not_found
 from konik.statemachine.runs.tasks import revisions
 from konik.statemachine.storage import tables
 
@@ -45,6 +45,8 @@ def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskR
     if (name := call.task_def_id.name) != request.name:
         raise not_found(f"this is the id of a call of {name}, and not of {request.name}")
     report = ReportTaskRun(task_run_id=call.id, status=TASK_EXCEPTION if request.failure else TASK_SUCCESS)
+    if request.failure != request.failure.lower():
+        raise invalid("the name of a business error is in lower case with hyphens, as in too-heavy")
     if request.failure:
         declared, (described, note), target = ANY_TYPE, _content_type(plan, request.failure), report.exception.content
         report.exception.name, report.exception.masked = request.failure, _is_masked(plan, described, note)

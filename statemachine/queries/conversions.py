@@ -8,7 +8,7 @@ import json
 from collections.abc import Iterable, Iterator
 
 from konik.api.pb.enums_pb2 import COMPLETED
-from konik.api.pb.ids_pb2 import ExternalEventId, NodeRunId
+from konik.api.pb.ids_pb2 import ExternalEventId, NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.schemas_pb2 import (
@@ -36,8 +36,8 @@ from konik.statemachine.queries.plain_json.incoming import Conversion
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import Traits, query
-from konik.statemachine.rejection import Rejection, failed_precondition, not_found
-from konik.statemachine.runs import people, standalone, user_tasks, wf_runs
+from konik.statemachine.rejection import Rejection, failed_precondition, not_found, wrong_fields
+from konik.statemachine.runs import files, people, standalone, user_tasks, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.values.value import is_null
@@ -58,7 +58,7 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
             start.variables[each].CopyFrom(value)
     missing = [x for x, each in variables.items() if each.required and x not in given]
     if not (rest := [each for each in given if each not in start.variables]) and not missing:
-        return start
+        return _with_own_files(reader, start, request.id)
     with reader.as_context() as context:
         conversion, types = Conversion(context, plan), typed.document.get("variables", {})
         nones = conversion.omitted_nones({x: types.get(x, UNKNOWN) for x in missing})
@@ -70,6 +70,15 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
             start.variables[each].CopyFrom(conversion.value(given[each], declared, described, pointer("", each), note))
     if conversion.wrong:
         raise conversion.refusal(f"the inputs do not fit {name}")
+    return _with_own_files(reader, start, request.id)
+
+
+def _with_own_files(reader: Reader, start: RunWfRequest, id: str) -> RunWfRequest:
+    """The collector would remove the file of another run while this one needs it."""
+    for name, value in start.variables.items():
+        if files.has_foreign(reader, value, WfRunId(id=id)):
+            expected = "a file that was uploaded for the id of this run"
+            raise wrong_fields(f"the inputs do not fit {start.wf_spec_name}", {pointer("", name): expected})
     return start
 
 
@@ -134,7 +143,7 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
     types = schemas.types_of_form(reader, form)
     with reader.as_context() as context:
         conversion, described = Conversion(context, types.plan), types.fields
-        required = [x for x, each in fields.items() if each.required]
+        required = [x for x, each in fields.items() if each.required and x not in form.results]
         given |= conversion.omitted_nones({x: described.get(x, UNKNOWN) for x in required if x not in given})
         conversion.check_names(given, fields, required, "")
         for each in filter(fields.__contains__, given):

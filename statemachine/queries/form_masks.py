@@ -11,7 +11,7 @@ from konik.statemachine.context import Reader
 from konik.statemachine.plan import mask_tables
 from konik.statemachine.queries import schemas
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.runs import people
+from konik.statemachine.runs import form_secrets, people
 from konik.statemachine.storage.tables import NODE_RUNS, node_run_key
 from konik.statemachine.values.value import MASK
 
@@ -28,10 +28,12 @@ class FormMasks:
 
     def hide_from_viewer(self, *tasks: UserTaskRun) -> None:
         for task in tasks:
+            form_secrets.hide(self._reader, task)
             if people.is_viewer(self._reader, task):
                 self.hide(task, step_of(self._reader, task))
 
     def hide(self, task: UserTaskRun, step: NodeRun) -> None:
+        form_secrets.hide(self._reader, task)
         if (
             place := (step.wf_spec_id.SerializeToString(), step.thread_spec_name, step.node_name)
         ) not in self._unmasked:

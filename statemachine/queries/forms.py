@@ -1,7 +1,7 @@
 """The queries of an inbox: its lists of forms, the most urgent first, and one form with all that describes it."""
 
 import json
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import groupby, islice
 from operator import itemgetter
 from typing import Final, NamedTuple
@@ -9,8 +9,9 @@ from typing import Final, NamedTuple
 from konik.api.pb.forms_pb2 import Form, FormList, GetFormRequest, ListFormsRequest
 from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.schemas_pb2 import ConvertAnswerRequest
-from konik.api.pb.security_pb2 import ACL_USER_TASK, ANSWER, READ
+from konik.api.pb.security_pb2 import ACL_USER_TASK, ANSWER, READ, SUPERVISE
 from konik.api.pb.user_task_pb2 import ASSIGNED, DONE, UNASSIGNED, UserTaskRun, UserTaskRunStatus
+from konik.api.programs.steps.forms import folded
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
@@ -20,11 +21,13 @@ from konik.statemachine.queries.calls import union
 from konik.statemachine.queries.form_masks import FormMasks
 from konik.statemachine.queries.plain_json.outgoing import plain
 from konik.statemachine.queries.plain_json.places import Place
+from konik.statemachine.queries.shared import skip_scans
 from konik.statemachine.queries.shared.lookups import get
+from konik.statemachine.queries.shared.notifications import failed_notifications
 from konik.statemachine.queries.shared.pagination import Pair, Scan, between, fill
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import invalid, not_found
-from konik.statemachine.runs import four_eyes, people
+from konik.statemachine.runs import form_successors, four_eyes, people, siblings
 from konik.statemachine.security.identity import GROUP_PREFIX, group_name
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
@@ -46,7 +49,7 @@ class _Selection(NamedTuple):
     group: str | None = None
 
 
-@query("GetForm", GetFormRequest, _READ, "user_task_run_id", traits=Traits(alternatives=(ANSWER,)))
+@query("GetForm", GetFormRequest, _READ, "user_task_run_id", traits=Traits(alternatives=(ANSWER, SUPERVISE)))
 def get_form(reader: Reader, request: GetFormRequest) -> Form:
     """Raises NOT_FOUND or PERMISSION_DENIED."""
     task = require_form(reader, request)
@@ -59,6 +62,11 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
     form.schema, form.shown_schema = schemas.of_form(reader, task, definition)
     if task.status in _OPEN:
         form.refusal = four_eyes.of(reader, task).refusal(people.bound_names(reader, user))
+    form.is_seat = siblings.is_seat(task)
+    if siblings.is_taken(task, user) and (seat := siblings.seat_of(reader, task, user)) is not None:
+        if not four_eyes.of(reader, seat).refusal(people.bound_names(reader, user)):
+            form.free_seat.CopyFrom(UserTaskRun(id=seat.id, scheduled_time=seat.scheduled_time))
+    form.failed_events.extend(number for number, _ in failed_notifications(reader, task))
     if request.with_json:
         form.json = as_json(reader, task)
     return form
@@ -68,7 +76,7 @@ def require_form(reader: Reader, request: GetFormRequest | ConvertAnswerRequest)
     task = reader.load(USER_TASK_RUNS, user_task_run_key(reader.tenant, request.user_task_run_id))
     if task is None or (request.HasField("scheduled_time") and request.scheduled_time != task.scheduled_time):
         raise not_found("the form no longer exists, because its run or its step was deleted. List the forms again")
-    return task
+    return form_successors.latest(reader, task)
 
 
 def as_json(reader: Reader, task: UserTaskRun) -> str:
@@ -81,21 +89,25 @@ def as_json(reader: Reader, task: UserTaskRun) -> str:
     return json.dumps(document)
 
 
-@query("ListForms", ListFormsRequest, _READ, traits=Traits(alternatives=(ANSWER,), filters_names=True))
+@query("ListForms", ListFormsRequest, _READ, traits=Traits(alternatives=(ANSWER, SUPERVISE), filters_names=True))
 def list_forms(reader: Reader, request: ListFormsRequest) -> FormList:
     """Raises INVALID_ARGUMENT for an unknown box, and PERMISSION_DENIED if a person asks for the forms of others."""
-    selections = _permitted(reader, request)
+    selections = _with_spellings(reader, _supervised(reader, request) or _permitted(reader, request))
     # During an upgrade, the index of SearchUserTaskRun stands in. It has the same forms, in the order of creation.
     is_ranked = index_backfill.is_complete(reader, indexes.RANKED_FORMS)
     index = indexes.ranked_forms if is_ranked else indexes.user_task_runs
 
+    is_offer, user = request.box == ListFormsRequest.GROUPS, request.user_id or reader.principal
+
     def pick(id: bytes) -> bytes | None:
         task = load(reader, id)
-        return _summary(task).SerializeToString() if _matches(task, request) else None
+        is_listed = _matches(task, request) and (not is_offer or _is_offered(reader, task, user))
+        return _summary(task).SerializeToString() if is_listed else None
 
     page, box = FormList(), keys.number(request.box)
     if not request.bookmark:
-        set_count(page, _count(reader, (index(reader.tenant, *each) for each in selections)))
+        ids = _counted(reader, (index(reader.tenant, *each) for each in selections))
+        set_count(page, len(ids) - (_count_withheld(reader, ids, user) if is_offer else 0))
     if request.name:
         selections = [each._replace(name=request.name) for each in selections if each.name in (None, request.name)]
     prefixes = [index(reader.tenant, *each) for each in selections]
@@ -103,6 +115,47 @@ def list_forms(reader: Reader, request: ListFormsRequest) -> FormList:
     is_bounded = is_ranked and request.HasField("due_before") and request.box != ListFormsRequest.ANSWERED
     wanted = between(box, None, milliseconds(request.due_before) - 1 if is_bounded else None)
     return fill(reader, request, page, wanted, scan=scan, pick=pick, at_least=limits.PAGE_LOOKUPS_MIN)
+
+
+def _is_offered(reader: Reader, task: UserTaskRun, user: str) -> bool:
+    """Whether the user could answer this unclaimed form. Of a vote, only one seat is offered."""
+    if four_eyes.of(reader, task).refusal(people.bound_names(reader, user)):
+        return False
+    return not siblings.is_seat(task) or (siblings.seat_of(reader, task, user) or task).id == task.id
+
+
+def _count_withheld(reader: Reader, ids: Collection[bytes], user: str) -> int:
+    """A large box is counted from its index alone."""
+    if len(ids) > limits.FORMS_EXAMINED_MAX:
+        return 0
+    loaded_bytes = reader.loaded_bytes
+    count = sum(not _is_offered(reader, load(reader, id), user) for id in ids)
+    reader.loaded_bytes = loaded_bytes  # The page has its own allowance.
+    return count
+
+
+def _supervised(reader: Reader, request: ListFormsRequest) -> list[_Selection]:
+    """Returns the open forms that a lead asks for, or nothing for any other request."""
+    groups = reader.supervised_groups() if request.box == ListFormsRequest.OPEN and not request.user_id else set()
+    if not groups or reader.allows(_READ, ""):
+        return []
+    if named := {group_name(each) for each in request.user_groups}:
+        return _of_groups(sorted(named), *_OPEN) if named <= groups else []
+    return [*_permitted(reader, request), *_of_groups(sorted(groups), *_OPEN)]
+
+
+def _with_spellings(reader: Reader, selections: list[_Selection]) -> list[_Selection]:
+    """Adds the other spellings under which forms were given to a caller whose login ignores letter case."""
+
+    def seek(prefix: bytes, start: bytes) -> Pair | None:
+        return reader.first(prefix + start, keys.after(prefix))
+
+    found = dict.fromkeys(selections)
+    for own in (each for each in selections if reader.identity.ignores_case and each.user == reader.principal):
+        prefix, wanted = indexes.users_with_forms(reader.tenant, own.status), skip_scans.folded(reader.principal)
+        names = map(keys.shown, skip_scans.matching(seek, prefix, wanted, equal=True))
+        found |= dict.fromkeys(own._replace(user=each) for each in names if folded(each) == folded(reader.principal))
+    return list(found)
 
 
 def _permitted(reader: Reader, request: ListFormsRequest) -> list[_Selection]:
@@ -176,14 +229,14 @@ def _merged(reader: Reader, prefixes: Sequence[bytes], common: bytes) -> Scan:
     return scan
 
 
-def _count(reader: Reader, prefixes: Iterable[bytes]) -> int:
-    """Counts the forms under the prefixes, and stops once there are more than FORMS_COUNTED_MAX."""
+def _counted(reader: Reader, prefixes: Iterable[bytes]) -> set[bytes]:
+    """Returns the ids under the prefixes, and stops once there are more than FORMS_COUNTED_MAX."""
     ids = set[bytes]()
     for prefix in prefixes:
         ids.update(map(itemgetter(1), islice(reader.scan(prefix, keys.after(prefix)), limits.FORMS_COUNTED_MAX + 1)))
         if len(ids) > limits.FORMS_COUNTED_MAX:
             break
-    return len(ids)
+    return ids
 
 
 def set_count(page: FormList, count: int) -> None:

@@ -33,6 +33,7 @@ from konik.statemachine.queries.steps import current_steps
 from konik.statemachine.queries.wf_runs import find
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs import stages
 from konik.statemachine.security import access, carriers
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -68,6 +69,7 @@ def summary(reader: Reader, wf_run: WfRun) -> RunSummary:
     run.steps.extend(current_steps(reader, wf_run))
     run.inputs.extend(arguments.listed(reader, wf_run))
     run.call_state = max(calls.states_of(reader, wf_run), default=run.call_state)
+    run.stage = stages.of(reader, wf_run)
     run.failure_name = wf_run.failure.failure_name
     if wf_run.is_delayed and not wf_run.HasField("end_time"):
         run.delayed_until.CopyFrom(wf_run.delayed_until)
@@ -181,6 +183,7 @@ def get_caller(reader: Reader, request: Empty) -> Caller:
         acls=ServerACLs(acls=access.Holder(principal, access.is_admin(principal)).acls(reader.tenant)),
         tenants=sorted(tenant for tenant, granted in principal.per_tenant_acls.items() if granted.acls),
         is_login=caller.is_login,
+        ignores_case=caller.ignores_case,
     )
 
 

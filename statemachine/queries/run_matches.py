@@ -8,7 +8,7 @@ equals the text, its time and id in reverse order, and a digest of its field.
 import heapq
 from collections.abc import Iterator
 from hashlib import blake2b
-from itertools import chain
+from itertools import chain, islice
 from typing import Final, NamedTuple
 
 from konik.api.pb.ids_pb2 import VariableId, WfRunId
@@ -20,7 +20,8 @@ from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.indexing.index_keys import bounded_text, version
-from konik.statemachine.limits.names import is_task_name
+from konik.statemachine.limits.names import TASK_OPTIONS, is_task_name
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries.overview import summary
 from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.pagination import Pair, ShareReader, everything, fill, limit_of
@@ -35,6 +36,7 @@ from konik.statemachine.values.text import input_texts
 from konik.statemachine.values.text.render import index_text
 
 _EQUAL_ID, _EQUAL_VALUE, _LONGER_VALUE, _LONGER_ID = b"1", b"2", b"3", b"4"
+_READ: Final = (ACL_WORKFLOW, READ)
 _REVERSED: Final = bytes(reversed(range(256)))
 _TIME_BYTES, _VERSION_BYTES = len(keys.long(0)), len(version(0, 0))
 
@@ -52,7 +54,30 @@ def find_runs(reader: Reader, request: FindRunsRequest) -> RunMatchList:
             require_version(reader, request.wf_spec_name, None, None)
     request.limit = min(limit_of(request), limits.RUNS_LISTED_MAX)
     search = _Search(reader, request)
+    if not request.bookmark:
+        search.page.unsearched.extend(islice(_unsearched(reader, request), limits.UNSEARCHED_LISTED_MAX))
     return fill(reader, request, search.page, everything(search.prefix), scan=search.scan, pick=lambda row: row or None)
+
+
+def _unsearched(reader: Reader, request: FindRunsRequest) -> Iterator[str]:
+    """Yields the inputs of the readable workflows and jobs that their latest versions do not index."""
+    prefix, start = keys.WF_SPEC + keys.text(reader.tenant), keys.text_prefix(request.wf_spec_name)
+    loaded_bytes = reader.loaded_bytes
+    for _ in range(1 if request.wf_spec_name else limits.UNSEARCHED_LISTED_MAX):
+        if (found := reader.first(prefix + start, keys.after(prefix))) is None:
+            break
+        start = keys.after(found[0][len(prefix) : keys.end_of_text(found[0], len(prefix))])
+        plan = reader.plan(found[0])
+        if plan is not None and request.wf_spec_name in ("", plan.name) and reader.allows(_READ, plan.name):
+            yield from (f"{plan.name}: {path}" for path in _unindexed(plan))
+        reader.loaded_bytes = loaded_bytes  # The page has its own allowance.
+
+
+def _unindexed(plan: Plan) -> list[str]:
+    if not plan.is_task:
+        return list(plan.spec.input_index.unindexed)
+    indexed = {*plan.indexed_arguments, *(input_texts.variable_of(each.path) for each in plan.spec.job.searchable)}
+    return [name for name in plan.entrypoint.variables if name not in indexed and name != TASK_OPTIONS]
 
 
 class _IndexedField(NamedTuple):
@@ -124,7 +149,8 @@ class _Search:
             wf_run, match = self._run_of(entry.field.source, entry.id), None
             if wf_run is not None and self._covers(wf_run.wf_spec_id.name):
                 value = self._text if entry.part == verbatim else self._value_of(entry)
-                match = self._match(wf_run, entry.field.source, keys.shown(entry.field.name).replace("_$", ""), value)
+                field_name = keys.shown(entry.field.name).replace("_$", "").partition(input_texts.WORD)[0]
+                match = self._match(wf_run, entry.field.source, field_name.removeprefix("%"), value)
             yield entry.sort_key, match
 
     def _fields(self) -> Iterator[_IndexedField]:

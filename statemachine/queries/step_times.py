@@ -1,7 +1,7 @@
 """Computes how long the runs of a workflow stay at each step, from a uniform sample (`indexing/samples.py`)."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Final, NamedTuple
 
@@ -41,6 +41,7 @@ class _Stay(NamedTuple):
     run: int
     """The run's index in the sample."""
     start_ms: int
+    is_aborted: bool
 
 
 @query("GetStepTimes", GetStepTimesRequest, (ACL_WORKFLOW, READ), "wf_spec_name")
@@ -98,18 +99,38 @@ def summarised(
         for visit in run.visits:
             is_waiting, start_ms = not visit.HasField("end_ms"), visit.start_ms
             ms = max(0, (now_ms if is_waiting else visit.end_ms) - start_ms)
-            stays[visit.step].append(_Stay(ms, is_waiting, number, start_ms))
-    steps = sorted((_step_time(step, sorted(own), runs) for step, own in stays.items()), key=_order)
-    steps = [each for each in steps if _version(request) in (None, _order(each)[:2])]
-    if timed := [each for each in steps if each.total_ms and each.step.kind != Step.BRANCHES]:
-        max(timed, key=lambda each: each.total_ms).is_slowest = True
+            stays[visit.step].append(_Stay(ms, is_waiting, number, start_ms, visit.is_aborted))
+    times = {step: _step_time(step, sorted(own), runs) for step, own in stays.items()}
+    steps = {step: x for step, x in times.items() if not x.stage and _version(request) in (None, _order(x)[:2])}
+    stages = {step: each for step, each in times.items() if each.stage}
+    for group in (steps, stages):
+        delays = {step: _delay_ms(stays[step]) for step, each in group.items() if each.step.kind != Step.BRANCHES}
+        if any(delays.values()):
+            group[max(sorted(delays, key=lambda step: _order(times[step])), key=delays.__getitem__)].is_slowest = True
     return StepTimes(
-        steps=steps,
+        steps=sorted(steps.values(), key=_order),
+        stages=_in_order_of_arrival(stages, runs),
         wf_runs=sum(each.wf_runs for each in totals),
         is_estimate=any(each.is_estimate for each in totals),
         sampled=len(runs),
         truncated=sum(each.is_truncated for each in runs),
     )
+
+
+def _delay_ms(stays: Sequence[_Stay]) -> int:
+    """An aborted wait has delayed nothing. Neither does an open one at a step whose waits are mostly aborted."""
+    aborted, waiting = sum(each.is_aborted for each in stays), sum(each.is_waiting for each in stays)
+    is_beside = 2 * aborted > len(stays) - waiting
+    return sum(_ms_by_run(x for x in stays if not (x.is_aborted or (x.is_waiting and is_beside))).values())
+
+
+def _in_order_of_arrival(stages: Mapping[bytes, StepTime], runs: Sequence[RunVisits]) -> list[StepTime]:
+    """Orders the stages by the latest position at which a run has first entered each."""
+    positions = defaultdict[bytes, int](int)
+    for run in runs if stages else ():
+        for position, step in enumerate(dict.fromkeys(each.step for each in run.visits if each.step in stages)):
+            positions[step] = max(positions[step], position)
+    return [stages[step] for step in sorted(stages, key=lambda step: (positions[step], step))]
 
 
 def _order(step: StepTime) -> tuple[int, int, str, str]:
@@ -151,7 +172,7 @@ def _percentile(ordered: Sequence[_Stay], share: float) -> StepTime.Percentile:
 def _ms_by_run(stays: Iterable[_Stay]) -> dict[int, int]:
     """Returns the time during which each run had at least one of these visits."""
     total_ms, covered_ms = defaultdict[int, int](int), defaultdict[int, int](int)
-    for ms, _, run, start_ms in sorted(stays, key=lambda each: each.start_ms):
+    for ms, _, run, start_ms, _ in sorted(stays, key=lambda each: each.start_ms):
         end_ms = max(covered_ms[run], start_ms + ms)
         total_ms[run] += min(ms, end_ms - covered_ms[run])
         covered_ms[run] = end_ms

@@ -1,5 +1,7 @@
 """Reading Variables, and finding them by value."""
 
+from collections.abc import Iterable, Sequence
+
 from konik.api.pb.enums_pb2 import BOOL, DOUBLE, INT, JSON_ARR, JSON_OBJ, STR
 from konik.api.pb.ids_pb2 import NodeRunId, VariableId
 from konik.api.pb.queries_pb2 import ListVariablesRequest, SearchVariableRequest, VariableIdList, VariableList
@@ -19,9 +21,10 @@ from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import current_value, engine_of
+from konik.statemachine.runs.indexed_inputs import readable_of
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import VARIABLES, variable_key
-from konik.statemachine.values import casts, types
+from konik.statemachine.storage.tables import VARIABLES, WF_RUNS, variable_key, wf_run_key, wf_spec_key
+from konik.statemachine.values import casts, readable_parts, types
 from konik.statemachine.values.errors import InvalidValue
 from konik.statemachine.values.text.render import index_text
 from konik.statemachine.values.value import kind_name
@@ -33,7 +36,25 @@ _DOCUMENTS = frozenset((JSON_OBJ, JSON_ARR))
 @query("GetVariable", VariableId, (ACL_WORKFLOW, READ), "wf_run_id")
 def get_variable(reader: Reader, request: VariableId) -> Variable:
     require_natural(request.thread_run_number)
-    return visible(current_value(reader, get(reader, VARIABLES, variable_key(reader.tenant, request))))
+    variable = current_value(reader, get(reader, VARIABLES, variable_key(reader.tenant, request)))
+    _hide(reader, [variable])
+    return variable
+
+
+def _hide(reader: Reader, variables: Iterable[Variable]) -> None:
+    """Masks the variables in place. An input that has readable parts keeps those, and its flag."""
+    for variable in variables:
+        parts = _readable_parts(reader, variable) if variable.masked and not variable.id.thread_run_number else ()
+        shown = readable_parts.shown(variable.value, parts) if parts else None
+        visible(variable)
+        if shown is not None:
+            variable.value.CopyFrom(shown)
+
+
+def _readable_parts(reader: Reader, variable: Variable) -> Sequence[str]:
+    wf_run = reader.load(WF_RUNS, wf_run_key(reader.tenant, variable.id.wf_run_id))
+    plan = None if wf_run is None else reader.plan(wf_spec_key(reader.tenant, wf_run.wf_spec_id))
+    return () if wf_run is None or plan is None else readable_of(plan, wf_run, variable.id.name)
 
 
 @query("ListVariables", ListVariablesRequest, (ACL_WORKFLOW, READ), "wf_run_id")
@@ -45,7 +66,9 @@ def list_variables(reader: Reader, request: ListVariablesRequest) -> VariableLis
         return current_value(reader, VARIABLES.parse(raw)).SerializeToString()
 
     pick = None if request.as_assigned else with_current_value
-    return visible(fill(reader, request, VariableList(), everything(prefix), pick=pick, limit_default=UNCOUNTED))
+    page = fill(reader, request, VariableList(), everything(prefix), pick=pick, limit_default=UNCOUNTED)
+    _hide(reader, page.results)
+    return page
 
 
 @query("GetVariablesAtStep", NodeRunId, (ACL_WORKFLOW, READ), "wf_run_id")

@@ -25,6 +25,10 @@ def plan(at: At, form: UserTaskRun) -> None:
     done_ms = max((milliseconds(each.time) for each in form.escalations if each.is_done), default=-1)
     planned = [_evaluated(at, each) for each in at.plan.node.user_task.escalations]
     del form.escalations[:]
+    form.ClearField("given_due_time")
+    if at.plan.node.user_task.HasField("due"):
+        due = evaluate(at.plan.node.user_task.due, Scope(at.run, at.thread))
+        set_timestamp(form.given_due_time, min(max(milliseconds(due.utc_timestamp), 0), limits.TIME_MS_MAX))
     for each in sorted(planned, key=lambda each: milliseconds(each.time)):
         each.is_done = milliseconds(each.time) <= done_ms
         form.escalations.append(each)
@@ -50,13 +54,17 @@ def advance(at: At, form: UserTaskRun) -> Assignee | None:
     while (due := _next(form)) is not None and all(milliseconds(due.time) < each for each in ends_ms):
         if milliseconds(due.time) > context.now_ms:
             _start_timer(at, form, milliseconds(due.time))
-            form.due_time.CopyFrom(due.time)
+            form.due_time.CopyFrom(form.given_due_time if form.HasField("given_due_time") else due.time)
             return assignee
         due.is_done = True
         assignee = four_eyes.of(context, form).allowed(due.user_id, due.user_group) or assignee
     form.ClearField("due_time")
-    if ends_ms:
+    if form.HasField("given_due_time"):
+        form.due_time.CopyFrom(form.given_due_time)
+    elif ends_ms:
         set_timestamp(form.due_time, max(min(ends_ms), 0))
+    elif form.escalations and version.KEPT_WORK.is_active(context.txn):
+        form.due_time.CopyFrom(form.escalations[-1].time)
     return assignee
 
 

@@ -36,10 +36,12 @@ def fill(at: At, form: UserTaskRun) -> None:
     """Raises NodeFailed or EvaluationError."""
     node = at.plan.node.user_task
     if title := string(at, node.title):
-        form.title = MASK.str if at.run.masks(node.title) else _one_line(title)
+        form.title = MASK.str if at.run.masks(node.title) else one_line(title)
     if (shown := _only_item(at, node.shown)) is not None:
         form.shown.CopyFrom(MASK if at.run.masks(node.shown) else _value(shown))
-        hide(at, form)
+    hide(at, form)
+    if node.fixed and at.run.masks(node.initial):
+        raise invalid_option("the run is masked as a whole, so its form cannot show the fields that are Fixed()")
     if isinstance(initial := _only_item(at, node.initial), dict) and not at.run.masks(node.initial):
         _propose(at, form, initial)
     if node.HasField("excluded"):
@@ -53,6 +55,7 @@ def fill(at: At, form: UserTaskRun) -> None:
 
 def hide(at: At, form: UserTaskRun) -> None:
     """Replaces the masked parts of what the form shows. A migration can add some."""
+    form.secret_fields.extend(each for each in at.plan.node.user_task.secret_fields if each not in form.secret_fields)
     if form.HasField("shown") and (paths := at.plan.node.user_task.hidden):
         shown = json_text.from_value(form.shown)
         for path in paths:
@@ -78,7 +81,7 @@ def _only_item(at: At, option: VariableAssignment) -> Json:
     return items[0] if isinstance(items, list) and items else None
 
 
-def _one_line(title: str) -> str:
+def one_line(title: str) -> str:
     line, most = " ".join(title.split()), limits.FORM_TITLE_CHARACTERS_MAX
     return line if len(line) <= most else f"{line[: most - 1]}…"
 

@@ -4,15 +4,17 @@ They are stored once, when the run starts, and apart from its Variables. Later s
 is found by what it was started with, even if it changes its parameters.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from konik.api.pb.incidents_pb2 import IdentifyingInput
 from konik.api.pb.internal_pb2 import RunInputs
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.programs import stages
 from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.limits import INDEX_TEXT_CHARACTERS_MAX, INPUTS_SUMMARISED_MAX
+from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
@@ -23,8 +25,9 @@ from konik.statemachine.storage.tables import (
     variable_part,
     wf_spec_key,
 )
+from konik.statemachine.values import readable_parts
 from konik.statemachine.values.text import input_texts
-from konik.statemachine.values.text.input_texts import variable_of
+from konik.statemachine.values.text.input_texts import WORD, variable_of
 
 
 def update(run: Run) -> None:
@@ -37,13 +40,19 @@ def update(run: Run) -> None:
     known = {} if stored is None else {each.path: each.text for each in stored.inputs}
     has_switched = bool(run.wf_run.switch_position)  # A switch keeps the defaults with which the run has started.
     if is_repaired := (run.wf_run.repairs_made or has_switched) and version.WHOLE_REQUESTS.is_active(context.txn):
-        known = {field.path: known[field.path] for field in fields if field.path in known}
+        listed = {field.path for field in fields}
+        known = {path: text for path, text in known.items() if path.partition(WORD)[0] in listed}
     readable = {}
     for name in sorted({variable_of(path) for path in (*known, *(field.path for field in fields))}):
         variable = context.load(VARIABLES, run.prefix + variable_part(0, name))
-        if variable is not None and not variable.masked:
+        parts = readable_of(run.plan, run.wf_run, name) if variable is not None and variable.masked else ()
+        if variable is not None and (parts or not variable.masked):
             first = context.load(KEPT_VALUES, run.prefix + first_input_part(name)) if is_repaired else None
-            readable[name] = (first or variable).value
+            value = (first or variable).value
+            readable[name] = readable_parts.shown(value, parts) if parts else value
+        if parts:  # A migration can mask a further field.
+            listed = {field.path for field in fields}
+            known = {x: y for x, y in known.items() if variable_of(x) != name or x.partition(WORD)[0] in listed}
         # An input that was not passed follows the default of the run's current version, except after a switch.
         if (
             run.wf_run.passed_inputs.get(name) is False
@@ -54,13 +63,22 @@ def update(run: Run) -> None:
             known = {path: text for path, text in known.items() if variable_of(path) != name}
     texts = dict(input_texts.texts((field for field in fields if field.path not in known), readable))
     texts |= {path: text for path, text in known.items() if variable_of(path) in readable}
+    if stored is not None and stored.stage:
+        texts |= {each.path: each.text for each in stored.inputs if each.path == stages.PATH}
     if texts:
         inputs = [RunInputs.Input(path=path, text=text) for path, text in sorted(texts.items())]
         record = RunInputs(id=run.wf_run.id, wf_spec_name=run.plan.spec.id.name, inputs=inputs)
         record.start_time.CopyFrom(run.wf_run.start_time)
+        record.stage = "" if stored is None else stored.stage
         context.save(RUN_INPUTS, key, record)
     elif stored is not None:
         context.remove(RUN_INPUTS, key)
+
+
+def readable_of(plan: Plan, wf_run: WfRun, name: str) -> Sequence[str]:
+    """Returns `ThreadVarDef.readable` of a masked input."""
+    declared = plan.entrypoint.variables.get(name)
+    return () if declared is None or wf_run.masked else declared.readable
 
 
 def add_arguments(run: Run, given: Mapping[str, VariableValue]) -> None:
@@ -71,6 +89,10 @@ def add_arguments(run: Run, given: Mapping[str, VariableValue]) -> None:
         value = given[name] if name in given else plan.variables[name].var_def.default_value
         if (text := input_texts.own_text(value)) is not None:
             record.inputs.add(path=name, text=text)
+    values = {name: given[name] for name in given if name in plan.variables}
+    for path, text in input_texts.texts(plan.spec.job.searchable, values):
+        if path not in plan.indexed_arguments:
+            record.inputs.add(path=path, text=text)
     if record.inputs:
         run.context.save(RUN_INPUTS, run.prefix + keys.PART_INPUTS, record)
 

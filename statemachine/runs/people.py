@@ -1,13 +1,16 @@
 """What a caller may do with one form, once its ACLs have admitted the call.
 
 A *backend* has RUN on the form's definition, and acts for any name. A *person* has ANSWER without RUN, and acts only as
-themselves, on the forms of their own and of their groups.
+themselves, on the forms of their own and of their groups. A *lead* has SUPERVISE for a form's group.
 """
 
 from konik.api.pb.security_pb2 import ACL_USER_TASK, ANSWER, READ, RUN, ACLAction
 from konik.api.pb.user_task_pb2 import UserTaskRun
+from konik.api.programs.steps.forms import folded
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.rejection import Code, Rejection, failed_precondition
+from konik.statemachine.security.identity import group_name
 
 
 def has(reader: Reader, task: UserTaskRun, action: ACLAction) -> bool:
@@ -19,13 +22,24 @@ def is_person(reader: Reader, task: UserTaskRun) -> bool:
     return not has(reader, task, RUN)
 
 
+def is_lead(reader: Reader, task: UserTaskRun) -> bool:
+    return group_name(task.user_group) in reader.supervised_groups()
+
+
+def is_caller(reader: Reader, name: str) -> bool:
+    if reader.identity.ignores_case and version.SUPERVISED_GROUPS.is_active(reader.txn):
+        return folded(name) == folded(reader.principal)
+    return name == reader.principal
+
+
 def may_see(reader: Reader, task: UserTaskRun) -> bool:
-    return has(reader, task, READ) or (_is_assignee(reader, task) and has(reader, task, ANSWER))
+    is_own = _is_assignee(reader, task)
+    return has(reader, task, READ) or (is_own and has(reader, task, ANSWER)) or is_lead(reader, task)
 
 
 def is_viewer(reader: Reader, task: UserTaskRun) -> bool:
-    """Whether the caller sees the form only through VIEW, and has no permission to answer it."""
-    if not reader.only_views(ACL_USER_TASK, task.user_task_def_id.name):
+    """Whether the caller sees the form only through VIEW or SUPERVISE, and has no permission to answer it."""
+    if not reader.only_views(ACL_USER_TASK, task.user_task_def_id.name) and has(reader, task, READ):
         return False
     return is_person(reader, task) and not (_is_assignee(reader, task) and has(reader, task, ANSWER))
 
@@ -42,7 +56,7 @@ def acting_name(reader: Reader, task: UserTaskRun, given: str) -> str:
         return given
     if not _is_assignee(reader, task):
         raise _foreign(reader)
-    if given not in ("", reader.principal):
+    if given and not is_caller(reader, given):
         raise denied(f"{reader.principal} cannot act under the name {given}; leave the user out")
     return reader.principal
 
@@ -54,7 +68,7 @@ def bound_names(reader: Reader, given: str) -> list[str]:
 
 def require_unclaimed(reader: Reader, task: UserTaskRun) -> None:
     """Raises FAILED_PRECONDITION if the form is assigned to a user other than the caller."""
-    if task.HasField("user_id") and task.user_id != reader.principal:
+    if task.HasField("user_id") and not is_caller(reader, task.user_id):
         raise failed_precondition(
             f"{task.user_id} has claimed the form {task.user_task_def_id.name}; "
             "ask them to release it, or a supervisor to reassign it"
@@ -67,7 +81,7 @@ def denied(message: str) -> Rejection:
 
 def _is_assignee(reader: Reader, task: UserTaskRun) -> bool:
     """An answer makes its author the form's user, so this includes the forms that the caller has answered."""
-    return task.user_id == reader.principal or reader.identity.is_in(task.user_group)
+    return is_caller(reader, task.user_id) or reader.identity.is_in(task.user_group)
 
 
 def _foreign(reader: Reader) -> Rejection:

@@ -54,7 +54,9 @@ def start_wf_run(
     launch(run, new_thread(run, plan.entrypoint, ENTRYPOINT, None), inputs, plan.task_node if at_task else None)
     if plan.spec.input_index.fields:
         indexed_inputs.update(run)
-    elif plan.indexed_arguments and version.INDEXED_ARGUMENTS.is_in(wf_run.machine_version):
+    elif (plan.indexed_arguments or plan.spec.job.searchable) and version.INDEXED_ARGUMENTS.is_in(
+        wf_run.machine_version
+    ):
         indexed_inputs.add_arguments(run, inputs)
     run.save()
     counters.wf_run_changed(context, wf_run, "started", wf_run.start_time)

@@ -13,7 +13,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.plan.compiled import fresh_task_run
 from konik.statemachine.rejection import Rejection, not_found
-from konik.statemachine.runs import dispatch, escalations, wf_runs
+from konik.statemachine.runs import dispatch, escalations, siblings, wf_runs
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.tasks import changes, creation, task_runs
@@ -29,7 +29,7 @@ from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
 from konik.statemachine.values.value import is_null, kind
 
-_FIRST_EPOCH = 1
+FIRST_EPOCH = 1
 """The epoch of a form that has been assigned once, on arrival."""
 
 OPEN: frozenset[UserTaskRunStatus] = frozenset((UNASSIGNED, ASSIGNED))
@@ -45,6 +45,7 @@ def require(context: Context, id: UserTaskRunId) -> UserTaskRun:
 
 def save(context: Context, task: UserTaskRun) -> None:
     context.save(USER_TASK_RUNS, user_task_run_key(context.tenant, task.id), task)
+    siblings.on_saved(context, task)
 
 
 def add_event(context: Context, task: UserTaskRun) -> UserTaskEvent:
@@ -72,9 +73,9 @@ def set_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_
 
 def correct_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
     """Replaces the assignment that the workflow has made. One that a person has made since then stays."""
-    if task.epoch == _FIRST_EPOCH and (task.user_id, task.user_group) != (user_id or "", user_group or ""):
+    if task.epoch == FIRST_EPOCH and (task.user_id, task.user_group) != (user_id or "", user_group or ""):
         set_assignee(context, task, user_id, user_group)
-        task.epoch = _FIRST_EPOCH
+        task.epoch = FIRST_EPOCH
 
 
 def cancel(context: Context, task: UserTaskRun) -> None:
@@ -101,10 +102,10 @@ def move_reminders(at: At, old_ms: Mapping[int, int], new_ms: Mapping[int, int])
     task = require(at.run.context, at.node_run.user_task.user_task_run_id)
     for number, due_ms in old_ms.items():
         if due_ms > at.run.now_ms:
-            timers.stop(at.run.context, due_ms, _timer_owner(at, task, number, _FIRST_EPOCH))
+            timers.stop(at.run.context, due_ms, _timer_owner(at, task, number, FIRST_EPOCH))
     for number, due_ms in new_ms.items():
         if due_ms > at.run.now_ms:
-            _start_action(at, task, number, _FIRST_EPOCH, due_ms)
+            _start_action(at, task, number, FIRST_EPOCH, due_ms)
 
 
 def change_reminders(at: At, task: UserTaskRun, *, is_reassigned: bool) -> None:
@@ -231,6 +232,8 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
 
 def _start_task(at: At, task: UserTaskRun, call: TaskNode, *, is_notification: bool = False) -> None:
     """Schedules a reminder task for the current assignee. Its outcome does not affect the WfRun."""
+    if siblings.is_spare(at.run.context, task):
+        return
     reminder = fresh_task_run(call, at.node_run.wf_spec_id)
     reminder.id.task_guid = f"ut-{task.id.user_task_guid}-{len(task.events)}{at.run.guid_suffix(call)}"
     trigger = reminder.source.user_task_trigger

@@ -25,6 +25,7 @@ from konik.api.pb.security_pb2 import (
     ANSWER,
     READ,
     RUN,
+    SUPERVISE,
     VIEW,
     ACLAction,
     ACLResource,
@@ -109,6 +110,13 @@ def only_views(state: Readable, tenant: str, principal: str, resource: ACLResour
     """Whether the caller has VIEW for that name, but not READ."""
     has = partial(_any_allows, state, _holders(state, principal), tenant, name=lambda: name)
     return not has((resource, READ)) and has((resource, VIEW))
+
+
+def supervised_groups(state: Readable, tenant: str, principal: str) -> set[str]:
+    """Returns the groups whose forms the caller has SUPERVISE for."""
+    acls = (acl for holder in _holders(state, principal) for acl in holder.acls(tenant) if acl.user_groups)
+    granting = (acl for acl in acls if _grants(acl, ACL_USER_TASK, SUPERVISE) and not _is_narrow(acl))
+    return {identity.group_name(group) for acl in granting for group in acl.user_groups}
 
 
 def query_alternatives(permission: Permission) -> tuple[ACLAction, ...]:

@@ -10,7 +10,7 @@ GROUP_PREFIX: Final = "/"
 """Starts the id of the Principal that holds a group's ACLs. No other Principal's id has a slash."""
 
 _SEPARATOR: Final = "\x1f"
-_GROUPS, _LOGIN, _VISITOR = "g", "l", "v"
+_GROUPS, _LOGIN, _VISITOR, _ANY_CASE = "g", "l", "v", "c"
 
 
 class CallerIdentity(NamedTuple):
@@ -23,9 +23,12 @@ class CallerIdentity(NamedTuple):
     """Whether the caller has a user's token, and not a service's token or a certificate."""
     is_visitor: bool = False
     """Whether it is a user of `konik dev`, who may answer forms without an ACL."""
+    ignores_case: bool = False
+    """Whether its name in any letter case is this caller."""
 
     def pack(self) -> str:
         flags = _GROUPS * (self.groups is not None) + _LOGIN * self.is_login + _VISITOR * self.is_visitor
+        flags += _ANY_CASE * self.ignores_case
         return _SEPARATOR.join((self.name, flags, *(self.groups or ()))) if flags else self.name
 
     def is_in(self, group: str) -> bool:
@@ -41,7 +44,8 @@ def unpack(packed: str) -> CallerIdentity:
     if is_bare(packed):
         return CallerIdentity(packed)
     name, flags, *groups = packed.split(_SEPARATOR)
-    return CallerIdentity(name, tuple(groups) if _GROUPS in flags else None, _LOGIN in flags, _VISITOR in flags)
+    known = tuple(groups) if _GROUPS in flags else None
+    return CallerIdentity(name, known, _LOGIN in flags, _VISITOR in flags, _ANY_CASE in flags)
 
 
 def name_in(packed: str) -> str:

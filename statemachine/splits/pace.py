@@ -48,5 +48,6 @@ def _keys_for_load(context: Context, while_busy: int) -> int:
 
 
 def _legacy_allowance(context: Context, *, is_sweep: bool) -> BatchSize:
-    is_paced = is_sweep and version.PACED_SWEEPS.is_active(context.txn)
-    return BatchSize(_keys_for_load(context, limits.SWEPT_KEYS_WHILE_BUSY if is_paced else limits.SPLIT_KEYS_PER_BATCH))
+    if is_sweep and version.PACED_SWEEPS.is_active(context.txn):
+        return BatchSize(_keys_for_load(context, limits.SWEPT_KEYS_WHILE_BUSY))
+    return BatchSize(limits.SPLIT_KEYS_PER_BATCH)

@@ -161,12 +161,17 @@ PART_SEEDS = b"\x79"
 PART_JUDGED_BY = b"\x7a"
 PART_DISTINCT_ANSWER = b"\x7b"
 PART_ACTION = b"\x7c"
+PART_OPEN_FORM = b"\x7d"
+PART_CLOSED_FORM = b"\x7e"
 
 TEXT_BYTES_MAX = 80
 _TEXT_BYTES_KEPT = 48
 _CACHED_CHARACTERS_MAX = 1_024
 
 P = ParamSpec("P")
+
+COUNTER_BITS: Final = 24
+"""The part of a sequence number that counts within one log entry. An entry's fuel pays for far fewer NodeRuns."""
 
 LIVE_THREADS: Final = PART_THREAD_SET + b"\x01"
 FAILED_THREADS: Final = PART_THREAD_SET + b"\x02"

@@ -85,6 +85,8 @@ class RunTemplate:
             main.nodes[main.entrypoint].fresh.SerializeToString(),
         )
         self._inputs = [(name, declared) for name, declared in main.types.items() if name in given]
+        if plan.spec.job.searchable or any(each.readable for each in main.variables.values()):
+            raise Declined("searchable fields")
         self._fields = plan.spec.input_index.fields[:]
         self._readable = [name for name, declared in main.types.items() if not declared.masked]
         self._variables = []

@@ -468,6 +468,22 @@ WHOLE_FLOATS: Final = Change(7)
 """In this language version, `2.0` is read as an `int`."""
 LEASES: Final = Change(7)
 """A ticket can ask for an attempt that its worker must renew."""
+STAGES: Final = Change(7)
+"""In this language version, a log line of a reserved level sets the run's stage."""
+LITERAL_REASONS: Final = Change(7)
+"""In this language version, an exception that is made of literals is not masked."""
+FORM_COMMENTS: Final = Change(7)
+"""In this language version, a program can read the comments of an answered form."""
+KEPT_WORK: Final = Change(7)
+"""A form that a repair opens again inherits its work, `set` marks open forms, and an escalated form stays due."""
+SAVED_FIELDS: Final = Change(7)
+"""An answer to a Python workflow can leave out a required field that the form's draft has."""
+SIBLING_FORMS: Final = Change(7)
+"""A run lists its open forms by their `distinct` key. An answer releases its author's other claims under that key."""
+SUPERVISED_GROUPS: Final = Change(7)
+"""SUPERVISE can be granted, and a login can ignore letter case."""
+FILES: Final = Change(7)
+"""An answer can have only the files of its own run, and those that its form shows."""
 
 
 class UnknownVersion(Exception):

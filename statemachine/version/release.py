@@ -202,6 +202,10 @@ _ADDED_IN_7: Final = {
     "PutCorrelatedEventRequest": "needs_receiver",
     "RenewLeaseRequest": "task_run_id attempt_number",
     "Ticket": "is_leased",
+    "IndexedInput": "has_words",
+    "ThreadVarDef": "readable",
+    "ServerACL": "user_groups",
+    "PutStandaloneTaskRequest": "searchable",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

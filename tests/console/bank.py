@@ -1,4 +1,4 @@
-"""Four weeks of examples/loans. The test kit runs them on its simulated clock, and a real node serves its state."""
+"""Four weeks of loans. The test kit runs them on its simulated clock, and a real node serves its state."""
 
 import sched
 from contextlib import contextmanager
@@ -7,24 +7,18 @@ from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from random import Random
 
-import pytest
-
 from konik import testing
 from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.sdk import SyncClient
 from konik.sdk.admin import roles
 from konik.sdk.admin.partitions import follow_split, start_split
 from konik.statemachine.storage import keys
-from tests.console.documents import ROOT
+from tests.console.loans import APPLICATIONS, Decision, SignOff, draft_review, loan, pay, remind, send_link
 from tests.ports import free_ports
 from tests.processes.authority import Authority
 from tests.processes.many_runs import write
 from tests.processes.partitioned import PartitionedCluster
 from tests.security.provider import AUDIENCE, mock_provider
-
-with pytest.MonkeyPatch.context() as patch:
-    patch.syspath_prepend(ROOT / "examples" / "loans")
-    from loans import APPLICATIONS, Decision, SignOff, draft_review, loan, pay, remind, send_link
 
 LOANS, MINUTES_APART = 2_000, 20
 MINUTE = timedelta(minutes=1)

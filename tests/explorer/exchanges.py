@@ -50,7 +50,8 @@ class SignOff(Form):
     """A form under the rules of four eyes. It escalates when it reminds. Each call is answered under its own name."""
 
     def write(self, site, to):
-        content = f"title={site.call}, show=key, initial=Approval(key)"
+        to.line(f"stage({site.call})")
+        content = f"title={site.call}, show=key, initial=Approval(key), due=timedelta(seconds=1), comments=True"
         options = f'{content}, exclude=[started_by()], distinct="signers", {self.actions(site)}'
         to.mark(site, "returned", f'ask.answer(Approval, group="sales", {options}).user')
 
@@ -68,6 +69,17 @@ class Announced(SignOff):
 
     def actions(self, site):
         return "notify=announce"
+
+
+@construct
+class Votes(Form):
+    """Two seats, of which the first answer closes the other."""
+
+    def timers_s(self, site):
+        return ()
+
+    def write(self, site, to):
+        to.mark(site, "returned", 'ask.several(Approval, group="sales", count=2, until=lambda given: True)[0].user')
 
 
 @construct
@@ -126,6 +138,6 @@ def _replacements(statement, is_racing):
     if isinstance(statement, Task | RetriedTask):
         return [[statement], [CalledBack()], [CalledBack()]]
     if isinstance(statement, Form | Sleep):
-        sign_offs = [[SignOff(), Announced()], [Announced(), SignOff()]]
+        sign_offs = [[SignOff(), Announced()], [Announced(), SignOff()], [Votes()]]
         return [[statement, statement], [statement, Publish()], [statement, Spawn()], *sign_offs]
     return [[statement]]

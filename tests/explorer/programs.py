@@ -26,7 +26,7 @@ IMPORTS = """\
 import asyncio
 from datetime import timedelta
 from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
-from konik.sdk import ChildNotStarted, InvalidChildId, reassign, restart, run_id, spawn, started_by, workflow
+from konik.sdk import ChildNotStarted, InvalidChildId, reassign, restart, run_id, spawn, stage, started_by, workflow
 from tests.explorer.library import announce, bystander, deferred, fresh, news
 from tests.explorer.library import Approval, a, b, compensate, mark, own, queued, remind, reply, retried, work
 from tests.explorer.library import QUEUE, pool, room, toll

@@ -20,6 +20,7 @@ ALLOWED = {
     "json_text._problem",
     "pool._is_worth_logging",
     "stand_ins._blank",
+    "backup_locations._upload",
     # gRPC and released nodes say only in their text that they do not know a method. The text is merely replaced.
     "statuses.from_status",
     # The text is itself the data: it is formatted, or compared with the last one that was logged.

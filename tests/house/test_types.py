@@ -89,7 +89,9 @@ def test_users_may_check_their_programs_strictly(tmp_path: Path) -> None:
 @pytest.mark.parametrize("names", [[], *fuzzed(["sdk", "testing"])], ids=["examples", "packages"])
 def test_what_users_import_and_copy_passes_pyright_too(names: list[str], tmp_path: Path) -> None:
     packages = [ROOT / ".mypy" / "konik" / name for name in names]
-    examples = [ROOT / "examples" / name for name in ("chat", "loans", "orders", "quickstart", "services", "workflows")]
+    examples = [
+        ROOT / "examples" / name for name in ("chat", "claims", "orders", "quickstart", "services", "workflows")
+    ]
     configuration = {
         "include": [str(each) for each in (*packages, *examples)],
         "extraPaths": [str(each) for each in (ROOT, ROOT / ".mypy", *examples)],

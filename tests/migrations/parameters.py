@@ -98,8 +98,11 @@ CALLEES = {
             "distinct": ('"signers"', "key", None),
             "notify": ("announce", "announce.options(retries=7)", None),
             "escalate": ('[reassign({duration}, group="heads")]', None),
+            "due": _TIME,
+            "comments": ("True",),
         },
     ),
+    "stage": Callee("announce_stage", {"text": ('"other"', "key")}),
     "reassign": Callee(r"\breassign", {"after": ("{duration}",), "user": ('"bob"', '"ada"'), "group": ('"board"',)}),
     "reminder": Callee(
         r"\breminder", {"after": ("{duration}",), "task": ("fetch", "note.options(retries=7)"), "args": _TEXT}

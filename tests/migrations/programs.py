@@ -18,7 +18,7 @@ from typing import Annotated
 from uuid import uuid4
 from konik.sdk import Aborted, Failure, ask, first, interrupt, parallel, reminder, sleep, spawn, timeout, undo
 from konik.sdk import Limit, Rate, Request, Var, WorkflowEvent, restart, run_id, task_context, wait_until
-from konik.sdk import reassign, started_by
+from konik.sdk import reassign, stage as announce_stage, started_by
 from tests.migrations.library import *
 """
 
@@ -347,6 +347,11 @@ class Author:
         asked = f'ask.answer(Approval, group="sales", exclude=[started_by()]{options})'
         return f"{scope.text} = {asked}.{self.pick('user', 'value.text', 'time.isoformat()')}"
 
+    def votes(self, scope):
+        until = self.pick("", ", until=lambda given: len(given) > 0")
+        asked = f'ask.several(Approval, group="sales", count={self.pick(1, 2)}{until})'
+        return [f"announce_stage({self.pick('key', 'str(12)')})", f"{scope.text} = {asked}[-1].value.text"]
+
     def until(self, scope):
         limit = self.pick("", f", timeout={self.duration()}")
         return f"wait_until(lambda: signals >= {self.pick(1, 2)}{limit})" if scope.has_signals else None
@@ -433,6 +438,7 @@ SIMPLE = PURE | {
     Author.sleep: 4,
     Author.form: 2,
     Author.sign_off: 1,
+    Author.votes: 1,
     Author.until: 3,
     Author.publish: 2,
     Author.call: 6,

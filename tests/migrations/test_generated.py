@@ -37,8 +37,9 @@ RARE = {
     "rewind of a running task before finally": 100651100,
     "condition that has waited since version 4": 754940109,
 }
-LATER_EDITS = ("reassign(", *(f"ask({each})" for each in "title show initial exclude distinct notify escalate".split()))
-"""The seeds of `RARE` draw their cases only without these, and without sign-offs."""
+LATER_OPTIONS = "title show initial exclude distinct notify escalate due comments"
+LATER_EDITS = ("reassign(", "stage(", *(f"ask({each})" for each in LATER_OPTIONS.split()))
+"""The seeds of `RARE` draw their cases only without these, and without sign-offs and votes."""
 
 
 @pytest.mark.slow
@@ -46,4 +47,5 @@ LATER_EDITS = ("reassign(", *(f"ask({each})" for each in "title show initial exc
 def test_a_rare_case_moves_rightly(name, monkeypatch):
     monkeypatch.setattr(edits, "KINDS", {k: each for k, each in edits.KINDS.items() if not k.startswith(LATER_EDITS)})
     monkeypatch.setitem(programs.SIMPLE, programs.Author.sign_off, 0)
+    monkeypatch.setitem(programs.SIMPLE, programs.Author.votes, 0)
     campaigns.check_seed(RARE[name]).require_no_failure()

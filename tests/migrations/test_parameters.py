@@ -14,7 +14,7 @@ NOT_IN_WORKFLOWS = {
     "only tasks use it": "CompleteLater RetryAfter Stream TaskContext",
     "only clients and workers use it": "Interceptor Task.arguments Task.invoke Task.run WorkflowFunction.every "
     "WorkflowFunction.register WorkflowFunction.request WorkflowFunction.start WorkflowFunction.options(if_exists) "
-    "TaskStart.every task(retention) "
+    "TaskStart.every task(retention) task(searchable) "
     "WorkflowFunction.options(headers) Task.options(headers) Task.options(expires) Task.options(unless_waiting) "
     "Task.options(match_times) "
     "WorkflowFunction.options(delay) Task.every Task.options(id) Task.options(if_exists) Task.options(delay) "
@@ -22,7 +22,8 @@ NOT_IN_WORKFLOWS = {
     "it chooses how a deploy works, and is not compiled": "workflow(from_now_on)",
     "it is for declarations, and workflows/schemas/test_declared_results.py migrates one": "task(strict)",
     "it compiles to the call of a task": "validate(",
-    "a function with edits makes it": "Answer( Assignment( Escalation( Permit( Reminder( Task( WorkflowFunction(",
+    "a function with edits makes it": "Answer( Assignment( Comment( Escalation( Permit( Reminder( Task( "
+    "WorkflowFunction(",
 }
 """The beginnings of the names that need no edit, by the reason."""
 

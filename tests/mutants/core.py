@@ -656,7 +656,7 @@ MUTANTS = (
         "a leader without a majority steps down",
         "check_quorum",
         "rules.leader",
-        "if state.now >= quorum.reached(heard) + state.settings.min_timeout:",
+        "if state.now >= quorum.reached(heard) + state.backoff * state.settings.min_timeout:",
         "if False:",
     ),
     _core(
@@ -711,8 +711,8 @@ MUTANTS = (
         "only the connection to the leader matters",
         "dead_leader",
         "core",
-        "elif isinstance(role, Follower) and peer == role.leader:",
-        "elif isinstance(role, Follower) and role.leader:",
+        " and peer == role.leader:\n            election.on_connection",
+        " and role.leader:\n            election.on_connection",
     ),
     _core(
         "a refused election is tried again soon",
@@ -725,8 +725,8 @@ MUTANTS = (
         "an unanswered election waits for a full timeout",
         "retry",
         "rules.election",
-        "    deadline = state.campaign_at(state.settings.min_timeout, state.settings.max_timeout)",
-        "    deadline = state.campaign_at(state.settings.retry_min, state.settings.retry_max)",
+        "Candidate(pre, state.election_deadline(),",
+        "Candidate(pre, state.campaign_at(state.settings.retry_min, state.settings.retry_max),",
     ),
     _core(
         "a higher term alone does not put an election off",
@@ -973,8 +973,8 @@ MUTANTS = (
         "the successor does not ask",
         "transfer",
         "rules.election",
-        "        campaign(state, pre=False)\n\n\ndef on_connection",
-        "        campaign(state, pre=True)\n\n\ndef on_connection",
+        "campaign(state, pre=False, is_asked=True)",
+        "campaign(state, pre=True, is_asked=True)",
     ),
     _core(
         "a transfer is given up in time",

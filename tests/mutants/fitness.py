@@ -145,8 +145,8 @@ MUTANTS = (
     ),
     Mutant(
         "fitness: the preferred leader must be fit",
-        "konik.cluster.partitions.placement.duties",
-        " and maintenance.fitness.is_fit(preferred)",
+        "konik.cluster.partitions.placement.preference",
+        " and services.maintenance.fitness.is_fit(preferred)",
         "",
         "sim/partitions/test_replicas.py::test_the_preferred_replica_leads_again_only_when_its_clock_is_right",
     ),

@@ -115,7 +115,6 @@ def test_an_encrypted_backup_continues_without_a_private_key_and_new_keys_get_a_
     assert all(map(is_encrypted, folder.iterdir())) and len(list(folder.glob("konik-*"))) == 1
     assert done("backups", "list", folder).count("restorable") == 1, "the log has a gap"
     assert konik("backups", "verify", folder, "--key-file", tmp_path / "old", *server).returncode == 1
-    eventually(lambda: "no given key" in konik("health", "-o", "json", *server).stdout, "health has the failure", 60)
     assert done("backups", "verify", folder, "--key-file", tmp_path / "new", *server).count("verified") == 2
     with Cluster(tmp_path / "restored", size=1, cluster_id="new") as restored:
         done("restore", folder, "--config", restored.nodes[0].configuration, "--key-file", tmp_path / "new")

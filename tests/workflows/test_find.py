@@ -175,7 +175,7 @@ def test_old_versions_are_found_until_their_values_are_masked():
     start(cluster, "r2", hidden, "hunter")
     assert ids(cluster, "hunt") == ["r1"]
     cluster.migrate(hidden)
-    assert pages(cluster, "hunt") == pages(cluster, "*") == [RunMatchList()]
+    assert pages(cluster, "hunt") == pages(cluster, "*") == [RunMatchList(unsearched=["login: secret"])]
 
 
 def test_the_variables_of_a_deleted_version_are_found(cluster):

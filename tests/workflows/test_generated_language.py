@@ -18,8 +18,8 @@ from tests.workflows.generated import branches, operations, writer
 from tests.workflows.python import module_of
 
 LIBRARY = LIBRARIES[LANGUAGE]
-FUNCTIONS = LIBRARY.functions.keys() - {"konik.answered", "konik.started_by", "konik.has_own"}
-"""The explorer generates the first two, with its forms. test_reflection.py compares the third with Python."""
+FUNCTIONS = LIBRARY.functions.keys() - {"konik.answered", "konik.comments", "konik.started_by", "konik.has_own"}
+"""The explorer generates the first three, with its forms. test_reflection.py compares the last with Python."""
 
 
 @pytest.fixture(scope="module")

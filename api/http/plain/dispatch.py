@@ -17,8 +17,9 @@ from konik.api.auth.callers import Listener, caller
 from konik.api.http import calls, openapi
 from konik.api.http.json_messages import ENCODING
 from konik.api.http.origins import Origins
-from konik.api.http.plain import forms, runs, tasks
+from konik.api.http.plain import files, forms, runs, tasks
 from konik.api.http.plain.exchange import HttpExchange, body_of
+from konik.api.http.plain.file_store import FileStore
 from konik.api.http.plain.responses import Problem
 from konik.api.programs import http_routes
 from konik.api.programs.http_routes import JSON, JsonRoute
@@ -59,6 +60,10 @@ _HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (
     (http_routes.REPORT_RESULT, tasks.report),
     (http_routes.REPORT_ERROR, tasks.report_error),
     (http_routes.REPORT_FAILURE, tasks.report),
+    (http_routes.UPLOAD_FOR_START, files.upload_for_start),
+    (http_routes.UPLOAD_FOR_FORM, files.upload_for_form),
+    (http_routes.GET_RUN_FILE, files.get_of_run),
+    (http_routes.GET_FORM_FILE, files.get_of_form),
     (_DOCUMENT, _document),
 )
 _PATTERNS: Final = {each.path: re.compile(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", each.path)) for each, _ in _HANDLERS}
@@ -67,8 +72,8 @@ _PATTERNS: Final = {each.path: re.compile(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", e
 class PlainRoutes(BaseRoute):
     """All plain routes of one listener. Starlette's own would decode a path first, but an id can contain a slash."""
 
-    def __init__(self, serving: Router, listener: Listener, origins: Origins) -> None:
-        self._serving, self._listener, self._origins = serving, listener, origins
+    def __init__(self, serving: Router, listener: Listener, origins: Origins, files: FileStore) -> None:
+        self._serving, self._listener, self._origins, self._files = serving, listener, origins, files
 
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
         is_own = scope["path"].startswith(http_routes.PREFIX) or scope["path"] == _DOCUMENT.path
@@ -99,8 +104,8 @@ class PlainRoutes(BaseRoute):
         by = await caller(cast(RpcContext, calls.HttpContext(request)), self._listener)
         try:
             route, handler, path = _route(request)
-            exchange = HttpExchange(self._serving, request, by, route, path, _query(request, route))
-            if route.method == "POST":
+            exchange = HttpExchange(self._serving, request, by, route, path, _query(request, route), self._files)
+            if route.method == "POST" and route not in http_routes.UPLOADS:
                 exchange.idempotency_key, exchange.body = _idempotency_key(request), await _body(request)
         except UnicodeDecodeError:
             raise invalid("the request's address or body is not valid UTF-8") from None

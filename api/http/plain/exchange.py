@@ -16,6 +16,7 @@ from google.protobuf.message import Message
 from starlette.requests import Request
 
 from konik.api.auth.callers import Caller
+from konik.api.http.plain.file_store import FileStore
 from konik.api.http.plain.responses import Problem
 from konik.api.inputs.documents import parse_json
 from konik.api.pb.overview_pb2 import MachineVersion
@@ -49,6 +50,7 @@ class HttpExchange:
     """The parameters in the path."""
     query: Mapping[str, str]
     """The given parameters of the query string, which fit their schemas."""
+    files: FileStore
     body: str = ""
     idempotency_key: str = ""
 

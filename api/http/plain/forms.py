@@ -35,12 +35,16 @@ async def list_forms(exchange: HttpExchange) -> Response:
     return success({"forms": [_summary(each) for each in page.results], **cursor})
 
 
+async def read(exchange: HttpExchange, *, with_json: bool = False) -> Form:
+    form = Form.FromString(await exchange.ask("GetForm", _with_id(exchange, GetFormRequest(with_json=with_json))))
+    if (name := form.user_task_run.user_task_def_id.name) != exchange.path["name"]:
+        raise Problem.of(Code.NOT_FOUND, f"this id is that of a form {name}")
+    return form
+
+
 async def get_form(exchange: HttpExchange) -> Response:
-    form = Form.FromString(await exchange.ask("GetForm", _with_id(exchange, GetFormRequest(with_json=True))))
-    summary = _summary(form.user_task_run)
-    if summary["name"] != exchange.path["name"]:
-        raise Problem.of(Code.NOT_FOUND, f"this id is that of a form {summary['name']}")
-    return success({**summary, "schema": json.loads(form.schema), **json.loads(form.json)})
+    form = await read(exchange, with_json=True)
+    return success({**_summary(form.user_task_run), "schema": json.loads(form.schema), **json.loads(form.json)})
 
 
 async def answer_form(exchange: HttpExchange) -> Response:

@@ -69,6 +69,7 @@ async def _attempt_start(exchange: HttpExchange, name: str, *, stale: bool) -> b
 
     async def convert() -> None:
         inputs = ConvertInputsRequest(wf_spec_name=name, json=exchange.body, will_wait=exchange.wait_seconds > 0)
+        inputs.id = request.id
         try:
             request.MergeFromString(await exchange.ask("ConvertInputs", inputs, stale=stale))
         except Problem as problem:

@@ -124,6 +124,9 @@ FIELDS: Final[Mapping[Kind, Sequence[StepField]]] = {
         StepField("excluded", ARGUMENT, MOVES, 6, "exclude"),
         StepField("distinct", ARGUMENT, MOVES, 6, "distinct"),
         StepField("escalations", TIME, MOVES, 6, "escalate"),
+        StepField("due", OPTION, MOVES, 7, "due"),
+        StepField("fixed", OPTION, MOVES, 7),
+        StepField("secret_fields", OPTION, MOVES, 7),
     ],
     Kind.SLEEP: [
         StepField("raw_seconds", TIME, MOVES),

@@ -5,13 +5,16 @@ A check raises `error(text)`: a ValueError in a local run, and the failure that 
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from konik.api.programs.characters import is_assigned
 
 Assignee: TypeAlias = tuple[str | None, str | None]
 """A user and a group."""
 _Error: TypeAlias = Callable[[str], Exception]
+
+SEATS: Final = "%seats "
+"""Starts the `distinct` key of a vote. Its forms are equal, so a person can answer any one of them."""
 
 
 def folded(name: str) -> str:

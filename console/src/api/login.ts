@@ -11,6 +11,7 @@ import {
 import { session, store, stored, type Tokens } from "./session";
 
 const REVOCATION_TIMEOUT_MS = 3000;
+const HINT_CHARACTERS_MAX = 1800;
 const STORAGE_KEY = "login";
 const PROVIDER_KEY = "provider";
 /** After a logout, the next login asks for the password, even if the provider could not end its session. */
@@ -83,7 +84,8 @@ export async function logOut(): Promise<void> {
   redirect(endpoint, {
     client_id: provider.client,
     post_logout_redirect_uri: redirectUri(),
-    ...(id_token && { id_token_hint: id_token }),
+    // A token that lists many groups makes the address too long. Without it, the provider asks for a confirmation.
+    ...(id_token && id_token.length <= HINT_CHARACTERS_MAX && { id_token_hint: id_token }),
   });
 }
 

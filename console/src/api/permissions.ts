@@ -11,6 +11,8 @@ export const IsReadOnly = createContext(false);
 
 export const READING: ACLAction[] = ["READ", "VIEW"];
 
+const OF_FORMS: ACLAction[] = ["ANSWER", "REASSIGN", "SUPERVISE"];
+
 /** Undefined for a caller who has not authenticated. */
 export function useLoginName(): string | undefined {
   const name = useContext(CurrentCaller)?.name;
@@ -32,7 +34,7 @@ export function useAllowed(resource: ACLResource, actions: ACLAction[], about?: 
 function actionsBeyondForms({ acls }: Caller): ACLAction[] {
   return (acls?.acls ?? [])
     .filter(({ resources = [] }) => resources.some((each) => each !== "ACL_USER_TASK"))
-    .flatMap(({ allowedActions = [] }) => allowedActions.filter((each) => each !== "ANSWER" && each !== "REASSIGN"));
+    .flatMap(({ allowedActions = [] }) => allowedActions.filter((each) => !OF_FORMS.includes(each)));
 }
 
 /** Whether no page but the inbox has anything for this caller. */

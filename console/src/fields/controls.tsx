@@ -3,10 +3,13 @@
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { Linked } from "../components/linked";
-import { jsonText } from "./documents";
+import { isObject, type Json, jsonText, own } from "./documents";
 import { type Draft, draftOf, EMPTIED, type Errors, isMandatory, partOf, pointer, Reader } from "./drafts";
+import { fileOf, fileText, Uploader } from "./files";
 import { boundsText, isNumeric, reading } from "./scalars";
-import { type Field, type Kind, labelOf } from "./schema";
+import { type Field, type Kind, labelOf, type Part } from "./schema";
+import { Heading, isSame, Shown, Totals } from "./shown";
+import { columnsOf } from "./tables";
 
 interface Props {
   label: string;
@@ -18,6 +21,10 @@ interface Props {
   /** `path` is that of the control that the user has changed. */
   changed: (draft: Draft, path: string) => void;
   hint?: string;
+  /** What the workflow has proposed. */
+  proposed?: Json;
+  /** A cell leaves its description to its column. */
+  isCell?: boolean;
   /** If given, a record or a list can also be edited as JSON. It gets the errors that prevent a switch. */
   switchFailed?: (errors: Errors) => void;
 }
@@ -34,14 +41,16 @@ const HINTS: Partial<Record<Kind, string>> = {
 
 export function Control(props: Props) {
   const { field, draft } = props;
+  if (field.schema["x-fixed"]) return <Fixed {...props} />;
   if (draft.json !== undefined) return <Single {...props} />;
+  if (field.kind === "file" || (field.kind === "list" && field.item().kind === "file")) return <Files {...props} />;
   if (field.kind === "constant") return null;
   if (field.kind === "union") return <Union {...props} />;
   return field.isContainer ? <Container {...props} /> : <Single {...props} />;
 }
 
 /** The texts below a control, and the attributes that tie them to it. */
-function useNotes({ field, hint }: Props, error?: string) {
+function useNotes({ field, hint, isCell }: Props, error?: string) {
   const id = useId();
   const { description, contentEncoding } = field.schema;
   const bounds = boundsText(field);
@@ -50,7 +59,7 @@ function useNotes({ field, hint }: Props, error?: string) {
   const notes = (
     <div id={`${id}-notes`} class="field-notes">
       {error && <small class="trouble">{error}</small>}
-      {sentences.length > 0 && (
+      {sentences.length > 0 && !isCell && (
         <small>
           <Linked text={sentences.join(" ")} />
         </small>
@@ -69,6 +78,86 @@ function Labelled(props: { of: Props; id: string; children: ComponentChildren })
       </label>
       {props.children}
     </div>
+  );
+}
+
+function valueOf(field: Field, draft: Draft): Json | undefined {
+  return new Reader(true).read(field, draft, "", true);
+}
+
+function Fixed({ label, field, draft, path, errors }: Props) {
+  return (
+    <div class="field fixed">
+      <span class="label">{label}</span>
+      <Shown field={field} value={valueOf(field, draft) ?? null} />
+      {errors.has(path) && <small class="trouble">{errors.get(path)}</small>}
+    </div>
+  );
+}
+
+function Files(props: Props) {
+  const { field, draft, path, errors, changed } = props;
+  const { notes, attributes } = useNotes(props, errors.get(path));
+  const isMultiple = field.kind === "list";
+  const item = isMultiple ? field.item() : field;
+  const drafts = isMultiple ? (draft.items ?? []) : [draft];
+  const set = (items: Draft[]) => changed(isMultiple ? { items } : (items.at(-1) ?? EMPTIED), path);
+  return (
+    <Labelled of={props} id={attributes.id}>
+      {drafts.map((each, index) => {
+        const file = fileOf(valueOf(item, each));
+        return (
+          file && (
+            <p class="uploaded">
+              {fileText(file)}{" "}
+              <button type="button" class="small" onClick={() => set(drafts.toSpliced(index, 1))}>
+                Remove<span class="unseen"> {file.name}</span>
+              </button>
+            </p>
+          )
+        );
+      })}
+      <Uploader {...{ attributes, isMultiple }} uploaded={(file) => set([...drafts, draftOf(item, file)])} />
+      {notes}
+    </Labelled>
+  );
+}
+
+/** The rows of a list of flat records. */
+function Rows(props: Props & { columns: Part[]; remover?: (index: number) => ComponentChildren }) {
+  const { draft, path, errors, changed, columns, remover, proposed } = props;
+  const items = draft.items ?? [];
+  const cell = (item: Draft, index: number, column: Part) => {
+    const [before, value] = [Array.isArray(proposed) && proposed[index], valueOf(column.field, partOf(item, column))];
+    const isChanged = isObject(before) && !isSame(column.field, value ?? null, own(before, column.name) ?? null);
+    return (
+      <td class={`${isNumeric(column.field) ? "number" : ""} ${isChanged ? "changed" : ""}`}>
+        <Control
+          {...column}
+          isCell
+          draft={partOf(item, column)}
+          path={pointer(pointer(path, index), column.name)}
+          errors={errors}
+          changed={(inner, at) =>
+            changed({ items: items.with(index, { ...item, parts: { ...item.parts, [column.name]: inner } }) }, at)
+          }
+        />
+      </td>
+    );
+  };
+  return (
+    <table class="records">
+      <Heading of={columns} hasActions={!!remover} />
+      <tbody>
+        {items.map((item, index) => (
+          <tr aria-label={`${props.label} ${index + 1}`}>
+            {columns.map((column) => cell(item, index, column))}
+            {remover && <td>{remover(index)}</td>}
+          </tr>
+        ))}
+      </tbody>
+      <Totals of={columns} values={(column) => items.map((item) => valueOf(column.field, partOf(item, column)))} />
+    </table>
   );
 }
 
@@ -147,12 +236,12 @@ function Single(props: Props) {
   );
 }
 
-/** A phone's keypads have no minus sign, and only the decimal separator of its language. */
+/** A phone's keypads have no minus sign. */
 function keypadOf(field: Field): "numeric" | "decimal" | undefined {
   const { minimum, exclusiveMinimum, formatMinimum, formatExclusiveMinimum } = field.schema;
   const lowest = exclusiveMinimum ?? minimum ?? formatExclusiveMinimum ?? formatMinimum;
   if (!isNumeric(field) || !lowest || String(lowest).startsWith("-")) return undefined;
-  return field.kind === "integer" ? "numeric" : (0.5).toLocaleString() === "0.5" ? "decimal" : undefined;
+  return field.kind === "integer" ? "numeric" : "decimal";
 }
 
 function JsonSwitch({ field, draft, path, changed, switchFailed }: Props) {
@@ -214,12 +303,16 @@ function Container(props: Props) {
   const isNeeded = isMandatory(field, props.isRequired);
   const hasParts = !isCollection && (isNeeded || !!draft.parts);
   const items = draft.items ?? [];
+  const isResizable = isCollection && !(field.item().has("x-fixed") && props.proposed !== undefined);
+  const hasRowErrors = items.some((item, index) => item.json !== undefined || errors.has(pointer(path, index)));
+  const columns = items.length > 0 && !hasRowErrors && columnsOf(field);
 
   // The focus moves to what was added, and must not be lost with a button that removes itself.
   const [fieldset, focused] = [useRef<HTMLFieldSetElement>(null), useRef("")];
   useLayoutEffect(() => {
     const target = focused.current && [...fieldset.current!.querySelectorAll(`:scope > ${focused.current}`)].at(-1);
-    if (target) target.querySelector<HTMLElement>("input, select, textarea, button")?.focus();
+    const added = target && (target.querySelector(":scope > tbody > tr:last-child") ?? target);
+    if (added) added.querySelector<HTMLElement>("input, select, textarea, button")?.focus();
     focused.current = "";
   });
   const button = (verb: string, what: string, next: Draft, focus: string) => (
@@ -230,6 +323,7 @@ function Container(props: Props) {
   );
   const without = (index: number) =>
     items.length === 1 && field.isNullable ? EMPTIED : { items: items.toSpliced(index, 1) };
+  const remover = (index: number) => button("Remove", `${label} ${index + 1}`, without(index), ".actions");
   return (
     <fieldset ref={fieldset} {...attributes} tabIndex={-1}>
       <legend>{label}</legend>
@@ -241,6 +335,7 @@ function Container(props: Props) {
               key={part.name}
               {...part}
               draft={partOf(draft, part)}
+              proposed={isObject(props.proposed) ? own(props.proposed, part.name) : undefined}
               path={pointer(path, part.name)}
               errors={errors}
               changed={(inner, at) => changed({ ...draft, parts: { ...draft.parts, [part.name]: inner } }, at)}
@@ -248,7 +343,8 @@ function Container(props: Props) {
           ))}
         </div>
       )}
-      {items.map((item, index) => (
+      {columns && <Rows {...props} columns={columns} remover={isResizable ? remover : undefined} />}
+      {(columns ? [] : items).map((item, index) => (
         <div class="entry">
           <div class="parts">
             {field.kind === "map" && (
@@ -272,11 +368,11 @@ function Container(props: Props) {
               changed={(inner, at) => changed({ items: items.with(index, { ...inner, key: item.key }) }, at)}
             />
           </div>
-          {button("Remove", `${label} ${index + 1}`, without(index), ".actions")}
+          {isResizable && remover(index)}
         </div>
       ))}
       <div class="actions">
-        {isCollection && button("Add", `to ${label}`, { items: [...items, {}] }, ".entry")}
+        {isResizable && button("Add", `to ${label}`, { items: [...items, {}] }, ":is(.entry, table)")}
         {!isCollection && !hasParts && button("Fill in", label, { parts: {} }, ".parts")}
         {hasParts &&
           !isNeeded &&

@@ -127,6 +127,7 @@ export class Reader {
     if (!isRequired) return field.kind === "text" && typeof field.schema.default === "string" ? "" : undefined;
     if (this.isPartial) return undefined;
     if (field.kind === "envelope") throw Error("The console cannot make the Stored or Sealed values that this needs.");
+    if (field.kind === "file") throw Error("Upload a file.");
     throw Error(field.kind === "choice" || field.kind === "union" ? "Choose one." : "This field is required.");
   }
 

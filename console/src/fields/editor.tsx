@@ -5,7 +5,7 @@ import { Refusal } from "../api/calls";
 import { useKept } from "../api/kept";
 import type { Asked, AskedType } from "../components/dialog";
 import { Control } from "./controls";
-import { documentOf, encode, jsonText, own, type Values } from "./documents";
+import { documentOf, encode, type Json, jsonText, own, type Values } from "./documents";
 import { type Draft, draftOf, type Errors, pointer, Reader } from "./drafts";
 import { Field, type Part, type Schema } from "./schema";
 
@@ -16,6 +16,9 @@ export interface Variable extends Part {
   isMasked?: boolean;
   /** A variable that the workflow sets itself, although a start may give it. */
   isInternal?: boolean;
+  proposed?: Json;
+  /** Its value comes with `submit`, so it has no control. */
+  isChosenLast?: boolean;
 }
 
 const SCHEMAS: Record<AskedType, Schema> = {
@@ -55,7 +58,9 @@ interface Options {
 export function useEditor(key: string, variables: Variable[], options: Options) {
   const { given, trustsGiven, sendsDefaults, offersJson } = options;
   const [edits = NO_EDITS, keep] = useKept<Edits>(key, (all) => {
-    const unmasked = variables.filter(({ name, field, isMasked }) => own(all, name) && !isMasked && !field.hasMask());
+    const unmasked = variables.filter(
+      ({ name, field, isMasked }) => own(all, name) && !isMasked && !field.has("x-masked"),
+    );
     return Object.fromEntries(unmasked.map(({ name }) => [name, all[name]!]));
   });
   const [marked, mark] = useState({ key, errors: new Map() as Errors, takesFocus: false });
@@ -66,9 +71,9 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
     if (marked.takesFocus) element.current?.querySelector<HTMLElement>("[data-wrong]")?.focus();
   }, [marked]);
 
-  const draftFor = ({ name, field }: Variable) => {
+  const draftFor = ({ name, field }: Variable, entered = edits) => {
     const value = own(given, name);
-    return own(edits, name) ?? draftOf(field, value && documentOf(value));
+    return own(entered, name) ?? draftOf(field, value && documentOf(value));
   };
 
   const refuse = (errors: Errors): never => {
@@ -83,13 +88,13 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
     throw Error(lines.join("\n"));
   };
 
-  const sendWith = async (reader: Reader, send: Send) => {
+  const sendWith = async (reader: Reader, send: Send, entered = edits) => {
     const entries = variables.flatMap((variable) => {
       const { name, field, type, isRequired } = variable;
-      if (trustsGiven && own(given, name) && !own(edits, name)) return [[name, given![name]]];
-      const document = reader.read(field, draftFor(variable), pointer("", name), isRequired);
+      if (trustsGiven && own(given, name) && !own(entered, name)) return [[name, given![name]]];
+      const document = reader.read(field, draftFor(variable, entered), pointer("", name), isRequired);
       if (document === undefined) return [];
-      if (own(edits, name)) return [[name, encode(type, document)]];
+      if (own(entered, name)) return [[name, encode(type, document)]];
       const value = own(given, name);
       if (!value && !isRequired && !sendsDefaults) return [];
       return [[name, value && jsonText(documentOf(value)) === jsonText(document) ? value : encode(type, document)]];
@@ -124,7 +129,7 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
     edits,
     fields: (
       <div class="editor parts" ref={element}>
-        {variables.filter((each) => !each.isInternal).map(control)}
+        {variables.filter((each) => !each.isInternal && !each.isChosenLast).map(control)}
         {internal.length > 0 && (
           <details>
             <summary>Variables that the workflow sets itself</summary>
@@ -134,7 +139,7 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
       </div>
     ),
     /** Marks the fields that are wrong, or that the cluster refuses, and then throws their summary. */
-    submit: (send: Send) => sendWith(new Reader(false), send),
+    submit: (send: Send, chosen: Edits = {}) => sendWith(new Reader(false), send, { ...edits, ...chosen }),
     /** Like `submit`, for values that may be incomplete. */
     save: (send: Send) => sendWith(new Reader(true), send),
     reset: () => (keep(), show(new Map())),

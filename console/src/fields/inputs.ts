@@ -61,6 +61,7 @@ export function useInputs(spec?: WfSpec) {
   return {
     ...useEditor(`inputs/${spec?.id?.name}`, variables ?? [], { offersJson: true }),
     isLoading: !variables,
+    hasFiles: !!variables?.some(({ field }) => field.has("x-file")),
     trouble,
   };
 }

@@ -5,6 +5,10 @@ import { secondsOf } from "../components/time";
 import { isObject, type Json, jsonText, parseJson, withoutZoneName } from "./documents";
 import type { Bound, Field } from "./schema";
 
+/** How the browser's language writes numbers. */
+export const POINT = (0.5).toLocaleString().includes(",") ? "," : ".";
+const OTHER = POINT === "," ? "." : ",";
+
 export function isNumeric({ kind }: Field): boolean {
   return kind === "integer" || kind === "number" || kind === "decimal";
 }
@@ -16,6 +20,7 @@ export function textOf(field: Field, value: Json): string | undefined {
   switch (field.kind) {
     case "json":
     case "envelope":
+    case "file":
       return jsonText(value, 2);
     case "constant":
       return jsonText(value) === jsonText(field.schema.const ?? null) ? "" : undefined;
@@ -27,9 +32,9 @@ export function textOf(field: Field, value: Json): string | undefined {
     case "integer":
       return number?.match(/^-?\d+$/)?.[0];
     case "number":
-      return number;
+      return number?.replace(".", POINT);
     case "decimal":
-      return number ?? string;
+      return (number ?? string)?.replace(".", POINT);
     case "seconds":
       return number && durationText(number);
     case "date":
@@ -85,21 +90,35 @@ export function documentIn(typed: string, type?: string): Json {
 
 function numberIn(field: Field, typed: string): string {
   const { kind } = field;
-  if (reading(field, typed) && typed.endsWith("0"))
-    throw Error(`${typed} has two readings. Write ${typed.replace(".", "")} or ${typed.slice(0, -1)}.`);
-  const [, sign, whole, fraction = "", exponent = ""] = /^(?:\+|(-))?(\d*)(\.\d+)?(e[+-]?\d+)?$/i.exec(typed) ?? [];
+  if (hasThreeDecimals(field, typed) && typed.endsWith("0"))
+    throw Error(`${typed} has two readings. Write ${typed.replace(POINT, "")} or ${typed.slice(0, -1)}.`);
+  const plain = withPoint(typed);
+  const [, sign, whole, fraction = "", exponent = ""] = /^(?:\+|(-))?(\d*)(\.\d+)?(e[+-]?\d+)?$/i.exec(plain) ?? [];
   if (kind === "integer" && (!whole || fraction || exponent))
     throw Error(`${typed} is not a whole number. Write only digits, as in 12000.`);
-  if ((!whole && !fraction) || (exponent && kind === "decimal") || !Number.isFinite(Number(typed)))
-    throw Error(`Write the number without commas or spaces, and with a point before any decimals, as in 12000.50.`);
+  if ((!whole && !fraction) || (exponent && kind === "decimal") || !Number.isFinite(Number(plain)))
+    throw Error(`Write the number as in 12000${POINT}50 or 12${OTHER}000${POINT}50.`);
   return `${sign ?? ""}${BigInt(whole!)}${fraction}${exponent}`;
 }
 
-/** How a typed number is read, if a person could expect otherwise. Much of the world writes a thousand as 1.000. */
+/** Removes separators of thousands that stand in their places. A point anywhere else can only start the decimals. */
+function withPoint(typed: string): string {
+  const groups = String.raw`[1-9]\d{0,2}(?:[${OTHER}\s'’]\d{3})+|[1-9]\d?(?:[${OTHER}]\d\d)+[${OTHER}]\d{3}`;
+  const isGrouped = new RegExp(String.raw`^[+-]?(?:${groups})(?:[${POINT}]\d+)?$`).test(typed);
+  return (isGrouped ? typed.replace(new RegExp(String.raw`[${OTHER}\s'’]`, "g"), "") : typed).replace(POINT, ".");
+}
+
+function hasThreeDecimals({ kind }: Field, text: string): boolean {
+  return (kind === "decimal" || kind === "number") && new RegExp(`^[+-]?[1-9]\\d{0,2}[${POINT}]\\d{3}$`).test(text);
+}
+
+/** How a typed number is read, if a person could expect otherwise. A thousand is 1,000 in one country, and 1.000 in another. */
 export function reading(field: Field, text: string): string | undefined {
-  const [, whole, fraction] = /^([+-]?[1-9]\d{0,2})\.(\d{3})$/.exec(text.trim()) ?? [];
-  if (!whole || (field.kind !== "decimal" && field.kind !== "number")) return undefined;
-  return `The point starts the decimals. For ${whole}${fraction}, leave it out.`;
+  const [typed, mark] = [text.trim(), POINT === "," ? "comma" : "point"];
+  if (hasThreeDecimals(field, typed))
+    return `The ${mark} starts the decimals. For ${typed.replace(POINT, "")}, leave it out.`;
+  const hasOneGroup = isNumeric(field) && new RegExp(`^[+-]?[1-9]\\d{0,2}[${OTHER}]\\d{3}$`).test(typed);
+  return hasOneGroup ? `This is read as ${withPoint(typed)}.` : undefined;
 }
 
 function secondsIn(typed: string): string {

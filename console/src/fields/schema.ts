@@ -6,7 +6,7 @@
  */
 
 import type { LosslessNumber } from "lossless-json";
-import { isObject, type Json, parseJson } from "./documents";
+import { isObject, type Json, own, parseJson } from "./documents";
 
 export type Bound =
   | `${"min" | "max"}${"imum" | "Length" | "Items"}`
@@ -31,10 +31,15 @@ export interface Schema extends Partial<Record<Bound, LosslessNumber | string>> 
   additionalProperties?: Schema | boolean;
   items?: Schema | boolean;
   prefixItems?: Schema[];
+  "x-buttons"?: boolean;
   "x-enum-varnames"?: string[];
   "x-envelope"?: string;
+  "x-file"?: boolean;
+  "x-fixed"?: boolean;
+  "x-labels"?: Record<string, string>;
   "x-masked"?: boolean;
   "x-multiline"?: boolean;
+  "x-total"?: boolean;
 }
 
 const FORMATS = ["decimal", "date", "time", "date-time", "duration", "seconds"] as const;
@@ -50,6 +55,7 @@ export type Kind =
   | "constant"
   | "union"
   | "envelope"
+  | "file"
   | "json";
 
 /** A named part of a record or a tuple. */
@@ -110,8 +116,10 @@ export class Field {
   }
 
   choices(): { value: Json; label: string }[] {
-    const { enum: values = [true, false], "x-enum-varnames": names } = this.schema;
+    const { enum: values = [true, false], "x-enum-varnames": names, "x-labels": labels } = this.schema;
     return values.map((value, index) => {
+      const given = own(labels, String(value));
+      if (typeof given === "string") return { value, label: given };
       // A value such as 1 tells a person nothing, but its name does.
       const name = /\p{L}/u.test(String(value)) ? undefined : names?.[index];
       const label = name
@@ -120,7 +128,7 @@ export class Field {
           ? "yes"
           : value === false
             ? "no"
-            : String(value ?? "none");
+            : String(value ?? "none").replace(/(?<=\p{L})_(?=\p{L})/gu, " ");
       return { value, label };
     });
   }
@@ -130,15 +138,15 @@ export class Field {
     return new Field({ ...this.schema, default: undefined }, this.definitions);
   }
 
-  /** Whether the value or any part of it is masked. */
-  hasMask(): boolean {
+  /** Whether the value or any part of it has the keyword. */
+  has(keyword: "x-masked" | "x-fixed" | "x-file"): boolean {
     const seen = new Set<unknown>();
     const search = (node: unknown): boolean => {
       if (typeof node !== "object" || node === null || seen.has(node)) return false;
       seen.add(node);
-      const { $ref, "x-masked": isMasked } = node as Schema;
+      const { $ref, [keyword]: isSet } = node as Schema;
       return (
-        isMasked === true || (typeof $ref === "string" && search(this.target($ref))) || Object.values(node).some(search)
+        isSet === true || (typeof $ref === "string" && search(this.target($ref))) || Object.values(node).some(search)
       );
     };
     return search(this.schema);
@@ -173,6 +181,7 @@ function kindOf(schema: Schema): Kind {
   const { type, format, additionalProperties: values, items } = schema;
   const isTyped = (part: unknown) => isObject(part) && Object.keys(part).length > 0;
   if (schema["x-envelope"]) return "envelope";
+  if (schema.properties?.content?.["x-file"]) return "file";
   if (schema.anyOf) return "union";
   if (schema.const !== undefined || type === "null") return "constant";
   if (schema.enum || type === "boolean") return "choice";

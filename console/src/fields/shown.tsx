@@ -1,27 +1,35 @@
 /** A typed value, for a person to read. No number is rounded, and no field is left out. */
 
+import { compareNumber, isNumber } from "lossless-json";
 import { Linked } from "../components/linked";
 import { envelopeOf } from "../components/values";
-import { isObject, type Json, type JsonObject, jsonText, own, withoutZoneName } from "./documents";
+import { areEqual, isObject, type Json, type JsonObject, jsonText, own, withoutZoneName } from "./documents";
 import { memberOf } from "./drafts";
-import { textOf } from "./scalars";
+import { fileOf, FileView } from "./files";
+import { isNumeric, POINT, textOf } from "./scalars";
 import { Field, type Part } from "./schema";
+import { columnsOf, totalOf } from "./tables";
 
 const MASK = "*****";
 const UNTYPED = new Field({});
 const INSTANT = new Intl.DateTimeFormat([], { dateStyle: "medium", timeStyle: "long", hourCycle: "h23" });
 const DAY = new Intl.DateTimeFormat([], { dateStyle: "medium", timeZone: "UTC" });
 
-export function Shown({ field, value }: { field: Field; value: Json }) {
+/** `proposed` is the value that an answer has replaced. A table marks the cells that differ from it. */
+export function Shown({ field, value, proposed }: { field: Field; value: Json; proposed?: Json }) {
   if (value === MASK || field.schema["x-masked"] || envelopeOf(value))
     return <span class="masked">{envelopeOf(value) ?? "masked"}</span>;
   if (value === null || value === "" || (typeof value === "object" && Object.keys(value).length === 0))
     return <span class="faint">–</span>;
+  const [file, columns] = [fileOf(value), columnsOf(field)];
+  if (file) return <FileView key={file.id} of={file} />;
+  if (columns && Array.isArray(value) && value.every(isObject))
+    return <ShownTable columns={columns} rows={value} proposed={Array.isArray(proposed) ? proposed : undefined} />;
   if (field.kind === "union") return <Shown field={field.members()[memberOf(field, value)] ?? UNTYPED} value={value} />;
   if (isObject(value)) return <ShownParts of={field.parts()} value={value} others={field.item()} />;
   if (Array.isArray(value))
     return (
-      <ul class="shown">
+      <ul class={value.every(fileOf) ? "shown gallery" : "shown"}>
         {value.map((each, index) => (
           <li>
             <Shown field={field.parts()[index]?.field ?? field.item()} value={each} />
@@ -30,7 +38,7 @@ export function Shown({ field, value }: { field: Field; value: Json }) {
       </ul>
     );
   const text = String(value);
-  if (typeof value === "boolean") return <>{value ? "yes" : "no"}</>;
+  if (typeof value === "boolean" && !field.schema["x-labels"]) return <>{value ? "yes" : "no"}</>;
   switch (textOf(field, value) && field.kind) {
     case "choice":
       return <>{field.choices().find((each) => jsonText(each.value) === jsonText(value))!.label}</>;
@@ -75,12 +83,96 @@ export function ShownParts({ of: parts, value, others }: { of: Part[]; value: Js
   );
 }
 
+/** Rows are compared with the proposed ones by their position. */
+function ShownTable({ columns, rows, proposed }: { columns: Part[]; rows: JsonObject[]; proposed?: Json[] }) {
+  const cellsOf = (row: JsonObject) => entriesOf(columns, row).filter((each) => each.field.kind !== "constant");
+  const extra = [...new Set(rows.flatMap((row) => Object.keys(row)))].filter((key) => !key.startsWith("$"));
+  const all = [
+    ...columns,
+    ...extra.flatMap((name) =>
+      columns.some((each) => each.name === name) ? [] : { name, label: name, field: UNTYPED },
+    ),
+  ];
+  const valueOf = (row: Json | undefined, name: string) =>
+    isObject(row) ? (cellsOf(row).find((each) => each.name === name)?.value ?? null) : undefined;
+  const row = (value: Json, before?: Json, note?: string) => (
+    <tr class={note && "changed"}>
+      {all.map(({ name, label, field }, index) => {
+        const [now, old] = [valueOf(value, name) ?? null, valueOf(before, name)];
+        const isChanged = old !== undefined && !isSame(field, now, old);
+        return (
+          <td data-label={label} class={`${isNumeric(field) ? "number" : ""} ${isChanged ? "changed" : ""}`}>
+            {isChanged && (
+              <del>
+                <Shown field={field} value={old} />
+              </del>
+            )}{" "}
+            <Shown field={field} value={now} /> {note && index === 0 && <span class="detail changed">{note}</span>}
+          </td>
+        );
+      })}
+    </tr>
+  );
+  return (
+    <table class="records">
+      <Heading of={all} />
+      <tbody>
+        {rows.map((each, index) => row(each, proposed?.[index], proposed && !proposed[index] ? "added" : undefined))}
+        {proposed?.slice(rows.length).map((each) => row(each, undefined, "removed"))}
+      </tbody>
+      <Totals of={all} values={({ name }) => rows.map((each) => valueOf(each, name))} />
+    </table>
+  );
+}
+
+/** The amounts 12.5 and 12.50 are the same. */
+export function isSame(field: Field, one: Json, other: Json): boolean {
+  const [first, second] = [String(one), String(other)];
+  return isNumeric(field) && isNumber(first) && isNumber(second) ? !compareNumber(first, second) : areEqual(one, other);
+}
+
+type Column = Pick<Part, "name" | "label" | "field">;
+
+export function Heading({ of: columns, hasActions }: { of: Column[]; hasActions?: boolean }) {
+  return (
+    <thead>
+      <tr>
+        {columns.map(({ label, field }) => (
+          <th scope="col" class={isNumeric(field) ? "number" : ""} title={field.schema.description}>
+            {label}
+          </th>
+        ))}
+        {hasActions && <td />}
+      </tr>
+    </thead>
+  );
+}
+
+export function Totals<C extends Column>(props: { of: C[]; values: (column: C) => (Json | undefined)[] }) {
+  if (!props.of.some(({ field }) => field.schema["x-total"])) return null;
+  return (
+    <tfoot>
+      <tr>
+        {props.of.map((column, index) => {
+          if (!column.field.schema["x-total"]) return <td>{index === 0 && "Total"}</td>;
+          const total = totalOf(props.values(column));
+          return (
+            <td class="number" data-label={column.label}>
+              {total ? <Amount of={total} /> : "–"}
+            </td>
+          );
+        })}
+      </tr>
+    </tfoot>
+  );
+}
+
 /** Gaps separate the thousands. They mean the same in every country, and a copy of the amount does not have them. */
 function Amount({ of }: { of: string }) {
   return (
     <span class="amount">
       {of.split(/(?<=^-?\d+)(?=(?:\d{3})+(?:\.|$))/).map((group) => (
-        <span>{group}</span>
+        <span>{group.replace(".", POINT)}</span>
       ))}
     </span>
   );

@@ -40,14 +40,25 @@ Users = Annotated[
 
 @app.command()
 def grant(
-    role: Role, groups: Groups = None, users: Users = None, server: Server = None, certificates: Certificates = None
+    role: Role,
+    groups: Groups = None,
+    users: Users = None,
+    server: Server = None,
+    certificates: Certificates = None,
+    led: Annotated[
+        list[str] | None, typer.Option("--of", metavar="GROUP", help="For a lead: a group that they lead. Repeatable.")
+    ] = None,
 ) -> None:
     """Add a role's permissions in the tenant. Groups count on listeners that have oauth.groups_claim."""
     role, ids = _known(role), _ids(groups, users)
+    if (role == roles.LEAD) != bool(led):
+        raise UsageError("the role lead, and no other, needs the groups that it leads: --of GROUP")
 
     async def grant_all(client: Client) -> None:
         for id in ids:
-            _report(client, id, "now has" if await roles.grant(client, role, id) else "already has", role)
+            _report(client, id, "now has" if await roles.grant(client, role, id, led or ()) else "already has", role)
+        if role == "supervisor":
+            typer.echo("note: a supervisor can assign any form to themselves and answer it. A lead cannot", err=True)
         if groups:
             typer.echo("note: a group's role applies only on a listener that has oauth.groups_claim", err=True)
         await _note_anonymous_access(client)

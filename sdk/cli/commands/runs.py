@@ -41,6 +41,7 @@ from konik.sdk.transport.connection import Connection
 
 PAGE = 1_000
 ENDED = (COMPLETED, ERROR, EXCEPTION)
+_OF_SUMMARY = ("call_state", "inputs", "stage")
 
 
 Status = Annotated[
@@ -67,6 +68,7 @@ def list_runs(
     state: Annotated[
         str | None, typer.Option(help=f"Only runs with a call of a task in this state: {', '.join(STATES)}.")
     ] = None,
+    stage: Annotated[str | None, typer.Option(help="Only runs of the named workflow that are at this stage.")] = None,
     version: Annotated[
         str | None, typer.Option(help="Only runs that are in this version of the workflow now, such as 0.3.")
     ] = None,
@@ -93,11 +95,12 @@ def list_runs(
     """
     if where and workflow is None:
         raise UsageError("--where filters by the inputs or variables of one workflow; name the workflow")
-    if version is not None and workflow is None:
-        raise UsageError("--version filters by a version of one workflow; name the workflow")
+    for option, value in (("version", version), ("stage", stage)):
+        if value is not None and workflow is None:
+            raise UsageError(f"--{option} filters by a {option} of one workflow; name the workflow")
     start, end = period(since, until)
     with as_usage_error(ValueError):
-        request = search_request(workflow, status=status, state=state, since=start, until=end)
+        request = search_request(workflow, status=status, state=state, stage=stage, since=start, until=end)
     request.id_prefix, request.roots_only = (id or "").strip(), not children and workflow is None
 
     if where or version is not None:
@@ -118,7 +121,7 @@ def _print(
         runs = list[dict[str, Any]]()
         for summary in await find(client):
             with suppress(NotFound):  # It was deleted after the search.
-                added = {name: value for name, value in as_dict(summary).items() if name in ("call_state", "inputs")}
+                added = {name: value for name, value in as_dict(summary).items() if name in _OF_SUMMARY}
                 runs.append(as_dict(await client.call("GetWfRun", summary.id, WfRun)) | added)
         return runs
 
@@ -156,6 +159,8 @@ def find_runs(
             'Choose others for new runs with @workflow(searchable=["order.number"]), or try `konik list JOB --where`.',
             err=True,
         )
+    if found.unsearched and not matches:
+        typer.echo(f"Not searched: {', '.join(found.unsearched)}.", err=True)
     if len(found.results) > limit:
         typer.echo("More runs match. Give more text, or raise --limit.", err=True)
     if found.incomplete:
@@ -210,7 +215,9 @@ def tail(
 def _table(runs: list[RunSummary]) -> Table:
     others = (Column(name, no_wrap=True, min_width=8) for name in ("workflow", "status", "started", "took"))
     has_arguments = any(map(_arguments, runs))
-    texts = (Column(name, overflow="fold") for name in (*["arguments"] * has_arguments, "step or cause"))
+    has_stages = any(each.stage for each in runs)
+    names = *["arguments"] * has_arguments, *["stage"] * has_stages, "step or cause"
+    texts = (Column(name, overflow="fold") for name in names)
     table = Table(Column("run", overflow="fold"), *others, *texts)
     for run in runs:
         is_at_call = run.status == RUNNING and run.call_state
@@ -221,6 +228,7 @@ def _table(runs: list[RunSummary]) -> Table:
             moment(run.start_time),
             took(run.start_time, run.end_time),
             *[Text(shortened(_arguments(run)))] * has_arguments,
+            *[Text(shortened(run.stage))] * has_stages,
             Text(shortened(_current(run))),
         )
     return table

@@ -51,7 +51,12 @@ Delay = Annotated[
     str | None,
     typer.Option(metavar="DURATION|TIME", help="Begin later: 1h30m, or 2026-12-31T18:00. `konik abort` cancels that."),
 ]
-NeedsReceiver = Annotated[bool, typer.Option("--needs-receiver", help="Fail unless a run can take the event now.")]
+NeedsReceiver = Annotated[
+    bool,
+    typer.Option(
+        "--needs-receiver", help="Fail unless a run waits for the key, or is live and has code for the event."
+    ),
+]
 Wait = Annotated[bool, typer.Option("--wait", help="Wait for the run to finish, and print its result.")]
 
 

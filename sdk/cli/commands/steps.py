@@ -92,11 +92,11 @@ def _time_table(times: StepTimes) -> RenderableType:
     notes = [f"Counts and times are of {times.sampled:,} of {'about ' * times.is_estimate}{times.runs:,} runs."]
     if times.truncated:
         notes.append(f"Some steps of {times.truncated:,} of them are left out, because their histories are long.")
-    for each in times.steps:
+    for each in (*times.steps, *times.stages):
         median, p95 = _time(each.median, each.median_is_lower_bound), _time(each.p95, each.p95_is_lower_bound)
-        cells = each.version, each.step, each.place, f"{each.passed:,}", f"{each.waiting:,}", median, p95
+        cells = each.version or "stage", each.step, each.place, f"{each.passed:,}", f"{each.waiting:,}", median, p95
         table.add_row(*map(Text, cells), _time(each.total), style="bold" if each.is_slowest else None)
-        if each.is_slowest:
+        if each.is_slowest and each.version:
             total = f"{_time(each.total)} in {counted(each.visits, 'visit')}"
             notes.append(f"Most time goes to {each.step}{each.place and f' ({each.place})'}: {total}.")
             notes.append("Its slowest runs, by their total time at this step:")

@@ -110,9 +110,10 @@ def _task(step: Step, task: TaskRun, run: WfRun) -> list[str]:
             f"{attempt_of(task)} ends with its function, or at {upcoming(attempt.overdue_until)}."
         ]
     else:
+        unless = "" if attempt.lease_end_ms else " without a heartbeat"
         lines = [
             f"{name} is running on worker {attempt.task_worker_id}: {attempt_of(task)} started at "
-            f"{moment(attempt.start_time)}, and times out after {duration(task.timeout_seconds)} without a heartbeat."
+            f"{moment(attempt.start_time)}, and times out after {duration(task.timeout_seconds)}{unless}."
         ]
     error = last_error(task, run)
     return [*lines, f"Last error: {error}"] if error else lines

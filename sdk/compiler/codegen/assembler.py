@@ -20,7 +20,8 @@ from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import unwrapped
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language.tasks import needed_versions
-from konik.sdk.values import schema
+from konik.sdk.resources.machine_version import CASES
+from konik.sdk.values import marked_fields, schema
 from konik.sdk.values.typedefs import type_definition
 
 STATEMENT_CHARACTERS_MAX = 300
@@ -97,6 +98,10 @@ class Assembler:
                     parameter_at(self._tree, variable.name), f"{variable.name!r} cannot be an input: {error}"
                 ) from None
         definition.type_def.masked = self._to.masking.is_masked(variable)
+        if parameter is not None and definition.type_def.masked and self._to.masking.is_only_declared(variable):
+            declared.readable.extend(marked_fields.readable_paths(variable.type))
+        if declared.readable:
+            self.needs["Masked"] = CASES
         return declared
 
     def _write_nodes(self, thread: ir.Thread, spec: ThreadSpec) -> None:

@@ -44,6 +44,8 @@ class Masking:
     """The declared variables whose mask is not a record field's, each with its name in a migration's report."""
     arguments: list[tuple[str, tree.Expression]] = field(default_factory=list)
     """What the masked parameters of tasks and child workflows are given, each with its parameter's description."""
+    unmasked: list[tuple[tree.Expression, Exception]] = field(default_factory=list)
+    """Expressions that must have no masked data, each with its refusal."""
     _assignments: list[_Flow] = field(default_factory=list)
     _mutations: list[_Flow] = field(default_factory=list)
     _derived: set[Variable] = field(default_factory=set)
@@ -93,6 +95,13 @@ class Masking:
                     self._derived.add(variable)
         # A failure that is raised again keeps its own mask. Only a name for it can reveal its text.
         self._derived -= caught
+        for code, refusal in self.unmasked:
+            if self.is_masked(code):
+                raise refusal
+
+    def is_only_declared(self, variable: Variable) -> bool:
+        """Whether the variable's masked data is only where its type says."""
+        return variable not in self._derived
 
     def is_masked(self, code: walker.Code) -> bool:
         """Whether an expression or a step-free statement touches masked data."""

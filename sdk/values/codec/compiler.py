@@ -16,7 +16,7 @@ from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.codec.shape import Dialect, Shape
 from konik.sdk.values.codec.unions import Alternatives
 from konik.sdk.values.codec.wrappers import Alias, Foreign, Remarked, Unsupported, subclass_shape
-from konik.sdk.values.markers import marking_in
+from konik.sdk.values.markers import FileContent, marking_in
 from konik.sdk.values.narrowing import class_of, is_subclass
 from konik.sdk.values.records import STRUCTS, library_of
 from konik.sdk.values.registry import SHAPES, Converter, converter_of
@@ -80,6 +80,7 @@ def _annotated(annotation: Any, dialect: Dialect) -> Shape:
     constraints, check = {}, None
     if marking := marking_in(notes):  # Programs cannot check the constraints of its content.
         inner = Enveloped(marking, shape_of(annotation.__origin__, Dialect.VARIABLE), dialect)
+        inner.is_file = any(isinstance(note, FileContent) for note in notes)
         if may_be_none(annotation.__origin__):  # None stays outside, so that a workflow can test for it.
             inner = Alternatives([inner, shape_of(None, dialect)], dialect, shape_of)
     elif dialect is Dialect.PYDANTIC:

@@ -42,7 +42,12 @@ def marking_of_envelope(document: Document) -> Marking:
     return Marking.PLAIN
 
 
-def enclose(marking: Marking, write: Callable[[], Document]) -> Document:
+def is_file_envelope(envelope: Document) -> bool:
+    name = object_names.parse(envelope[Marking.STORED.key].rpartition(":")[2])
+    return name is not None and name.is_file
+
+
+def enclose(marking: Marking, write: Callable[[], Document], *, is_file: bool = False) -> Document:
     """Returns the envelope for the document of the dialect VARIABLE that `write` makes. Raises ValueAccessError."""
     transfers.require_outside_definition()
     owner = transfers.begin_upload() if Marking.STORED in marking else None
@@ -54,7 +59,7 @@ def enclose(marking: Marking, write: Callable[[], Document]) -> Document:
     if owner is None:
         assert key is not None, "an envelope has a marker"
         return {marking.key: head + base64.b64encode(key.seal(data, head)).decode()}
-    path, store = owner.path_for(_digest(data, key, head + owner.folder)), settings.store()
+    path, store = owner.path_for(_digest(data, key, head + owner.folder), is_file=is_file), settings.store()
     if not store.has(path):
         store.put(path, data if key is None else key.seal(data, head + path))
     return {marking.key: head + path}
@@ -97,7 +102,7 @@ def _adopted(marking: Marking, text: str) -> str:
         name = object_names.parse(text.rpartition(":")[2])
         if name is None or (owner := transfers.receiver()) is None or name.lasts_for(owner):
             return text
-        return str(enclose(marking, lambda: content_of(envelope, with_tags=True))[marking.key])
+        return str(enclose(marking, lambda: content_of(envelope, with_tags=True), is_file=name.is_file)[marking.key])
     try:
         content = message_of(content_of(envelope, with_tags=True), is_in_struct=False) if can_nest(text) else None
     except (SettingError, ValueAccessError):  # A process without the key can only pass the value on.

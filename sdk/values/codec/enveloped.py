@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Any, TypedDict
 
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
+from konik.sdk.values.codec.enclosure import content_of, enclose, is_file_envelope, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.secrecy import IS_ENCRYPTED
 from konik.sdk.values.codec.shape import IS_PROBING, Describer, Dialect, Document, Shape, TypeJson, opaque
@@ -25,6 +25,7 @@ class Enveloped(Converted):
     """
 
     is_envelope = True
+    is_file = False
 
     def __init__(self, marking: Marking, content: Shape, dialect: Dialect) -> None:
         # A StructDef has maps, but no JSON objects.
@@ -41,7 +42,7 @@ class Enveloped(Converted):
         try:
             if IS_PROBING.get():
                 return self.content.write(value)
-            return enclose(self.marking, lambda: self._checked(self.content.write(value)))
+            return enclose(self.marking, lambda: self._checked(self.content.write(value)), is_file=self.is_file)
         finally:
             IS_ENCRYPTED.reset(token)
 
@@ -63,6 +64,8 @@ class Enveloped(Converted):
         document = untagged(document)
         if (found := marking_of_envelope(document)) is not self.marking:
             raise ValueConversionError(f"{self.name} is expected, not a {found.title or 'plain'} value")
+        if self.is_file and not is_file_envelope(document):  # A person could otherwise answer with any stored value.
+            raise ValueConversionError("the content of a File is expected, and this is another Stored value")
         return content_of(document, with_tags=True)
 
     def describe(self, describer: Describer) -> TypeJson:

@@ -1,5 +1,7 @@
 """An operator sets variables of a run. Nothing else changes, but a condition that they make true ends its wait."""
 
+from collections.abc import Iterable
+
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction
@@ -18,7 +20,7 @@ from konik.statemachine.plan.labels import label
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.rejection import failed_precondition, invalid
-from konik.statemachine.runs import repairs
+from konik.statemachine.runs import repairs, user_tasks
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.values.errors import shortened
@@ -69,6 +71,19 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
                 KeptRepair(name=name, value=values[name], previous=previous.get(name), during_failure=during_failure),
             )
     return _unread(run, names) if is_faithful else []
+
+
+def mark_forms(run: Run, names: Iterable[str]) -> list[str]:
+    """Notes the variables on the open forms that show anything, and returns the names of those forms."""
+    marked = set[str]()
+    for last in history.last_records(run) if version.KEPT_WORK.is_active(run.context.txn) else ():
+        if last.node_run.user_task.HasField("user_task_run_id"):
+            form = user_tasks.require(run.context, last.node_run.user_task.user_task_run_id)
+            if form.status in user_tasks.OPEN and (form.title or form.notes or form.initial or form.HasField("shown")):
+                form.changed_variables[:] = sorted({*form.changed_variables, *names})
+                user_tasks.save(run.context, form)
+                marked.add(form.user_task_def_id.name)
+    return sorted(marked)
 
 
 def _previous(run: Run, name: str, new: VariableValue) -> VariableValue | None:

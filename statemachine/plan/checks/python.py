@@ -12,7 +12,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, Node, ThreadSpec, WfSpec
+from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, InputIndex, Node, ThreadSpec, WfSpec
 from konik.api.programs.steps.kinds import Kind, kind_of
 from konik.api.programs.steps.traits import TRAITS
 from konik.statemachine import limits, version
@@ -25,6 +25,7 @@ from konik.statemachine.plan.programs import Programs
 from konik.statemachine.plan.scope import ThreadScope, scopes
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.rejection import invalid
+from konik.statemachine.values import readable_parts
 from konik.statemachine.values.walk import walk
 
 _ASSIGNMENT_FIELDS: Final = frozenset(("program", "literal_value", "masked"))
@@ -233,9 +234,8 @@ def _started_by(thread: ThreadSpec) -> set[str]:
     return started
 
 
-def check_input_index(spec: WfSpec) -> None:
+def check_input_index(spec: WfSpec, index: InputIndex) -> None:
     """Raises INVALID_ARGUMENT for an index that is too large, or names an unknown or masked input."""
-    index = spec.input_index
     if len(index.fields) > limits.INPUTS_INDEXED_MAX or len(index.unindexed) > limits.INPUTS_UNINDEXED_MAX:
         raise invalid(
             f"input_index may list {limits.INPUTS_INDEXED_MAX} fields and {limits.INPUTS_UNINDEXED_MAX} unindexed paths"
@@ -243,16 +243,14 @@ def check_input_index(spec: WfSpec) -> None:
     paths = [field.path for field in index.fields]
     if any(len(path.encode()) > limits.INPUT_PATH_BYTES_MAX for path in (*paths, *index.unindexed)):
         raise invalid(f"a path in input_index is longer than {limits.INPUT_PATH_BYTES_MAX} bytes")
-    declared = {
-        each.var_def.name: each.var_def for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs
-    }
+    declared = {each.var_def.name: each for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs}
     for field in index.fields:
         name, *inside = field.path.split(".")
         if paths.count(field.path) > 1:
             raise invalid(f"input_index lists {field.path} twice")
         if name not in declared:
             raise invalid(f"input_index lists {field.path}, but the entrypoint thread has no variable {name}")
-        if declared[name].type_def.masked:
+        if declared[name].var_def.type_def.masked and not readable_parts.covers(declared[name].readable, field.keys):
             raise invalid(f"input_index lists {field.path}, but {name} is masked, and a search would reveal its value")
         if len(field.keys) != len(inside):
             raise invalid(f"input_index needs one key for each field in the path {field.path}")

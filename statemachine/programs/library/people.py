@@ -1,6 +1,7 @@
 """The functions that tell who has started the run, and who has answered a form."""
 
 from datetime import UTC
+from itertools import takewhile
 
 from konik.statemachine import version
 from konik.statemachine.programs.errors import value_error
@@ -24,3 +25,18 @@ def _answered(runtime: Runtime, /) -> Tuple:
             if event.HasField("completed"):
                 return Tuple(runtime, [form.user_id, event.caller, event.time.ToDatetime(UTC)])
     raise value_error("the last step is no form that has been answered")
+
+
+@function("konik.comments", since=version.FORM_COMMENTS)
+def _comments(runtime: Runtime, /) -> Tuple:
+    """Returns the user, the text and the time of each comment, as the form had them when it was answered."""
+    form, found = runtime.host.form(), dict[int, Tuple]()
+    runtime.spend(100 + (0 if form is None else form.ByteSize() // 16))
+    for event in takewhile(lambda each: not each.HasField("completed"), () if form is None else form.events):
+        if event.HasField("comment_deleted"):
+            found.pop(event.comment_deleted.user_comment_id, None)
+        elif event.WhichOneof("event") in ("comment_added", "comment_edited"):
+            written = event.comment_added if event.HasField("comment_added") else event.comment_edited
+            parts = [written.user_id, charged(runtime, written.comment), event.time.ToDatetime(UTC)]
+            found[written.user_comment_id] = Tuple(runtime, parts)
+    return Tuple(runtime, list(found.values()))

@@ -8,6 +8,7 @@ from itertools import islice
 from typing import Final
 
 from konik.api.pb.node_run_pb2 import LogLine
+from konik.api.programs import stages
 from konik.statemachine import version
 from konik.statemachine.programs import failures
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
@@ -288,16 +289,26 @@ def _stopped(frame: Frame, exception: Raised, stack: int) -> Error:
 @form("raise")
 def _raise(linking: Linking, source: Node, cause_node: Node = _NO_CAUSE) -> Code:
     compute, cause = linking.expression(source), None if cause_node is _NO_CAUSE else linking.expression(cause_node)
+    is_literal = cause is None and _is_of_literals(source)
 
     def run(frame: Frame) -> None:
         error = compute(frame)
         if type(error) is not Error:
             raise type_error("exceptions must derive from BaseException")
+        if is_literal and version.LITERAL_REASONS.is_in(frame.runtime.language):
+            error.is_literal = True
         if cause is not None:
             failures.set_cause(frame.runtime, error, cause(frame))
         raise Raised(error)
 
     return run
+
+
+def _is_of_literals(source: Node) -> bool:
+    match source:
+        case ["exception", str(), list(arguments)]:
+            return not any(isinstance(each, list | dict) for each in arguments)
+    return False
 
 
 @form("log")
@@ -312,7 +323,9 @@ def _log(linking: Linking, level_node: Node, source: Node) -> Code:
             text = to_str(runtime, compute(frame))
         finally:
             runtime.is_logging = was_logging
-        if len(runtime.logs) < LOG_LINES_MAX:
+        if level == stages.LEVEL and version.STAGES.is_in(runtime.language):
+            runtime.stage = failures.shortened(text, LOG_LINE_BYTES_MAX)
+        elif len(runtime.logs) < LOG_LINES_MAX:
             if len(runtime.logs) == LOG_LINES_MAX - 1:
                 text = "Further log lines before the next step are left out."
             runtime.logs.append(

@@ -231,6 +231,7 @@ class Heap:
                 self._as_loaded[address] = values
         elif kind is Error:
             value.classes, value.is_masked = tuple(content[0]), "masked" in content[2:]
+            value.is_literal = "literal" in content[2:]
             value.attributes = self._values(content[-1])[0] if type(content[-1]) is list and content[2:] else None
             value.cause, value.content, value.failure, *value.arguments = self._values(content[1])
         elif isinstance(value, Sequence):
@@ -405,6 +406,7 @@ class Heap:
         elif kind is Error:
             values = [value.cause, value.content, value.failure, *value.arguments]
             content = [value.classes, self._items(values, references), *(["masked"] if value.is_masked else [])]
+            content += ["literal"] if value.is_literal else []
             content += [] if value.attributes is None else [self._items([value.attributes], references)]
         elif isinstance(value, Sequence):
             layout, content = self._store_collection(address, value.items, None, references)

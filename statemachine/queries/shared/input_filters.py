@@ -7,6 +7,7 @@ from typing import Final
 
 from konik.api.pb.queries_pb2 import InputMatch, SearchWfRunRequest
 from konik.api.pb.wf_spec_pb2 import IndexedInput
+from konik.api.programs import stages
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import every_version
 from konik.statemachine.indexing import indexes
@@ -49,7 +50,8 @@ def groups_of(reader: Reader, request: SearchWfRunRequest, statuses: Sequence[in
 
 
 def _group(reader: Reader, plan: Plan, wanted: InputMatch) -> bytes:
-    field = next((each for each in plan.spec.input_index.fields if each.path == wanted.path), None)
+    fields = [*plan.spec.input_index.fields, IndexedInput(path=stages.PATH)]
+    field = next((each for each in fields if each.path == wanted.path), None)
     if field is None:
         raise invalid(f"runs of {plan.spec.id.name} cannot be found by {wanted.path!r}: {_why_not(plan, wanted.path)}")
     value = input_texts.scalar(wanted.value)

@@ -1,11 +1,13 @@
 """Reads from a WfRun's history when it has arrived at each step, and when it has moved on."""
 
 from collections.abc import Generator, Iterator
+from itertools import islice
 from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.incidents_pb2 import Step
 from konik.api.pb.node_run_pb2 import NodeRun
+from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.step_times_pb2 import RunVisits, StepTime
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs.steps.kinds import Kind
@@ -16,7 +18,7 @@ from konik.statemachine.runs.incidents import steps
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.storage.tables import NODE_RUNS, node_run_part
+from konik.statemachine.storage.tables import NODE_RUNS, RUN_ACTIONS, node_run_part
 
 
 class _GraphNode(NamedTuple):
@@ -62,12 +64,28 @@ class VisitReader:
             # Only a rescue repeats a step after an unhandled failure, and that is no new visit.
             if visit is None or not (visit.step == node.continues or (has_failed and visit.step == node.step)):
                 visit = found.visits.add(step=node.step, start_ms=start_ms)
+            visit.is_aborted = any("Aborted" in each.classes for each in node_run.failures)
             has_failed = bool(node_run.failures) and not node_run.failures[-1].was_properly_handled
             if end_ms is None:
                 visit.ClearField("end_ms")
             else:
                 visit.end_ms = max(start_ms, end_ms)
+        found.visits.extend(self._stages(wf_run))
         return found
+
+    def _stages(self, wf_run: WfRun) -> Iterator[RunVisits.Visit]:
+        prefix = keys.wf_run(self._reader.tenant, wf_run.id) + keys.PART_ACTION
+        stored = islice(self._reader.scan(prefix, keys.after(prefix)), limits.NODE_RUNS_TIMED_PER_END_MAX)
+        actions = [RUN_ACTIONS.parse(raw) for _, raw in stored]
+        entered = [each for each in actions if each.kind == RunAction.STAGE]
+        ends: list[int | None] = [milliseconds(each.time) for each in entered[1:]]
+        if len(actions) < limits.NODE_RUNS_TIMED_PER_END_MAX:  # Otherwise the end of the last one is unknown.
+            ends.append(milliseconds(wf_run.end_time) if wf_run.status in TERMINAL else None)
+        self._read += len(actions)
+        for action, end_ms in zip(entered, ends, strict=False):
+            if action.detail:
+                step = StepTime(stage=action.detail).SerializeToString()
+                yield RunVisits.Visit(step=step, start_ms=milliseconds(action.time), end_ms=end_ms)
 
     def _history(self, wf_run: WfRun) -> Iterator[NodeRun]:
         """Reads both ends of thread 0 and of the other threads, so that a long loop hides no step around it."""

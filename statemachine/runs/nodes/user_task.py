@@ -6,7 +6,7 @@ from konik.api.pb.expressions_pb2 import UTActionTrigger
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.steps.kinds import Kind
-from konik.statemachine.runs import escalations, form_options, four_eyes, user_tasks
+from konik.statemachine.runs import escalations, form_options, form_successors, four_eyes, user_tasks
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.user_tasks import OPEN, text
@@ -47,6 +47,7 @@ def _arrive(at: At) -> None:
     context.create(USER_TASK_RUNS, user_task_run_key(context.tenant, task.id), task)
     at.node_run.user_task.user_task_run_id.CopyFrom(task.id)
     at.run.save_node_run(at.node_run)
+    form_successors.inherit(at, task)
     user_tasks.notify(at, task)
 
 

@@ -6,13 +6,16 @@ from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import IndexedInput
-from konik.statemachine.limits import INDEX_TEXT_CHARACTERS_MAX
+from konik.statemachine.limits import INDEX_TEXT_CHARACTERS_MAX, WORDS_INDEXED_MAX
 from konik.statemachine.values.numbers import parse_double, parse_int
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
 from konik.statemachine.values.text.render import index_text
 
 Scalar = bool | int | float | str
+
+WORD: Final = ".~"
+"""Separates a field's path from the number of the word with which an indexed rest of its text starts."""
 
 _UUID: Final = re.compile("-?".join(f"([0-9a-f]{{{digits}}})" for digits in (8, 4, 4, 4, 12)))
 
@@ -41,6 +44,9 @@ def texts(fields: Iterable[IndexedInput], inputs: Mapping[str, VariableValue]) -
             found = found.get("$int")  # An integer beyond 64 bits.
         if isinstance(found, Scalar) and (text := text_of(field.form, found)) is not None:
             yield field.path, text
+            words = str(found).split() if field.has_words else []
+            for number in range(1, min(len(words), WORDS_INDEXED_MAX)):
+                yield f"{field.path}{WORD}{number}", index_text(VariableValue(str=" ".join(words[number:])))
 
 
 def _readable(value: VariableValue) -> Json:

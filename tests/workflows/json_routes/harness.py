@@ -10,6 +10,7 @@ from starlette.applications import Starlette
 from konik.api.auth.callers import Listener
 from konik.api.http.origins import SAME_ORIGIN
 from konik.api.http.plain.dispatch import PlainRoutes
+from konik.api.http.plain.file_store import FileStore
 from konik.statemachine.entry import rejected
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Rejection
@@ -30,9 +31,10 @@ class Answer(NamedTuple):
 class Gateway:
     """Stands in for the router. A query never waits, and `stale` answers the stale ones if it is set."""
 
-    def __init__(self, *engines, origins=SAME_ORIGIN):
+    def __init__(self, *engines, origins=SAME_ORIGIN, files=None):
         self.engines, self.stale, self.principal, self.logged = engines, None, "anonymous", []
-        self._application = Starlette(routes=origins.shared([PlainRoutes(self, Listener(self._identify), origins)]))
+        routes = PlainRoutes(self, Listener(self._identify), origins, FileStore(files and str(files), 2_000_000, files))
+        self._application = Starlette(routes=origins.shared([routes]))
 
     @property
     def now_ms(self):

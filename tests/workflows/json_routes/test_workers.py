@@ -107,6 +107,7 @@ def test_a_wrong_result_leaves_the_attempt_open_and_a_repeated_one_counts_once(k
     run, call = kit.start(ship_plainly, PARCEL), worker.claim()
     assert list(http.post(f"{call}/result", {"price": "much"}).wrong) == ["/price"]
     assert list(http.post(f"{call}/failures/too-heavy", "much").wrong) == [""]
+    assert http.post(f"{call}/failures/TooHeavy", 30).status == 400
     assert http.post(f"{call.replace('quote', 'other', 1)}/result", {"price": 1}).status == 404
     worker.finish(call)
     assert http.post(f"{call}/result", {"price": 9}).status == 204

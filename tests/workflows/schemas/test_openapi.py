@@ -70,8 +70,8 @@ def test_a_file_gives_the_document_of_the_cluster(cluster):
 def test_every_route_is_described(cluster):
     paths = document_of(cluster)["paths"]
     for route in (x for x in vars(http_routes).values() if isinstance(x, http_routes.JsonRoute) and "/v1/" in x.path):
-        if route.path.startswith("/v1/tasks/"):
-            continue  # json_routes/test_other_languages.py has a declared task.
+        if route.path.startswith("/v1/tasks/") or "/files" in route.path:
+            continue  # json_routes/test_other_languages.py has a declared task, and test_cases.py has files.
         named = (route.path.replace("{name}", each) for each in ("cart", "price", "paid", "add-line", "refund"))
         assert any(route.method.lower() in paths.get(each, ()) for each in named), route.path
 

@@ -65,11 +65,13 @@ export function Grant({ toGroup, done }: { toGroup: boolean; done: () => void })
   const name = texts.name?.trim() ?? "";
   const id = toGroup && !name.startsWith(GROUP_PREFIX) ? GROUP_PREFIX + name : name;
   const hint = toGroup ? "As in the tokens of your identity provider." : "As in its certificate or token.";
+  const userGroups = texts.groups?.split(",").flatMap((each) => each.trim() || []);
+  const added = ROLES[role]!.acls.map((acl) => (role === "lead" ? { ...acl, userGroups } : acl));
   return (
     <Action
       name="Grant a role"
       question={`The role is added to any other permissions in the tenant ${session.tenant}.`}
-      act={() => update(id, (acls) => [...without(acls, [role]), ...ROLES[role]!.acls])}
+      act={() => update(id, (acls) => [...without(acls, [role]), ...added])}
       done={done}
     >
       <Fields
@@ -78,6 +80,13 @@ export function Grant({ toGroup, done }: { toGroup: boolean; done: () => void })
         changed={change}
       />
       {field}
+      {role === "lead" && (
+        <Fields
+          of={[{ name: "groups", label: "Leads the groups", type: "STR", isRequired: true, hint: "With commas." }]}
+          texts={texts}
+          changed={change}
+        />
+      )}
     </Action>
   );
 }

@@ -1,5 +1,6 @@
 /** The fields of a form, to fill in or to read. */
 
+import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
 import type { Command } from "../../api/hooks";
@@ -7,21 +8,26 @@ import { useKept } from "../../api/kept";
 import { Panel, Trouble } from "../../components/layout";
 import { Linked } from "../../components/linked";
 import type { Form, UserTaskRun } from "../../contract";
-import { areEqual, documentOf, type JsonObject, own, type Values } from "../../fields/documents";
+import { areEqual, documentOf, type JsonObject, jsonText, own, type Values } from "../../fields/documents";
 import type { Draft } from "../../fields/drafts";
 import { useEditor, type Variable, variableOf } from "../../fields/editor";
 import { labelOf, parseSchema } from "../../fields/schema";
 import { entriesOf, Shown, ShownParts } from "../../fields/shown";
+import { columnsOf } from "../../fields/tables";
 import { formLink, requireUser } from "./parts";
 
-function fieldsOf({ schema, fields = [] }: Form): { description?: string; variables: Variable[] } {
+function fieldsOf({ schema, fields = [], userTaskRun }: Form): { description?: string; variables: Variable[] } {
   const root = parseSchema(schema);
   const record = root.members()[0] ?? root; // The other members are its subclasses.
   const variables = fields.map(({ name = "", displayName, type = "JSON_OBJ", required, description }) => {
     const part = record.parts().find((each) => each.name === name);
     const label = part?.title || displayName || labelOf(name);
-    return variableOf({ name, label, type, isRequired: required, hint: description }, part?.field);
+    const proposed = own(userTaskRun?.initial, name);
+    const variable = variableOf({ name, label, type, isRequired: required, hint: description }, part?.field);
+    return { ...variable, proposed: proposed && documentOf(proposed) };
   });
+  const decision = variables.findLast(({ field }) => field.kind === "choice" && field.schema["x-buttons"]);
+  if (decision) decision.isChosenLast = true;
   return { description: record.schema.description, variables };
 }
 
@@ -29,22 +35,39 @@ function savesOf(task: UserTaskRun) {
   return task.events?.flatMap((each) => each.saved ?? []) ?? [];
 }
 
-export function AnswerForm({ form, user, command }: { form: Form; user: string; command: Command }) {
+/** The proposal and the saved draft, without the secrets that somebody else has entered. */
+function draftOf({ initial, results, secretFields = [] }: UserTaskRun): Values {
+  const readable = Object.entries(results ?? {}).filter(
+    ([name, { str }]) => !secretFields.includes(name) || str !== "*****",
+  );
+  return { ...initial, ...Object.fromEntries(readable) };
+}
+
+interface Props {
+  form: Form;
+  user: string;
+  command: Command;
+  /** The name under which the edits are kept. */
+  kept: string;
+  /** Adds the comment that the user has typed, if any. */
+  sendComment: () => Promise<void>;
+}
+
+export function AnswerForm({ form, user, command, kept: key, sendComment }: Props) {
   const task = form.userTaskRun!;
   const { description, variables } = useMemo(() => fieldsOf(form), [form.schema]);
   // A colleague's later draft must not change a field that the user has already read.
-  const [given, give] = useState({ ...task.initial, ...task.results });
-  const key = formLink(task.id, task.scheduledTime);
+  const [given, give] = useState(draftOf(task));
   const editor = useEditor(key, variables, { given, sendsDefaults: true });
   const [saved, remember] = useState<object>();
 
   // The number of saves that the fields are based on. It is kept as long as the edits are.
   const saves = savesOf(task);
-  const [known = saves.length, acknowledge] = useKept<number>(`${key}/saves`);
+  const [known = saves.length, acknowledge] = useKept<number>(`${formLink(task.id, task.scheduledTime)}/saves`);
   useLayoutEffect(() => acknowledge(Object.keys(editor.edits).length > 0 ? known : saves.length), []);
   const isOutdated = saves.length > known && !command.isBusy;
   const load = () => {
-    give({ ...task.initial, ...task.results });
+    give(draftOf(task));
     editor.reset();
     acknowledge(saves.length);
   };
@@ -79,6 +102,7 @@ export function AnswerForm({ form, user, command }: { form: Form; user: string; 
       return complete(Object.fromEntries(present));
     });
   const submit = async (results: Values) => {
+    await sendComment();
     await answer(results);
     give(results);
     editor.reset();
@@ -89,6 +113,7 @@ export function AnswerForm({ form, user, command }: { form: Form; user: string; 
     onClick: (event: { currentTarget: HTMLButtonElement }) =>
       event.currentTarget.form!.reportValidity() && command.run(work),
   });
+  const decision = variables.find((each) => each.isChosenLast);
   return (
     // An answer cannot be taken back, so Enter in a field must not send it.
     <form class="panel" aria-label="Your answer" onSubmit={(event) => event.preventDefault()}>
@@ -112,9 +137,20 @@ export function AnswerForm({ form, user, command }: { form: Form; user: string; 
         </p>
       )}
       <footer>
-        <button class="primary" {...button(() => editor.submit(submit))}>
-          Answer
-        </button>
+        {decision ? (
+          decision.field.choices().map(({ value, label }, index) => (
+            <button
+              class={index === 0 ? "primary" : undefined}
+              {...button(() => editor.submit(submit, { [decision.name]: { text: jsonText(value) } }))}
+            >
+              {labelOf(label)}
+            </button>
+          ))
+        ) : (
+          <button class="primary" {...button(() => editor.submit(submit))}>
+            Answer
+          </button>
+        )}
         <button {...button(() => editor.save(save))}>Save</button>
         <span class="faint" role="status">
           {command.isBusy ? "Sending…" : saved === editor.edits && "The draft is saved."}
@@ -124,20 +160,25 @@ export function AnswerForm({ form, user, command }: { form: Form; user: string; 
   );
 }
 
-/** The answer, or else the draft. */
-export function Results({ form }: { form: Form }) {
+function Part({ children }: { title: string; children: ComponentChildren }) {
+  return <div class="values">{children}</div>;
+}
+
+/** The answer, or else the draft. With `isPart`, it has no panel of its own. */
+export function Results({ form, isPart }: { form: Form; isPart?: boolean }) {
+  const Frame = isPart ? Part : Panel;
   const { status, initial, results } = form.userTaskRun!;
   const [proposed, values, { variables }] = [documentsOf(initial), documentsOf(results), fieldsOf(form)];
   if (status !== "DONE" || !initial)
     return (
-      <Panel title={status === "DONE" ? "Answer" : "Draft"}>
+      <Frame title={status === "DONE" ? "Answer" : "Draft"}>
         <ShownParts of={variables} value={{ ...proposed, ...values }} />
-      </Panel>
+      </Frame>
     );
   const entries = entriesOf(variables, values);
   const changed = changedFields(proposed, Object.fromEntries(entries.map(({ name, value }) => [name, value])));
   return (
-    <Panel title="Answer">
+    <Frame title="Answer">
       <table class="comparison">
         <thead>
           <tr>
@@ -147,22 +188,34 @@ export function Results({ form }: { form: Form }) {
           </tr>
         </thead>
         <tbody>
-          {entries.map(({ name, label, field, value }) => (
-            <tr key={name}>
-              <td class="faint">
+          {entries.map(({ name, label, field, value }) => {
+            const title = (
+              <>
                 {label} {changed.includes(name) && <span class="detail changed">changed</span>}
-              </td>
-              <td>
-                <Shown field={field} value={own(proposed, name) ?? null} />
-              </td>
-              <td>
-                <Shown field={field} value={value} />
-              </td>
-            </tr>
-          ))}
+              </>
+            );
+            return columnsOf(field) && Array.isArray(value) && value.length > 0 ? (
+              <tr key={name} class="whole">
+                <td colSpan={3}>
+                  <span class="faint">{title}</span>
+                  <Shown field={field} value={value} proposed={own(proposed, name)} />
+                </td>
+              </tr>
+            ) : (
+              <tr key={name}>
+                <td class="faint">{title}</td>
+                <td>
+                  <Shown field={field} value={own(proposed, name) ?? null} />
+                </td>
+                <td>
+                  <Shown field={field} value={value} />
+                </td>
+              </tr>
+            );
+          })}
         </tbody>
       </table>
-    </Panel>
+    </Frame>
   );
 }
 

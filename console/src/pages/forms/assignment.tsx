@@ -1,8 +1,8 @@
 /** A supervisor's actions: assign one form, or move all forms of an absent person. */
 
-import { useState } from "preact/hooks";
+import { useContext, useState } from "preact/hooks";
 import { call, everyPage, Refusal } from "../../api/calls";
-import { useAllowed } from "../../api/permissions";
+import { CurrentCaller, useAllowed } from "../../api/permissions";
 import { Action, type Asked, Fields } from "../../components/dialog";
 import type { UserTaskRun } from "../../contract";
 import { counted } from "../../components/run_link";
@@ -10,8 +10,11 @@ import { titleOf } from "./parts";
 
 const REASONS_SHOWN = 5;
 
-export function useMayAssign(name?: string): boolean {
-  return useAllowed("ACL_USER_TASK", ["REASSIGN", "WRITE_METADATA"], name);
+/** A lead may assign the forms of their groups. */
+export function useMayAssign(name?: string, group?: string): boolean {
+  const led = useContext(CurrentCaller)?.acls?.acls?.flatMap((each) => each.userGroups ?? []) ?? [];
+  const isLead = !!group && led.some((each) => each.replace(/^\//, "") === group.replace(/^\//, ""));
+  return useAllowed("ACL_USER_TASK", ["REASSIGN", "WRITE_METADATA"], name) || isLead;
 }
 
 /** Replaces the form's user and group, even if it is claimed. */

@@ -4,13 +4,12 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useCommand } from "../../api/hooks";
-import { useKept } from "../../api/kept";
 import { Action } from "../../components/dialog";
 import { Panel, Trouble } from "../../components/layout";
 import { Linked } from "../../components/linked";
 import { Time } from "../../components/time";
 import type { UserTaskEvent, UserTaskEvent_UTEAssigned, UserTaskRun } from "../../contract";
-import { actorText, assigneeOf, formLink, hasExpired, requireUser } from "./parts";
+import { actorText, assigneeOf, hasExpired } from "./parts";
 
 interface Props {
   task: UserTaskRun;
@@ -18,14 +17,22 @@ interface Props {
   mayComment: boolean;
 }
 
-export function History(props: Props) {
+interface Typed {
+  comment: string;
+  write: (text: string) => void;
+  sendComment: () => Promise<void>;
+}
+
+/** `failed` has the numbers of the events whose notification has failed. */
+export function History(props: Props & Typed & { failed?: number[] }) {
   return (
     <Panel title="History">
       <ul class="entries history">
-        {props.task.events?.map((event) => (
+        {props.task.events?.map((event, number) => (
           <li>
             <Time of={event.time} />{" "}
             {event.commentAdded ? <Comment {...props} added={event} /> : eventText(event, props.task)}
+            {props.failed?.includes(number) && <b class="status bad">and has failed</b>}
             {event.reason && <span class="detail">Reason: {event.reason}</span>}
           </li>
         ))}
@@ -95,16 +102,10 @@ function Comment({ task, user, mayComment, added }: Props & { added: UserTaskEve
   );
 }
 
-function NewComment({ task, user }: Props) {
-  const [comment = "", write] = useKept<string>(`${formLink(task.id, task.scheduledTime)}/comment`);
+function NewComment({ comment, write, sendComment }: Typed) {
   const { run, trouble } = useCommand();
-  const add = async () => {
-    const request = { userTaskRunId: task.id, userId: requireUser(user), comment };
-    await call("littlehorse.LittleHorse/PutUserTaskRunComment", request);
-    write();
-  };
   return (
-    <form class="comment" onSubmit={(event) => (event.preventDefault(), run(add))}>
+    <form class="comment" onSubmit={(event) => (event.preventDefault(), run(sendComment))}>
       <CommentField text={comment} changed={write} />
       <button>Add</button>
       <Trouble of={trouble} />

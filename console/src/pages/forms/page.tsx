@@ -1,10 +1,11 @@
 /** The page of one form: what it shows, its fields, and its history. */
 
-import { useEffect, useMemo, useRef } from "preact/hooks";
+import { useContext, useEffect, useMemo, useRef } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
 import { useCommand, useFollowed } from "../../api/hooks";
 import { idText } from "../../api/ids";
-import { READING, useAllowed } from "../../api/permissions";
+import { useKept } from "../../api/kept";
+import { CurrentCaller, READING, useAllowed } from "../../api/permissions";
 import { Action } from "../../components/dialog";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
 import { Linked } from "../../components/linked";
@@ -12,13 +13,24 @@ import { Status } from "../../components/status";
 import { Deadline, Time } from "../../components/time";
 import type { Form, GetFormRequest, UserTaskRun } from "../../contract";
 import { documentOf } from "../../fields/documents";
+import { FileRoutes } from "../../fields/files";
 import { parseSchema } from "../../fields/schema";
 import { Shown } from "../../fields/shown";
 import { link } from "../../routes";
 import { AnswerForm, Results, Unsent } from "./answer";
 import { Assign, assign, useMayAssign } from "./assignment";
 import { History } from "./history";
-import { actorText, assigneeOf, formLink, hasExpired, isOpen, requireUser, titleOf, useUser } from "./parts";
+import {
+  actorText,
+  assigneeOf,
+  fileRoutesOf,
+  formLink,
+  hasExpired,
+  isOpen,
+  requireUser,
+  titleOf,
+  useUser,
+} from "./parts";
 
 const ABSENCES: Record<string, string> = {
   not_found: "This form no longer exists.",
@@ -34,14 +46,31 @@ export function FormPage({ id }: { id: GetFormRequest }) {
   const mayAnswer = useAllowed("ACL_USER_TASK", ["ANSWER", "RUN"], name);
   const mayAnswerAny = useAllowed("ACL_USER_TASK", ["RUN"], name);
   const mayReadRun = useAllowed("ACL_WORKFLOW", READING);
-  const mayAssign = useMayAssign(name);
+  const mayAssign = useMayAssign(name, form?.userTaskRun?.userGroup);
+  const spelt = useContext(CurrentCaller)?.ignoresCase ? (text: string) => text.toLowerCase() : String;
+  // What the user has typed follows the question: to the successor of a form, and to another seat of a vote.
+  const kept = (useRef<string>(undefined).current ??= form && keptName(form));
+  const [comment = "", write] = useKept<string>(`${kept}/comment`);
+  const wasEditable = useRef(false);
+  const freeSeat = form?.freeSeat && formLink(form.freeSeat.id, form.freeSeat.scheduledTime);
+  useEffect(
+    () => void (freeSeat && wasEditable.current && !answering.isBusy && location.replace(freeSeat)),
+    [freeSeat, answering.isBusy],
+  );
   if (!form) return <Absent id={id} reason={trouble} refusal={answering.trouble ?? claiming.trouble} />;
 
   const task = form.userTaskRun!;
   const run = idText(task.id?.wfRunId);
-  const isColleagues = !!task.userId && task.userId !== user;
+  const isColleagues = !!task.userId && spelt(task.userId) !== spelt(user);
+  const sendComment = async () => {
+    if (!comment.trim()) return;
+    const request = { userTaskRunId: task.id, userId: requireUser(user), comment };
+    await call("littlehorse.LittleHorse/PutUserTaskRunComment", request);
+    write();
+  };
   const refusal = user && mayAnswer && form.refusal;
   const isEditable = isOpen(task) && mayAnswer && !refusal && (!isColleagues || mayAnswerAny);
+  wasEditable.current ||= isEditable;
   const claim = () =>
     call("littlehorse.LittleHorse/AssignUserTaskRun", {
       userTaskRunId: task.id,
@@ -94,20 +123,37 @@ export function FormPage({ id }: { id: GetFormRequest }) {
           </p>
         )
       )}
-      <div class="case">
-        <Details form={form} />
-        <div class="answer">
-          {isEditable ? (
-            <AnswerForm key={task.scheduledTime} form={form} user={user} command={answering} />
-          ) : (
-            <Results form={form} />
-          )}
-          {!isEditable && !answering.isBusy && <Unsent link={formLink(task.id, task.scheduledTime)} />}
+      {freeSeat && mayAnswer && (
+        <p class="notice neutral">
+          This vote still needs an answer. <a href={freeSeat}>Give yours</a>
+        </p>
+      )}
+      {task.changedVariables && (
+        <p class="notice still" role="status">
+          <b>An operator has changed {task.changedVariables.join(", ")}</b> since this form was opened. It shows the
+          earlier values, and the run uses the new ones.
+        </p>
+      )}
+      <FileRoutes.Provider value={fileRoutesOf(task)}>
+        <div class="case">
+          <Details form={form} />
+          <div class="answer">
+            {isEditable ? (
+              <AnswerForm key={task.scheduledTime} {...{ form, user, sendComment }} kept={kept!} command={answering} />
+            ) : (
+              <Results form={form} />
+            )}
+            {!isEditable && !answering.isBusy && <Unsent link={kept!} />}
+          </div>
+          <History {...{ task, user, comment, write, sendComment }} failed={form.failedEvents} mayComment={mayAnswer} />
         </div>
-        <History task={task} user={user} mayComment={mayAnswer} />
-      </div>
+      </FileRoutes.Provider>
     </main>
   );
+}
+
+function keptName({ userTaskRun: task = {}, isSeat }: Form): string {
+  return isSeat ? `${idText(task.id?.wfRunId)}/${task.distinct}` : formLink(task.id, task.scheduledTime);
 }
 
 function Absent({ id, reason, refusal }: { id: GetFormRequest; reason?: Error; refusal?: Error }) {

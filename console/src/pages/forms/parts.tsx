@@ -5,6 +5,7 @@ import { idOf, idText } from "../../api/ids";
 import { useLoginName } from "../../api/permissions";
 import { relativeText, timeText, useNow } from "../../components/time";
 import type { GetFormRequest, UserTaskRun, UserTaskRunId } from "../../contract";
+import { filesAt } from "../../fields/files";
 import { link } from "../../routes";
 
 const SOON_MS = 24 * 3_600_000;
@@ -13,6 +14,12 @@ const SOON_MS = 24 * 3_600_000;
 export function formLink(id: UserTaskRunId = {}, scheduledTime?: string): string {
   const parts = [idText(id.wfRunId), id.userTaskGuid, ...(scheduledTime ? [Date.parse(scheduledTime)] : [])];
   return link("forms", parts.join("~"));
+}
+
+export function fileRoutesOf({ id, scheduledTime, userTaskDefId }: UserTaskRun) {
+  const text = [idText(id?.wfRunId), id?.userTaskGuid, Date.parse(scheduledTime!)].join("~");
+  const route = filesAt("forms", userTaskDefId?.name ?? "", text);
+  return { fetch: route, upload: route };
 }
 
 export function parseFormId(id: string): GetFormRequest | undefined {
@@ -26,9 +33,10 @@ export function isOpen({ status }: UserTaskRun): boolean {
 }
 
 /** The cluster cancels a form at its deadline. */
-export function hasExpired({ events, dueTime }: UserTaskRun): boolean {
+export function hasExpired({ events, dueTime, givenDueTime, escalations = [] }: UserTaskRun): boolean {
   const end = events?.find((each) => each.cancelled);
-  return !!end && !!dueTime && Date.parse(end.time!) >= Date.parse(dueTime);
+  const isDeadline = !givenDueTime && !escalations.some((each) => each.isDone && each.time === dueTime);
+  return !!end && !!dueTime && isDeadline && Date.parse(end.time!) >= Date.parse(dueTime);
 }
 
 export function titleOf(task: UserTaskRun): string {

@@ -53,7 +53,7 @@ export function SetVariable({ target, spec, current = [] }: { target: Target; sp
   return (
     <Action
       name="Set a variable"
-      question={`${target.name} will continue with the new value. Nothing else changes, and no step is repeated.`}
+      question={`${target.name} will continue with the new value. Nothing else changes, and no step is repeated. An open form keeps showing the old value, with a warning.`}
       obstacle={target.obstacle}
       opened={reset}
       hasReason

@@ -1,10 +1,11 @@
 /** The page of one run: why it has failed or what it waits for, its picture, and its data. */
 
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useContext, useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
 import { failedThread } from "../../api/control";
 import { useCalled, useFollowed, useLoaded } from "../../api/hooks";
 import { idOf, idText } from "../../api/ids";
+import { IsReadOnly } from "../../api/permissions";
 import { isTask } from "../../api/specs";
 import { Empty, Fact, Facts, Header, Trouble } from "../../components/layout";
 import { hasFailed, runStatus, Status } from "../../components/status";
@@ -18,6 +19,7 @@ import { Picture } from "../../graph/picture";
 import { Source } from "../../graph/source";
 import { link } from "../../routes";
 import { Actions } from "./actions";
+import { Case } from "./case";
 import { Compensations, failurePath, Why } from "./failure";
 import { type History, historyOf, isHeld, isSame, THREADS_AT_ONCE, threadNumberOf, type Wanted } from "./history";
 import { Held } from "./held";
@@ -37,7 +39,9 @@ import { openSteps, Waits } from "./waits";
 /** A retry or a step in a branch does not always change the WfRun, so an open run is also read regularly. */
 const REFRESH_MS = 2000;
 
-export function Run({ id }: { id: string }) {
+/** `view` is "case" or "steps". A caller who can only read gets the first by default. */
+export function Run({ id, view }: { id: string; view?: string }) {
+  const isReadOnly = useContext(IsReadOnly);
   const { answer: run, trouble } = useFollowed("littlehorse.LittleHorse/GetWfRun", idOf(id));
   const spec = useLoaded(
     async () => (run?.wfSpecId ? call("littlehorse.LittleHorse/GetWfSpec", run.wfSpecId) : undefined),
@@ -53,6 +57,7 @@ export function Run({ id }: { id: string }) {
     );
   if (!run) return <main>{trouble ? <Trouble of={trouble} /> : <p class="faint">Loading…</p>}</main>;
   const name = run.wfSpecId?.name ?? "";
+  if (!isTask(name) && (view ? view === "case" : isReadOnly)) return <Case run={run} />;
   const path = (
     <>
       <a href={link("runs")}>Runs</a> / <a href={link("workflows", name)}>{name}</a>
@@ -71,6 +76,7 @@ export function Run({ id }: { id: string }) {
         }
         path={path}
       >
+        {!isTask(name) && <a href={link("runs", id, "case")}>Case</a>}
         <Actions run={run} spec={spec.answer} />
       </Header>
       <Summary run={run} />

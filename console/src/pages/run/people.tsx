@@ -23,7 +23,13 @@ const ROUTES: Record<Exclude<RunAction_Via, "DIRECT">, { name: string; page?: st
 export function People({ run }: { run: WfRun }) {
   const pages = usePages();
   const { answer, trouble } = useCurrent(
-    () => fullPage("konik.v1.Runs/ListRunActions", { wfRunId: run.id, limit: PAGE_ACTIONS, bookmark: pages.bookmark }),
+    () =>
+      fullPage("konik.v1.Runs/ListRunActions", {
+        wfRunId: run.id,
+        withDetails: true,
+        limit: PAGE_ACTIONS,
+        bookmark: pages.bookmark,
+      }),
     [run.status, pages.bookmark],
   );
   const actions = answer?.results?.toSorted((one, other) => Date.parse(one.time!) - Date.parse(other.time!));
@@ -72,7 +78,7 @@ function Row({ time, kind = "STARTED", caller, user, reason, detail, via = "DIRE
         )}
       </td>
       <td>
-        {kind.toLowerCase()} <span>{form ? <a href={formLink(form)}>{detail}</a> : detail}</span>
+        {kind.toLowerCase().replace("_", " ")} <span>{form ? <a href={formLink(form)}>{detail}</a> : detail}</span>
       </td>
       <td class="notes">{reason}</td>
     </tr>

@@ -29,7 +29,7 @@ export function Variables({ run, spec, history }: { run: WfRun; spec: WfSpec; hi
             <tr>
               <th scope="row">{variableName(id?.name ?? "", spec)}</th>
               <td>
-                <Value of={value} masked={masked} />
+                <Value of={value} masked={masked && value?.jsonObj === undefined} />
               </td>
             </tr>
           ))}

@@ -1,6 +1,8 @@
 /** The fields that filter the list of runs. */
 
 import { useId } from "preact/hooks";
+import { call } from "../../api/calls";
+import { useLoaded } from "../../api/hooks";
 import { useStartable } from "../../api/specs";
 import type { WfSpec } from "../../contract";
 import { type Filters, searchableNames, STATES } from "./search";
@@ -41,7 +43,7 @@ export function FilterFields(props: {
           name="Workflow"
           of={[...new Set((ids ?? []).map((id) => id.name!))]}
           value={filters.workflow}
-          changed={(workflow) => change({ workflow, version: "", where: "" })}
+          changed={(workflow) => change({ workflow, version: "", where: "", stage: "" })}
         />
       )}
       {versions.length > 1 && (
@@ -55,6 +57,9 @@ export function FilterFields(props: {
           value={filters.where}
           changed={(where) => change({ where })}
         />
+      )}
+      {filters.workflow && hasStages(props.spec) && (
+        <Stage workflow={filters.workflow} value={filters.stage ?? ""} changed={(stage) => change({ stage })} />
       )}
       <Moment name="From" value={filters.from} changed={(from) => change({ from })} />
       <Moment name="Until" value={filters.until} changed={(until) => change({ until })} />
@@ -93,6 +98,17 @@ export function Choice({ name, of, value, changed }: Field & { name: string; of:
 
 export function WorkflowChoice(props: Field) {
   return <Choice name="Workflow" of={useStartable().answer?.results?.map((id) => id.name!) ?? []} {...props} />;
+}
+
+/** Programs write a stage as a log line of this level. */
+function hasStages(spec?: WfSpec): boolean {
+  return JSON.stringify(spec ?? {}).includes('log\\",99999,');
+}
+
+/** It offers the stages that a sample of the runs has had. */
+function Stage({ workflow, ...field }: Field & { workflow: string }) {
+  const { answer } = useLoaded(() => call("konik.v1.Overview/GetStepTimes", { wfSpecName: workflow }), [workflow]);
+  return <Choice name="Stage" of={answer?.stages?.map((each) => each.stage!) ?? []} {...field} />;
 }
 
 function Where({ names, value, changed }: Field & { names: string[] }) {

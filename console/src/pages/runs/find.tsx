@@ -64,10 +64,11 @@ export function Matches({ text, workflow = "" }: { text: string; workflow?: stri
         <Empty icon="search" title="No match so far. The search continues on the next page." />
       ) : (
         <Empty icon="search" title={pages.number > 1 ? "There are no further runs." : "No run matches."}>
-          Type the beginning of an id, an indexed input or a searchable variable: “ada” finds Ada Okafor, and “okafor”
-          does not. Masked values are never found.
+          Type the beginning of an id, a stage, an indexed input or a searchable variable: “ada” finds Ada Okafor, and
+          “okafor” does not. Masked values are never found.
         </Empty>
       )}
+      {answer?.unsearched && <p class="faint">These inputs are not searchable: {answer.unsearched.join(", ")}.</p>}
       <Pager of={pages} next={answer?.bookmark} label="Matches" />
     </main>
   );

@@ -195,11 +195,12 @@ function Arguments({ of: { inputs = [] } }: { of: RunSummary }) {
 }
 
 /** Retried tasks come first, so the first step has the error if there is one. */
-export function Steps({ of: { steps = [], callState } }: { of: RunSummary }) {
+export function Steps({ of: { steps = [], callState, stage } }: { of: RunSummary }) {
   const { failure, retriedError } = steps[0] ?? {};
   const error = failure ?? retriedError;
   return (
     <>
+      {stage && <b class="stage">{stage}</b>}
       <span class="steps">
         {steps.map((each) => (
           <StepName of={each.step} />

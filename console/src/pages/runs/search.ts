@@ -16,6 +16,7 @@ export interface Filters {
   state: string;
   version: string;
   where: string;
+  stage: string;
   from: string;
   until: string;
   id: string;
@@ -27,6 +28,7 @@ export const NO_FILTERS: Filters = {
   state: "",
   version: "",
   where: "",
+  stage: "",
   from: "",
   until: "",
   id: "",
@@ -69,8 +71,10 @@ export function searchFor(filters: Filters, spec: Known<WfSpec | undefined>): Se
     if (byValue instanceof Error) return byValue;
   }
   const [wfSpecMajorVersion, wfSpecRevision] = version ? version.split(".").map(Number) : [];
+  const byStage = filters.stage ? [{ path: "%stage", value: { str: filters.stage } }] : undefined;
   return {
     ...byValue,
+    ...(byStage && { inputFilters: [...(byValue.inputFilters ?? []), ...byStage] }),
     ...STATES[filters.state],
     wfSpecName: workflow,
     wfSpecMajorVersion,

@@ -1,9 +1,10 @@
 /** The page of one workflow: its picture, its versions, its tasks, and a form to start it. */
 
-import { useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useEveryPage, useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { useKept } from "../../api/kept";
 import { useAllowed } from "../../api/permissions";
 import { isTask, requirePlainInputs } from "../../api/specs";
 import { Action } from "../../components/dialog";
@@ -11,6 +12,7 @@ import { Empty, Header, Trouble } from "../../components/layout";
 import { secondsOf, Time } from "../../components/time";
 import type { WfSpec, WfSpecId } from "../../contract";
 import type { Values } from "../../fields/documents";
+import { FileRoutes, filesAt } from "../../fields/files";
 import { useInputs } from "../../fields/inputs";
 import { link } from "../../routes";
 import { Runs } from "../runs/list";
@@ -122,11 +124,17 @@ async function delayMsOf(text: string): Promise<string | undefined> {
 function Start({ spec }: { spec: WfSpec }) {
   const inputs = useInputs(spec);
   const [delay, postpone] = useState("");
+  // A file is uploaded for the id of its run, so the id is kept as long as the inputs are.
+  const [kept, keep] = useKept<string>(`start/${spec.id?.name}`);
+  const runId = useMemo(() => kept ?? crypto.randomUUID().replaceAll("-", ""), [kept]);
+  const hasFiles = inputs.hasFiles && !isTask(spec.id?.name);
+  useEffect(() => void (hasFiles && keep(runId)), [hasFiles, runId]);
   const start = async (variables: Values) => {
     const { name, majorVersion, revision } = spec.id!;
     await requirePlainInputs(name);
     const request = { wfSpecName: name, majorVersion, revision, variables, delayMs: await delayMsOf(delay) };
-    const run = await call("littlehorse.LittleHorse/RunWf", request);
+    const run = await call("littlehorse.LittleHorse/RunWf", { ...request, id: hasFiles ? runId : undefined });
+    keep();
     location.hash = link("runs", idText(run.id));
   };
   return (
@@ -139,7 +147,9 @@ function Start({ spec }: { spec: WfSpec }) {
       done={inputs.reset}
     >
       <Trouble of={inputs.trouble} />
-      {inputs.fields}
+      <FileRoutes.Provider value={{ upload: hasFiles ? filesAt("workflows", spec.id!.name!, runId) : undefined }}>
+        {inputs.fields}
+      </FileRoutes.Provider>
       <label>
         Delay
         <input

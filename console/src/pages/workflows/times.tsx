@@ -5,7 +5,7 @@ import { call } from "../../api/calls";
 import { useRequested } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { useKept } from "../../api/kept";
-import { Fact, Facts, Trouble } from "../../components/layout";
+import { Fact, Facts, Panel, Trouble } from "../../components/layout";
 import { usePeriod } from "../../components/period";
 import { RunLinkById, runsText } from "../../components/run_link";
 import { StepName } from "../../components/step";
@@ -74,6 +74,7 @@ export function Times({ spec }: { spec: WfSpec }) {
         </span>
       </div>
       <Trouble of={period.trouble ?? trouble} />
+      {answer?.stages && <Stages of={answer.stages} />}
       <div class="workbench times">
         <section aria-label="Graph">
           <Picture
@@ -87,6 +88,35 @@ export function Times({ spec }: { spec: WfSpec }) {
         {selected ? <SlowestRuns of={selected} close={() => choose()} /> : <Ranking of={steps} choose={choose} />}
       </div>
     </>
+  );
+}
+
+function Stages({ of: stages }: { of: StepTime[] }) {
+  return (
+    <Panel title="Time by stage">
+      <table>
+        <thead>
+          <tr>
+            <th>Stage</th>
+            {["Passed", "Still there", "Median", "p95"].map((title) => (
+              <th class="number">{title}</th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {stages.map(({ stage, passed = 0, waiting = 0, median, p95, isSlowest }) => (
+            <tr key={stage}>
+              <td>
+                {stage} {isSlowest && <span class="status still">slowest</span>}
+              </td>
+              {[passed, waiting, lasted(median), lasted(p95)].map((figure) => (
+                <td class="number">{figure}</td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </Panel>
   );
 }
 

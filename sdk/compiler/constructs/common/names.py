@@ -29,7 +29,7 @@ from konik.sdk.compiler.types import (
     unwrapped,
 )
 from konik.sdk.errors import WorkflowSyntaxError
-from konik.sdk.language.forms import Answer
+from konik.sdk.language.forms import Answer, CommentedAnswer
 from konik.sdk.language.primitives import Failure
 from konik.sdk.released_bytecode import names_in
 from konik.sdk.source_files import Definition
@@ -70,7 +70,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
     tables.refuse_member(owner, name, node, to)
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
     code, annotation = tree.Attribute(owner.code, name), _attribute_type(class_of(owner.type), name)
-    if class_of(owner.type) is Answer and name == "value":
+    if class_of(owner.type) in (Answer, CommentedAnswer) and name == "value":
         annotation = next(iter(get_args(unwrapped(owner.type))), None)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields
     # A field's own annotation then decides its mask, so one masked field does not mask the record's other fields.

@@ -390,6 +390,8 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     primitives.started_by: partial(_of_run, "konik.started_by"),
     primitives.ask: forms.ask,
     primitives.ask.answer: forms.answer,
+    primitives.ask.several: forms.several,
+    primitives.stage: logs.stage,
     primitives.reassign: forms.reassign,
     primitives.reminder: forms.reminder,
     primitives.sleep: waits.sleep,

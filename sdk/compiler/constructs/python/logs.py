@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import PurePath
 from typing import Any, cast
 
-from konik.api.programs import tree, walker
+from konik.api.programs import stages, tree, walker
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs.common.arguments import arguments_of, saved
+from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, saved
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
 from konik.sdk.compiler.constructs.python.operators import Keywords, arguments_with_dicts
 from konik.sdk.compiler.target import Feature
@@ -23,6 +23,7 @@ from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Opera
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import BoundLogger, class_of, is_logger
+from konik.sdk.language import primitives
 
 
 @dataclass(eq=False)
@@ -97,6 +98,16 @@ def _looks_up_or_computes(operand: Operand) -> bool:
     """Whether the operand has a subscript or an operator, which raise for ordinary data."""
     nodes = walker.walk(operand.code) if isinstance(operand, Computed) else ()
     return any(tag in ("item", "binary") for node in nodes for tag, _ in ir.released_tags(node))
+
+
+def stage(node: ast.Call, to: Translator) -> Operand:
+    text = bind(inspect.signature(primitives.stage), arguments_of(node, to), node, to)["text"]
+    to.check_type(text, str, node, "the stage")
+    code = to.code(text, node)
+    refusal = to.context.scope.source.error(node, "every reader sees the stage, so it cannot have masked data")
+    to.masking.unmasked.append((code, refusal))
+    to.emit(tree.WriteLog(stages.LEVEL, code))
+    return NONE
 
 
 # structlog and loguru

@@ -5,7 +5,8 @@ import inspect
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
 from datetime import timedelta
-from typing import Any, Final, TypeGuard, TypeVar, get_args
+from types import FunctionType
+from typing import Any, Final, TypeGuard, TypeVar, cast, get_args
 
 from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, UserTaskNode
@@ -13,21 +14,24 @@ from konik.api.programs import tree
 from konik.api.programs.steps.fields import FIELDS
 from konik.api.programs.steps.kinds import Kind
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, bind_for_step, for_step
-from konik.sdk.compiler.constructs.steps import shown_values, tasks, waits
+from konik.sdk.compiler.constructs.steps import deadlines, shown_values, tasks, waits
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, generic, named, unwrapped
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language import primitives
-from konik.sdk.language.forms import Answer, Assignment, Escalation, form_definition
-from konik.sdk.resources.machine_version import FORM_OPTIONS
-from konik.sdk.values import schema
+from konik.sdk.language import votes as vote_code
+from konik.sdk.language.forms import Answer, Assignment, Comment, CommentedAnswer, Escalation, form_definition
+from konik.sdk.resources.machine_version import CASES, FORM_OPTIONS
+from konik.sdk.values import marked_fields, schema
 from konik.sdk.values.records import is_record
 
 T = TypeVar("T")
 
 
+_COMMENTS: Final = "%comments"
 _COLLECTIONS: Final = (list, tuple, set, frozenset, dict)
 
 
@@ -44,8 +48,18 @@ class _Escalation:
     group: Operand
 
 
+class _Listed:
+    """Keeps a list known to the compiler inside an inlined function."""
+
+    def __init__(self, items: object) -> None:
+        self.items = items
+
+
 def ask(node: ast.Call, to: Translator) -> Operand:
-    given = bind_for_step(primitives.ask, node, to)
+    return _ask(bind_for_step(primitives.ask, node, to), node, to)
+
+
+def _ask(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operand:
     form: Any = given["form"].value if isinstance(given["form"], Known) else None
     if not is_record(form):
         raise to.refuse(node, "ask() takes the class of a form, such as a dataclass: ask(Approval, group='finance')")
@@ -67,19 +81,60 @@ def ask(node: ast.Call, to: Translator) -> Operand:
     _add_reminders(step, given["reminders"], node, to)
     _add_notification(step, given["notify"], node, to)
     _add_escalations(step, given["escalate"], node, to)
+    _add_due(step, given["due"], node, to)
     waits.limit(step, given["deadline"], node, to)
     return tasks.output(form, node, to)
 
 
 def answer(node: ast.Call, to: Translator) -> Operand:
-    value, answered = ask(node, to), to.local()
+    given = bind_for_step(primitives.ask, node, to)
+    if not isinstance(given["comments"], Known):
+        raise to.refuse(node, "comments must be True or False, because it decides the class of the answer")
+    value, answered = _ask(given, node, to), to.local()
     parts = {
         "value": to.code(value, node),
         "user": tree.Item(to.let(answered, ir.call("konik.answered")), 0),
         "caller": tree.Item(answered, 1),
         "time": tree.Item(answered, 2),
     }
-    return Computed(tree.New(to.class_id(Answer, node), parts), generic(Answer, type_of(value)))
+    kind = _answer_class(given["comments"])
+    if kind is CommentedAnswer:
+        parts["comments"] = _comments(node, to)
+    return Computed(tree.New(to.class_id(kind, node), parts), generic(kind, type_of(value)))
+
+
+def _answer_class(comments: Operand) -> type:
+    return CommentedAnswer if isinstance(comments, Known) and comments.value else Answer
+
+
+def _comments(node: ast.AST, to: Translator) -> tree.Expression:
+    rows, row, found = (ir.Variable(each, None) for each in ("rows", "row", "found"))
+    parts = {each.name: tree.Item(row, at) for at, each in enumerate(fields(Comment))}
+    append = tree.Do(ir.method(found, "append", tree.New(to.class_id(Comment, node), parts)))
+    body: ir.Block = [
+        tree.Assign(found, tree.ListDisplay([])),
+        ir.For(row, rows, to.local(), [append]),
+        tree.Return(found),
+    ]
+    to.module.functions[_COMMENTS] = tree.FunctionDefinition(["rows"], body)
+    return tree.FunctionCall(_COMMENTS, [], {"rows": ir.call("konik.comments")})
+
+
+def several(node: ast.Call, to: Translator) -> Operand:
+    arguments = arguments_of(node, to)
+    form = next(iter(arguments.positional), arguments.keywords.get("form"))
+    for name in ("reminders", "escalate"):
+        if isinstance(listed := arguments.keywords.get(name, Known(())), Known):
+            arguments.keywords[name] = Known(_Listed(listed.value))
+    votes = functions.call_function(cast(FunctionType, vote_code.several), arguments, node, to)
+    kind = _answer_class(arguments.keywords.get("comments", NONE))
+    item = generic(kind, form.value if isinstance(form, Known) else None)
+    return Computed(to.code(votes, node), generic(list, item))
+
+
+def _add_due(step: ir.Step, due: Operand, node: ast.AST, to: Translator) -> None:
+    if not is_none(due):
+        to.argument(step, step.node.user_task.due, deadlines.due(due, node, to), "datetime")
 
 
 def needs(task: UserTaskNode) -> dict[str, int]:
@@ -89,6 +144,8 @@ def needs(task: UserTaskNode) -> dict[str, int]:
     needed = {f"ask({option.keyword}=…)": option.since for option in used}
     if any(action.is_notification for action in task.actions):
         needed["ask(notify=…)"] = FORM_OPTIONS
+    if task.fixed or task.secret_fields:
+        needed["a form with Fixed() or Masked"] = CASES
     return needed
 
 
@@ -112,6 +169,10 @@ def _add_content(step: ir.Step, form: type, given: Mapping[str, Operand], node: 
     if not is_none(given["initial"]):
         to.check_type(given["initial"], form, node, "initial")
         as_json(task.initial, given["initial"], form)
+    task.secret_fields.extend(marked_fields.secret_fields(form))
+    task.fixed.extend(marked_fields.fixed_paths(form))
+    if task.fixed and is_none(given["initial"]):
+        raise to.refuse(node, f"{form.__name__} has fields that are Fixed(), so ask() needs initial= for their values")
 
 
 def _shown_type(annotation: Annotation) -> Annotation:
@@ -175,6 +236,7 @@ def _is_sequence(value: object) -> TypeGuard[Sequence[Any]]:
 
 def _listed(given: Operand, kind: type[T]) -> list[T] | None:
     listed = given.value if isinstance(given, Known) else None
+    listed = listed.items if isinstance(listed, _Listed) else listed
     return list(listed) if _is_sequence(listed) and all(isinstance(each, kind) for each in listed) else None
 
 

@@ -20,7 +20,7 @@ from konik.statemachine.moves.retrace.tracing.tracer import AT_STEP, Tracer, Tur
 from konik.statemachine.moves.retrace.tracing.workspace import Workspace
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.plan.labels import label
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, form_successors, user_tasks
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage.encoding import milliseconds
 
@@ -134,6 +134,8 @@ class VersionComparison(Pass):
                 self.progress.has_skipped = True
             if finding.consent not in accepted:
                 self.add(finding)
+        if any(each.consent not in accepted for each in after.findings) and _has_form_work(record):
+            self.add(findings.lost_work(record.plan))
         if before.request is not None and after.request is not None:
             if after.findings and findings.arguments(self.new.node(new)) in after.findings:
                 reordering.note(self.progress, self.own, self.new, record.thread, before.request, after.request)
@@ -301,3 +303,11 @@ def _ends_in_error_of_code(record: PastStep) -> bool:
     ):
         return False
     return awaits_repair(history.last_record(run, thread))
+
+
+def _has_form_work(record: PastStep) -> bool:
+    context, step = record.run.context, record.node_run.user_task
+    if not step.HasField("user_task_run_id") or not version.KEPT_WORK.is_active(context.txn):
+        return False
+    form = user_tasks.require(context, step.user_task_run_id)
+    return form.status in user_tasks.OPEN and form_successors.has_work(form)

@@ -53,6 +53,13 @@ def arguments(node: NodePlan) -> Finding:
     return _difference("arguments", node, f"it has {done(node)} with {other}")
 
 
+def lost_work(node: NodePlan) -> Finding:
+    text = (
+        f"it has a claim, a draft or comments on {label(node.node).name}, which stay only if the question is the same"
+    )
+    return Finding(kind=Verdict.RECOMPUTED, text=text, place=place_of(node))
+
+
 def again(node: NodePlan) -> Finding:
     return _difference("again", node, f"it has {done(node)}, and the new code would do so again as a new step")
 

@@ -22,7 +22,7 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.failures import RAISED
 from konik.statemachine.programs.session import Session
 from konik.statemachine.programs.storage.cells import take_over_result
-from konik.statemachine.runs import four_eyes, run_actions, wf_runs
+from konik.statemachine.runs import form_successors, four_eyes, run_actions, wf_runs
 from konik.statemachine.runs.events import guids
 from konik.statemachine.runs.tasks import attempts, queue, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
@@ -268,6 +268,7 @@ def _drop_form(context: Context, id: UserTaskRunId) -> Iterator[None]:
             yield from _drop_task(context, event.task_executed.task_run)
     if form is not None:
         four_eyes.on_form_dropped(context, form)
+        form_successors.on_dropped(context, form)
     _stop_reminders(context, key)
     context.remove(tables.USER_TASK_RUNS, key)
 

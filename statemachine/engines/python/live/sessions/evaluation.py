@@ -18,7 +18,7 @@ from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded
 from konik.statemachine.programs.session import EncodingFailed, ProgramFailed, Session
-from konik.statemachine.runs import failures
+from konik.statemachine.runs import failures, stages
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.runs.node_type import WARNING
 from konik.statemachine.runs.wf_runs import Run
@@ -187,6 +187,8 @@ class Evaluator:
             self._note_use("value_size", size)
         run, changes = self._run, self._session.commit()
         run.context.fuel += self.meter.used + limits.FUEL_PER_WRITE * len(self.host.written)
+        if (stage := self._session.take_stage()) is not None:
+            stages.enter(run, stage)
         if not self.host.written:
             return
         if self._session.drawn and version.VALUE_IDENTITY.is_active(run.context.txn):
@@ -199,7 +201,7 @@ class Evaluator:
 
 def _raised(run: Run, error: ProgramFailed, *, masked: bool) -> NodeFailed:
     failure = error.failure
-    if masked or error.is_masked:
+    if (masked and (run.wf_run.masked or not error.is_literal)) or error.is_masked:
         failures.mask(run.context.txn, failure)
     return NodeFailed(failure)
 

@@ -6,7 +6,6 @@ thread that only calls tasks, and assigns none of its inputs, stores nothing mor
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import Final
 
 from konik.api.pb.internal_pb2 import KeptValue
 from konik.api.pb.node_run_pb2 import NodeRun
@@ -22,9 +21,6 @@ from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES, child_result_part, first_input_part, wf_spec_key
 from konik.statemachine.version.released.untyped.dataflow import after_change
-
-_COUNTER_BITS: Final = 24
-"""The part of a sequence number that counts within one log entry. An entry's fuel pays for far fewer NodeRuns."""
 
 
 def keep_first_input(run: Run, variable: Variable) -> None:
@@ -57,7 +53,7 @@ def set_sequence(run: Run, node_run: NodeRun) -> None:
 
 
 def next_sequence(run: Run) -> int:
-    return (run.context.index << _COUNTER_BITS) + run.context.next_number()
+    return (run.context.index << keys.COUNTER_BITS) + run.context.next_number()
 
 
 def keep_repair(run: Run, repair: KeptRepair) -> None:

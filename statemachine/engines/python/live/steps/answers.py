@@ -11,6 +11,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.exchanges import UNKNOWN
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.sessions import checks
+from konik.statemachine.engines.python.live.steps import answer_parts
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.checks import pointer
 from konik.statemachine.runs.node_type import At
@@ -34,7 +35,8 @@ def wrong_parts(at: At, form: UserTaskRun, sent: Mapping[str, VariableValue], is
     if (definition := context.load(USER_TASK_DEFS, user_task_def_key(context.tenant, form.user_task_def_id))) is None:
         return {}
     types = {each.name: each.type for each in definition.fields}
-    missing = dict.fromkeys(each.name for each in definition.fields if each.required and each.name not in sent)
+    given = {*sent, *form.results} if version.SAVED_FIELDS.is_active(context.txn) else sent
+    missing = dict.fromkeys(each.name for each in definition.fields if each.required and each.name not in given)
     wrong, results = dict[str, str](), dict[str, VariableValue]()
     for name in sorted({*form.results, *sent} - missing.keys()):
         if name in sent and name not in types:
@@ -53,6 +55,7 @@ def wrong_parts(at: At, form: UserTaskRun, sent: Mapping[str, VariableValue], is
     if (described := type_of(at.thread.thread_spec_name, at.plan.name)) != UNKNOWN:
         originals = [sent[name] for name in results if name in sent]
         wrong = checks.of_answer(context, plan, described, joined, originals, is_strict) | wrong
+    wrong = answer_parts.wrong(at, form, results) | wrong
     return dict(islice(wrong.items(), limits.WRONG_FIELDS_MAX))
 
 

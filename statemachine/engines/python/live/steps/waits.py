@@ -16,7 +16,7 @@ from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps import answers, batches
 from konik.statemachine.engines.python.live.steps.step import StepType
 from konik.statemachine.programs.storage.cells import HEADER_KEY
-from konik.statemachine.runs import user_tasks, wf_runs
+from konik.statemachine.runs import form_successors, user_tasks, wf_runs
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import remote_waits
 from konik.statemachine.runs.node_type import WARNING, At
@@ -195,6 +195,9 @@ def _stored_answer(at: At) -> VariableValue:
 
 
 def _cancel_form(at: At) -> bool:
+    form = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
+    if form.status in user_tasks.OPEN:
+        form_successors.on_closed(at, form)
     has_stopped = USER_TASK_NODE.can_halt(at)
     _drop_reminders(at, user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id))
     return has_stopped

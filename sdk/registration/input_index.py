@@ -4,6 +4,7 @@ A search is needed when something has gone wrong, and then it is too late to dec
 usually identify a run are indexed by default. Amounts, flags and collections are not, and cost nothing.
 """
 
+import json
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -15,6 +16,7 @@ from typing import Any, Final
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import IndexedInput, InputIndex
 from konik.sdk.errors import ValueConversionError, WorkflowError
+from konik.sdk.language.searches import Words
 from konik.sdk.values.codec.choices import Choice, Enumeration
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
@@ -26,6 +28,7 @@ from konik.sdk.values.codec.wrappers import unwrapped
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import MISSING
 from konik.sdk.values.schema import constant_default
+from konik.sdk.values.schema import is_masked as has_mask
 
 DEFAULT_FIELDS_MAX: Final = 8
 DECLARED_FIELDS_MAX: Final = 16
@@ -53,6 +56,8 @@ class _Part:
     declared: Shape
     is_masked: bool
     default: object = None
+    readable: tuple[str, ...] = ()
+    """`ThreadVarDef.readable` of its input."""
 
     @property
     def shape(self) -> Shape:
@@ -72,7 +77,14 @@ class _Part:
             yield from (self.part(key, key, inner) for key, inner in shape.fields.items() if "." not in key)
 
     def part(self, name: str, key: str, shape: Shape, default: object = None) -> "_Part":
-        return _Part(f"{self.path}.{name}", (*self.keys, key), shape, self.is_masked, default)
+        keys = (*self.keys, key)
+        is_masked = self.is_masked and json.dumps(keys) not in self.readable
+        return _Part(f"{self.path}.{name}", keys, shape, is_masked, default, self.readable)
+
+    @property
+    def is_wholly_masked(self) -> bool:
+        keys = list(self.keys)
+        return self.is_masked and not any(json.loads(each)[: len(keys)] == keys for each in self.readable)
 
     @property
     def form(self) -> IndexedInput.Form | None:
@@ -102,8 +114,11 @@ def input_index(request: PutWfSpecRequest, types: Mapping[str, Any], searchable:
     Raises WorkflowError for a path that cannot be indexed.
     """
     variables = request.thread_specs[request.entrypoint_thread_name].variable_defs
-    masked = {each.var_def.name for each in variables if each.var_def.type_def.masked}
-    inputs = [_Part(name, (), shape_of(kind, Dialect.VARIABLE), name in masked) for name, kind in types.items()]
+    masked = {each.var_def.name: tuple(each.readable) for each in variables if each.var_def.type_def.masked}
+    inputs = [
+        _Part(name, (), shape_of(kind, Dialect.VARIABLE), name in masked, readable=masked.get(name, ()))
+        for name, kind in types.items()
+    ]
     leaves = _leaves(inputs)
     if searchable is None:
         chosen = [each for each in leaves if each.identifies][:DEFAULT_FIELDS_MAX]
@@ -112,7 +127,14 @@ def input_index(request: PutWfSpecRequest, types: Mapping[str, Any], searchable:
         if len(chosen) > DECLARED_FIELDS_MAX:
             raise WorkflowError(f"{request.name} lists {len(chosen)} searchable inputs; keep {DECLARED_FIELDS_MAX}")
     paths = {each.path for each in chosen}
-    return InputIndex(fields=map(_indexed, chosen), unindexed=[each.path for each in leaves if each.path not in paths])
+    fields = [_indexed(each, searchable or ()) for each in chosen]
+    return InputIndex(fields=fields, unindexed=[each.path for each in leaves if each.path not in paths])
+
+
+def of_job(task: str, types: Mapping[str, Any], searchable: Sequence[str]) -> list[IndexedInput]:
+    """Raises WorkflowError for a path that cannot be indexed."""
+    inputs = [_Part(name, (), shape_of(kind, Dialect.VARIABLE), has_mask(kind)) for name, kind in types.items()]
+    return [_indexed(_declared(task, inputs, path), searchable) for path in dict.fromkeys(searchable)]
 
 
 def stored_path(workflow: str, types: Mapping[str, Any], path: str) -> str:
@@ -126,7 +148,7 @@ def _leaves(inputs: Sequence[_Part]) -> list[_Part]:
     leaves, pending = list[_Part](), deque(inputs)
     while pending:
         part = pending.popleft()
-        fields = [] if part.is_masked or len(part.keys) == _DEPTH_MAX else list(part.fields())
+        fields = [] if part.is_wholly_masked or len(part.keys) == _DEPTH_MAX else list(part.fields())
         is_short = all(len(each.path.encode()) <= _PATH_BYTES_MAX for each in fields)
         if fields and is_short and len(leaves) + len(pending) + len(fields) <= _PARTS_MAX:
             pending += fields
@@ -153,15 +175,16 @@ def _declared(workflow: str, inputs: Sequence[_Part], path: str) -> _Part:
     if part.is_masked:
         raise refuse(
             "it is masked, and a search would reveal its value. A masked field masks its whole parameter, "
-            "so pass the value as a parameter of its own"
+            "so pass the value as a parameter of its own, or write Masked[…] in a workflow's input"
         )
     if part.form is None:
         raise refuse(f"it is a {part.shape.name}. Name a string, number, bool, UUID, enum or date")
     return part
 
 
-def _indexed(part: _Part) -> IndexedInput:
-    field = IndexedInput(path=part.path, keys=part.keys, form=part.form)
+def _indexed(part: _Part, searchable: Sequence[str]) -> IndexedInput:
+    has_words = any(isinstance(each, Words) and each == part.path for each in searchable)
+    field = IndexedInput(path=part.path, keys=part.keys, form=part.form, has_words=has_words)
     if part.default is not MISSING and part.default is not None:
         with suppress(ValueConversionError):
             field.default_value.CopyFrom(to_value(untagged(part.declared.write(part.default))))

@@ -1,4 +1,4 @@
-"""The one command of `examples/loans/`."""
+"""The one command of `examples/claims/`."""
 
 import signal
 import socket
@@ -14,20 +14,20 @@ from tests.ports import free_ports
 
 pytestmark = pytest.mark.slow
 
-SCRIPT = Path(__file__).parents[2] / "examples" / "loans" / "run.py"
+SCRIPT = Path(__file__).parents[2] / "examples" / "claims" / "run.py"
 
 
-def test_it_pays_a_loan_and_takes_its_cluster_down_at_ctrl_c(tmp_path):
+def test_it_pays_a_claim_and_takes_its_cluster_down_at_ctrl_c(tmp_path):
     (port,), output = free_ports(1, (0, 1000, 2000)), tmp_path / "output"
     command = [sys.executable, SCRIPT, "--port", str(port)]
     with output.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as process:
         try:
-            eventually(lambda: "Review: Ada" in output.read_text(), "a mail", why_not=output.read_text)
+            eventually(lambda: "Assess C-1041" in output.read_text(), "a mail", why_not=output.read_text)
             with SyncClient(f"127.0.0.1:{port}") as client:
                 for user in ("carol", "rita", "colin"):
                     form = client.form(eventually(lambda: client.inbox(title="ada").forms, "a form")[0].id)
-                    client.answer(form.run, form.values | {"decision": "approve"}, user, id=form.id)
-            eventually(lambda: "Paid 12000.00" in output.read_text(), "the payment", why_not=output.read_text)
+                    client.answer(form.run, form.values or {"is_approved": True}, user, id=form.id)
+            eventually(lambda: "Paid 4186.90" in output.read_text(), "the payment", why_not=output.read_text)
         finally:
             process.send_signal(signal.SIGINT)
     assert process.returncode == 0 and "Traceback" not in output.read_text()

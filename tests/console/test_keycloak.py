@@ -1,4 +1,4 @@
-"""examples/loans in a browser. People log in at a real Keycloak, and get their permissions only from their groups."""
+"""A loan and examples/claims in a browser. People log in at a real Keycloak, and get their roles from their groups."""
 
 import re
 from contextlib import ExitStack
@@ -7,20 +7,22 @@ from dataclasses import replace
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk import SyncClient
+from konik.sdk import SyncClient, configure_values
 from konik.sdk.admin import roles
 from tests.console import keycloak
-from tests.console.browsing import answer
+from tests.console.browsing import answer, take
 from tests.console.clusters import working
 from tests.console.documents import ROOT, SEEN
 from tests.console.forms import DESKTOP, button, expect_error, field, fill, look_at_both_widths
+from tests.console.loans import APPLICATIONS, loan
 from tests.polling import eventually
 from tests.ports import free_ports
 from tests.processes.authority import Authority
 
 with pytest.MonkeyPatch.context() as patch:
-    patch.syspath_prepend(ROOT / "examples" / "loans")
-    from loans import APPLICATIONS, loan
+    patch.syspath_prepend(ROOT / "examples" / "claims")
+    from claims import settle
+    from samples import CLAIMS, photo
 
 pytestmark = pytest.mark.slow
 
@@ -32,9 +34,14 @@ USERS = {
     "colin": ["compliance"],
     "hanna": ["heads-of-credit"],
     "ian": ["interns"],
+    "ada": ["adjusters"],
+    "paul": ["approvers"],
+    "petra": ["approvers"],
+    "lena": ["leads"],
+    "susi": ["helpdesk"],
 }
-ROLES = {"sales": "operator", "heads-of-credit": "supervisor"} | dict.fromkeys(
-    ("credit", "risk", "compliance"), "reviewer"
+ROLES = {"sales": "operator", "heads-of-credit": "supervisor", "helpdesk": "support"} | dict.fromkeys(
+    ("credit", "risk", "compliance", "adjusters", "approvers"), "reviewer"
 )
 
 
@@ -60,23 +67,29 @@ def client(tmp_path_factory, provider, address):
         protocol = "http"
         certificate = "{certificate}"
         key = "{key}"
+        files = "{directory / "objects"}"
         [listeners.web.oauth]
         issuer = "{provider.issuer}"
         audience = "{keycloak.AUDIENCE}"
         login_client = "{keycloak.CLIENT}"
         user_claim = "preferred_username"
         groups_claim = "groups"
+        ignore_case = true
     """
 
     async def grant(client):
         for group, role in ROLES.items():
             await roles.grant(client, role, roles.group_id(group))
+        await roles.grant(client, "lead", roles.group_id("leads"), ["adjusters"])
 
+    configure_values(objects=directory / "objects")
+    tasks = [*loan.tasks, *settle.tasks]
     with (
-        working(directory / "nodes", 1, [loan], loan.tasks, grant, tables=lambda node: listener) as cluster,
+        working(directory / "nodes", 1, [loan, settle], tasks, grant, tables=lambda node: listener) as cluster,
         SyncClient(cluster.addresses) as client,
     ):
         yield client
+    configure_values()
 
 
 @pytest.fixture
@@ -85,8 +98,9 @@ def visit(browser, client, address):
     errors = []
     with ExitStack() as stack:
 
-        def visit(user, path="/"):
-            context = browser.new_context(base_url=f"https://{address}", ignore_https_errors=True, viewport=DESKTOP)
+        def visit(user, path="/", **options):
+            options |= {"base_url": f"https://{address}", "ignore_https_errors": True, "viewport": DESKTOP}
+            context = browser.new_context(**options)
             page = stack.enter_context(context).new_page()
             page.on("pageerror", lambda error: errors.append(error))
             page.goto(path)
@@ -139,9 +153,9 @@ def test_a_loan_is_paid_after_three_different_people_have_approved_it(visit, cli
     button(carol, "Claim").click()
     expect(field(carol, "Amount")).to_have_value("12000.00")
     button(carol, "Add to Collateral").click()
-    fill(carol, {"Amount": "11,500", "Months": "480", "Description": "The van", "Value": "9000.0001"})
+    fill(carol, {"Amount": "11,50", "Months": "480", "Description": "The van", "Value": "9000.0001"})
     button(carol, "Answer").click()
-    expect_error(field(carol, "Amount"), "without commas")
+    expect_error(field(carol, "Amount"), "as in 12000.50")
     expect_error(field(carol, "Months"), "Expected at most 120")
     look_at_both_widths(carol, SEEN / "wrong-answer.png")
     fill(carol, {"Amount": "11500.10", "Months": "36"})
@@ -152,7 +166,7 @@ def test_a_loan_is_paid_after_three_different_people_have_approved_it(visit, cli
     expect(carol.get_by_role("region", name="History")).to_contain_text("carol: The dealer")
     button(carol, "Save").click()
     expect(carol.get_by_role("region", name="History")).to_contain_text(re.compile("claimed by carol.*saved by carol"))
-    look_at_both_widths(carol, images / "form.png")
+    look_at_both_widths(carol, SEEN / "loan.png")
     button(carol, "Answer").dblclick()
     expect(carol.get_by_text("Answered by carol.")).to_be_focused()
     carol.get_by_role("link", name="Back to the inbox").click()
@@ -180,6 +194,69 @@ def test_a_loan_is_paid_after_three_different_people_have_approved_it(visit, cli
 
     payment = run.result(30)
     assert (str(payment.amount), payment.approved_by) == ("11500.10", ["carol", "rita", "colin"])
+
+
+def test_a_claims_department_settles_a_claim(visit, client, images):
+    run = client.start(settle.options(id="C-1041"), replace(CLAIMS[0], agent="Sam"))
+    [form] = eventually(lambda: client.forms(run), "the assessment is open")
+
+    lena = visit("lena", f"/#/forms/{form.id}")
+    expect(button(lena, "Claim")).to_have_count(0)
+    answer(lena, "Assign", {"Person": "ada"})
+    expect(lena.get_by_text("This form is assigned to ada")).to_be_visible()
+
+    ada = visit("ada", f"/#/forms/{form.id}", locale="de-DE")
+    expect(ada.get_by_role("img", name="floor.png")).to_have_js_property("naturalWidth", 320)
+    field(ada, "Granted").first.fill("1.500,5")
+    fill(ada, {"Reason": "A photo of the wall, please."})
+    expect(ada.locator("tfoot")).to_contain_text(re.compile("4186,90.*3867,40"))
+    look_at_both_widths(ada, SEEN / "claim.png")
+    ada.set_viewport_size({"width": 1366, "height": 900})
+    expect(button(ada, "Propose payment")).to_be_in_viewport(ratio=1)
+    take(ada, images / "form.png")
+    button(ada, "Ask for documents").click()
+    expect(ada.get_by_role("region", name="Answer").locator("td.changed")).to_have_text(re.compile("1820,00.*1500,5"))
+
+    sam = visit("sam", "/#/forms/mine")
+    sam.get_by_role("link", name="More documents for C-1041").click()
+    drawing = {"name": "plan.svg", "mimeType": "image/png", "buffer": b"<svg onload='alert(1)'/>"}
+    picture = {"name": "wall.png", "mimeType": "image/png", "buffer": photo("wall.png", 20).content}
+    field(sam, "Files").set_input_files([picture, drawing])
+    expect(button(sam, "Remove plan.svg")).to_be_visible()
+    button(sam, "Answer").click()
+
+    ada.goto("/#/forms/groups")
+    ada.get_by_role("link", name="Assess C-1041").click()
+    expect(ada.get_by_role("img", name="wall.png")).to_be_visible()
+    expect(ada.get_by_role("link", name="plan.svg")).to_be_visible()
+    expect(ada.get_by_role("img", name="plan.svg")).to_have_count(0)
+    fill(ada, {"Comment": "The floor was already worn."})
+    button(ada, "Propose payment").click()
+
+    approvers = [visit(user, "/#/forms/groups") for user in ("paul", "petra")]
+    for page in approvers:
+        page.get_by_role("link", name="Approve 3867.40").click()
+        expect(page.get_by_role("region", name="Details")).to_contain_text("ada: The floor was already worn.")
+        fill(page, {"Remark": "Checked."})
+    look_at_both_widths(approvers[0], SEEN / "vote.png")
+    button(approvers[0], "Approve").click()
+    expect(approvers[1]).not_to_have_url(approvers[0].url)
+    expect(field(approvers[1], "Remark")).to_have_value("Checked.")
+    button(approvers[1], "Approve").click()
+    assert run.result(30).approved_by == ["paul", "petra"]
+
+    susi = visit("susi", "/#/find/okafor/settle")
+    susi.get_by_role("link", name="C-1041").click()
+    happened = susi.get_by_role("region", name="What has happened")
+    expect(happened).to_contain_text(re.compile("Being assessed.*wall.png.*already worn.*petra.*Checked.*Paid", re.S))
+    expect(susi.get_by_role("region", name="Inputs")).to_contain_text(re.compile("Ada Okafor.*masked", re.S))
+    expect(susi.get_by_role("img", name="floor.png")).to_be_visible()
+    look_at_both_widths(susi, images / "case.png")
+    susi.goto("/#/workflows/settle/times")
+    expect(susi.get_by_role("region", name="Time by stage")).to_contain_text("Waiting for documents")
+    susi.goto("/#/workflows/settle")
+    susi.get_by_role("combobox", name="Stage").select_option("Being assessed")
+    expect(susi.get_by_text("No run matches.")).to_be_visible()
 
 
 def tab_to(target, key):

@@ -1,4 +1,4 @@
-"""Starts `konik dev`, a worker and three loans, and runs until Ctrl-C. `--port` chooses other ports."""
+"""Starts `konik dev`, a worker and three claims, and runs until Ctrl-C. `--port` chooses other ports."""
 
 import argparse
 import asyncio
@@ -6,17 +6,19 @@ import os
 import signal
 import sys
 from contextlib import suppress
+from tempfile import TemporaryDirectory
 
-from loans import APPLICATIONS, loan
+from claims import settle
+from samples import CLAIMS
 
 from konik.sdk import Client, Worker
 
 GUIDE = """
 Open {console}/#/forms and choose "Try as a user":
-  1. sam, in credit, has advised the customers, and cannot review their loans.
-  2. carol, in credit, corrects a draft and approves it.
-  3. rita, in risk and compliance, can sign only one of the two forms.
-  4. colin, in compliance and risk, signs the other, and the loan is paid.
+  1. carol, in adjusters, corrects a claim's items, and asks for documents.
+  2. sam, the agent, uploads one. carol then proposes the payment.
+  3. rita and colin, in approvers, approve it, and the claim is paid.
+Support sees {console}/#/runs/C-1041/case
 """
 
 
@@ -26,7 +28,7 @@ async def main(port: int) -> str:
     assert task is not None
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         asyncio.get_running_loop().add_signal_handler(number, task.cancel)
-    console = os.environ["LOANS_CONSOLE"] = f"http://localhost:{port + 2000}"
+    console = os.environ["CLAIMS_CONSOLE"] = f"http://localhost:{port + 2000}"
     command = (sys.executable, "-m", "konik.sdk.cli", "dev", "--port", str(port))
     # In a session of its own, the cluster gets no Ctrl-C, and can stop after the worker.
     cluster = await asyncio.create_subprocess_exec(*command, stdout=asyncio.subprocess.PIPE, start_new_session=True)
@@ -36,11 +38,11 @@ async def main(port: int) -> str:
             if not line:
                 return "`konik dev` did not start"
         async with Client(f"127.0.0.1:{port}") as client:
-            await client.deploy(loan)
-            for application in APPLICATIONS:
-                await client.start(loan, application)
+            await client.deploy(settle)
+            for claim in CLAIMS:
+                await client.start(settle.options(id=claim.number), claim)
             print(GUIDE.format(console=console), flush=True)
-            async with Worker(client, loan.tasks):
+            async with Worker(client, settle.tasks):
                 await cluster.communicate()
         return "`konik dev` has stopped"
     finally:
@@ -52,5 +54,5 @@ async def main(port: int) -> str:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--port", type=int, default=2023, help="the client port; the console's is 2000 higher")
-    with suppress(asyncio.CancelledError):
+    with suppress(asyncio.CancelledError), TemporaryDirectory() as os.environ["KONIK_OBJECTS"]:
         sys.exit(asyncio.run(main(parser.parse_args().port)))

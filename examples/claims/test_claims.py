@@ -1,0 +1,72 @@
+"""These tests need no server, and skip the days of waiting."""
+
+from collections.abc import Iterator
+from datetime import timedelta
+from decimal import Decimal
+from pathlib import Path
+
+import pytest
+from claims import Documents, Vote, settle, withdrawn
+from samples import CLAIMS, photo
+
+from konik.sdk import InvalidArgument, PermissionDenied, configure_values
+from konik.testing import Cluster
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> Iterator[Cluster]:
+    configure_values(objects=tmp_path)
+    yield Cluster(settle)
+    configure_values()
+
+
+def assess(cluster: Cluster, decision: str = "propose payment", **first_item: str) -> None:
+    (form,) = cluster.forms()
+    values = cluster.form(form.id).values
+    values["items"][0] |= first_item
+    cluster.answer(values | {"decision": decision}, "carol", id=form.id)
+
+
+def vote(cluster: Cluster, user: str, is_approved: bool = True) -> None:
+    cluster.answer(Vote(is_approved), user)
+
+
+def test_the_corrected_amount_is_paid_after_two_approvals(cluster: Cluster) -> None:
+    run = cluster.start(settle, CLAIMS[0])
+    assess(cluster, "ask for documents", granted="1500.00")
+    cluster.answer(Documents([photo("wall.png", 20)]), "sam")
+    assess(cluster)
+    vote(cluster, "rita")
+    vote(cluster, "colin", is_approved=False)
+    vote(cluster, "dana")
+    assert (run.result.amount, run.result.approved_by) == (Decimal("3866.90"), ["rita", "dana"])
+
+
+def test_an_adjuster_cannot_change_what_was_claimed(cluster: Cluster) -> None:
+    cluster.start(settle, CLAIMS[0])
+    with pytest.raises(InvalidArgument) as refused:
+        assess(cluster, claimed="1.00", granted="-1")
+    assert set(refused.value.fields) == {"/items/0/claimed", "/items/0/granted"}
+
+
+def test_nobody_has_two_parts_in_one_claim(cluster: Cluster) -> None:
+    cluster.start(settle, CLAIMS[0])
+    assess(cluster)
+    vote(cluster, "rita")
+    for user in ("sam", "carol", "rita"):
+        with pytest.raises(PermissionDenied):
+            vote(cluster, user)
+
+
+def test_a_withdrawal_closes_the_vote(cluster: Cluster) -> None:
+    run = cluster.start(settle, CLAIMS[0])
+    assess(cluster)
+    cluster.skip(timedelta(days=3))
+    cluster.send(withdrawn, CLAIMS[0].number, "sold the flat")
+    assert (run.failure, cluster.forms()) == ("withdrawn", [])
+
+
+def test_support_finds_a_claim_and_never_sees_its_account(cluster: Cluster) -> None:
+    run = cluster.start(settle, CLAIMS[0])
+    assert [each.field for each in cluster.find("okafor").runs] == ["claim.claimant"]
+    assert run.variables["claim"]["iban"] == "*****"

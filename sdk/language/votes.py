@@ -1,0 +1,62 @@
+"""The workflow code behind `ask.several`. The compiler inlines it, so a change here changes the users' workflows.
+
+It has no annotations, because the compiler would let them replace the types of the caller's arguments.
+"""
+# mypy: disable-error-code="no-untyped-def, no-untyped-call, arg-type, return-value"
+
+from uuid import uuid4
+
+from konik.api.programs.steps.forms import SEATS
+from konik.sdk.language.primitives import NO_SEATS, ask, first, parallel, wait_until
+
+
+def several(
+    form,
+    *,
+    count,
+    group,
+    until=None,
+    notes=None,
+    reminders=(),
+    deadline=None,
+    title=None,
+    show=None,
+    initial=None,
+    exclude=(),
+    notify=None,
+    escalate=(),
+    due=None,
+    comments=False,
+):
+    if count < 1:
+        raise ValueError(NO_SEATS)
+    answers, key = [], SEATS + uuid4().hex
+
+    def take_seat():
+        answer = ask.answer(
+            form,
+            group=group,
+            notes=notes,
+            reminders=reminders,
+            deadline=deadline,
+            title=title,
+            show=show,
+            initial=initial,
+            exclude=exclude,
+            distinct=key,
+            notify=notify,
+            escalate=escalate,
+            due=due,
+            comments=comments,
+        )
+        answers.append(answer)
+
+    def ask_all():
+        for _ in parallel(range(count)):
+            take_seat()
+
+    if until is None:
+        ask_all()
+    else:
+        first(lambda: ask_all(), lambda: wait_until(lambda: len(answers) > 0 and until(answers)))
+    return answers

@@ -1,0 +1,89 @@
+"""Finds the fields of a record that are `Fixed()` or `Masked`, as the paths of their keys in JSON."""
+
+import json
+import typing
+from collections.abc import Iterator
+from types import NoneType
+from typing import Annotated, Any
+
+from konik.sdk.values import schema
+from konik.sdk.values.annotations import FieldMask, bare, is_union, resolved
+from konik.sdk.values.markers import Fixed
+from konik.sdk.values.records import is_record, record_of
+
+_Keys = tuple[str | None, ...]
+"""None stands for every item."""
+
+_DEPTH_MAX = 4
+
+
+def fixed_paths(form: type) -> list[str]:
+    """Returns `UserTaskNode.fixed`."""
+    return sorted({json.dumps(keys) for keys, markers in _parts(form, (), ()) if _has(markers, Fixed)})
+
+
+def secret_fields(form: type) -> list[str]:
+    return sorted({str(keys[0]) for keys, markers in _parts(form, (), ()) if _has(markers, FieldMask)})
+
+
+def readable_paths(annotation: Any) -> list[str]:
+    """Returns `ThreadVarDef.readable` for an input. It is empty unless the type is a record with only `Masked` masks.
+
+    Any other mask hides its whole input in earlier releases, and so continues to.
+    """
+    found = list[str]()
+    return found if _add_readable(annotation, (), found) else []
+
+
+def _add_readable(annotation: Any, keys: tuple[str, ...], found: list[str]) -> bool:
+    if not schema.is_masked(annotation):
+        found.append(json.dumps(keys))
+        return bool(keys)
+    markers, members = _opened(annotation)
+    if _has(markers, FieldMask):
+        return True
+    if any(getattr(each, "masked", False) for each in markers):
+        return False
+    kind: Any = bare(members[0]) if len(members) == 1 else None
+    if is_record(kind) and not type.__subclasses__(kind) and len(keys) < _DEPTH_MAX:
+        fields = record_of(kind).fields.values()
+        return all(_add_readable(each.type, (*keys, each.written), found) for each in fields)
+    return _has_only_field_masks(annotation)
+
+
+def _has_only_field_masks(annotation: Any) -> bool:
+    """Such a part, as a list of records, is masked as a whole."""
+    masks = [each for _, markers in _parts(annotation, (), ()) for each in markers if getattr(each, "masked", False)]
+    return bool(masks) and all(isinstance(each, FieldMask) for each in masks)
+
+
+def _has(markers: list[object], kind: type) -> bool:
+    return any(each is kind or isinstance(each, kind) for each in markers)
+
+
+def _opened(annotation: Any) -> tuple[list[object], list[Any]]:
+    """Returns the outermost markers of a type, and its members other than None."""
+    annotation = resolved(annotation)
+    if typing.get_origin(annotation) is Annotated:
+        markers, members = _opened(annotation.__origin__)
+        return [*annotation.__metadata__, *markers], members
+    if is_union(annotation):
+        opened = [_opened(each) for each in typing.get_args(annotation) if each is not NoneType]
+        return [x for markers, _ in opened for x in markers], [x for _, members in opened for x in members]
+    return [], [annotation]
+
+
+def _parts(annotation: Any, keys: _Keys, enclosing: tuple[Any, ...]) -> Iterator[tuple[_Keys, list[object]]]:
+    """Yields each part with its markers. A type that contains itself is entered once."""
+    markers, members = _opened(annotation)
+    yield keys, markers
+    for member in (each for each in members if each not in enclosing):
+        kind, arguments = typing.get_origin(member) or member, typing.get_args(member)
+        if is_record(kind):
+            inner: list[tuple[str | None, Any]] = [
+                (each.written, each.type) for each in record_of(kind).fields.values()
+            ]
+        else:
+            inner = [(None, each) for each in arguments[1 if kind is dict else 0 :] if kind is not typing.Literal]
+        for key, each in inner:
+            yield from _parts(each, (*keys, key), (*enclosing, member))
