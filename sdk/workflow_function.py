@@ -19,6 +19,7 @@ from konik.sdk import source_files
 from konik.sdk.arguments import require_workflow
 from konik.sdk.errors import ValueConversionError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import rehearsal
+from konik.sdk.language.calendars import CalendarOptions
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
@@ -251,6 +252,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         id: str | None = None,
         overlap: Overlap = "allow",
         catch_up: timedelta | None = None,
+        **calendar: Unpack[CalendarOptions],
     ) -> Repeated[P, R]:
         """Describes a schedule for `client.start`: `buy.every("0 8 * * *", timezone="Europe/Berlin")`.
 
@@ -261,8 +263,12 @@ class WorkflowFunction(Callee, Generic[P, R]):
         `timezone` and the arguments. `overlap` says what happens to a time at which an earlier run has not finished:
         "allow" starts it, "skip" drops it, "queue" delays it, and "replace" aborts the earlier run first. After an
         outage, the times missed by at most `catch_up` start. By default, only the latest missed time does.
+
+        `start` and `end` bound the times, and include their day if they are dates. `skip` lists dates without a run.
+        `phase` shifts an interval's times, and is part of the default id. `jitter` starts each run up to that much
+        after its time, and before the next.
         """
-        return Repeated(self.request, Timing(cron, str(timezone), overlap, catch_up), id, self)
+        return Repeated(self.request, Timing(cron, str(timezone), overlap, catch_up, calendar), id, self)
 
     @property
     def returns(self) -> Any:

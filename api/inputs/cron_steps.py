@@ -1,4 +1,4 @@
-"""Finds the steps in a cron expression that do not mean what they seem to. The cluster checks everything else."""
+"""Finds the parts of a cron expression that do not mean what they seem to. The cluster checks everything else."""
 
 import re
 
@@ -15,7 +15,10 @@ _STEPPED = re.compile(r"(\*|\w{1,3})(?:-\w{1,3})?/(\d{1,20})", re.ASCII)
 
 
 def step_warnings(expression: str) -> list[str]:
-    """Returns a message for each field with a step that is larger than the field, as in `*/90 * * * *`."""
+    """Returns a message for each field with a step that is larger than the field, as in `*/90 * * * *`.
+
+    It has one more if both kinds of day are restricted, as in `0 8 1-7 * MON`.
+    """
     texts, warnings = expression.split(), list[str]()
     if len(texts) != len(_FIELDS):
         return []
@@ -27,4 +30,9 @@ def step_warnings(expression: str) -> list[str]:
                 f"{term[0]} in the cron expression matches only {name} {start} of each {period}, because a step starts "
                 f"again each {period}. For a longer interval, use several schedules, or sleep in a workflow's loop"
             )
+    if not {texts[2], texts[4]} & {"*", "*/1"}:
+        warnings.append(
+            f"the cron expression matches each day {texts[2]} of a month, and also each weekday {texts[4]}. For the "
+            "first Monday of a month, write `*` as the day and MON#1 as the weekday"
+        )
     return warnings

@@ -37,20 +37,36 @@ class TimeZone(_message.Message):
     def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., transitions: _Optional[_Iterable[int]] = ..., offsets: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ScheduleOptions(_message.Message):
-    __slots__ = ("time_zone", "overlap", "catch_up_seconds", "time_variable", "expires_ms", "headers")
+    __slots__ = ("time_zone", "overlap", "catch_up_seconds", "time_variable", "expires_ms", "headers", "calendar")
     TIME_ZONE_FIELD_NUMBER: _ClassVar[int]
     OVERLAP_FIELD_NUMBER: _ClassVar[int]
     CATCH_UP_SECONDS_FIELD_NUMBER: _ClassVar[int]
     TIME_VARIABLE_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_MS_FIELD_NUMBER: _ClassVar[int]
     HEADERS_FIELD_NUMBER: _ClassVar[int]
+    CALENDAR_FIELD_NUMBER: _ClassVar[int]
     time_zone: TimeZone
     overlap: Overlap
     catch_up_seconds: int
     time_variable: str
     expires_ms: int
     headers: _containers.RepeatedCompositeFieldContainer[_values_pb2.Header]
-    def __init__(self, time_zone: _Optional[_Union[TimeZone, _Mapping]] = ..., overlap: _Optional[_Union[Overlap, str]] = ..., catch_up_seconds: _Optional[int] = ..., time_variable: _Optional[str] = ..., expires_ms: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ...) -> None: ...
+    calendar: ScheduleCalendar
+    def __init__(self, time_zone: _Optional[_Union[TimeZone, _Mapping]] = ..., overlap: _Optional[_Union[Overlap, str]] = ..., catch_up_seconds: _Optional[int] = ..., time_variable: _Optional[str] = ..., expires_ms: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., calendar: _Optional[_Union[ScheduleCalendar, _Mapping]] = ...) -> None: ...
+
+class ScheduleCalendar(_message.Message):
+    __slots__ = ("start_ms", "end_ms", "phase_seconds", "jitter_seconds", "skipped_days")
+    START_MS_FIELD_NUMBER: _ClassVar[int]
+    END_MS_FIELD_NUMBER: _ClassVar[int]
+    PHASE_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    JITTER_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_DAYS_FIELD_NUMBER: _ClassVar[int]
+    start_ms: int
+    end_ms: int
+    phase_seconds: int
+    jitter_seconds: int
+    skipped_days: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, start_ms: _Optional[int] = ..., end_ms: _Optional[int] = ..., phase_seconds: _Optional[int] = ..., jitter_seconds: _Optional[int] = ..., skipped_days: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Firing(_message.Message):
     __slots__ = ("time", "cause", "outcome", "wf_run_id", "status", "error_message", "count", "last_time", "caller")

@@ -2455,6 +2455,14 @@ export interface SaveUserTaskRunProgressRequest {
   policy?: SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy;
 }
 
+export interface ScheduleCalendar {
+  startMs?: string;
+  endMs?: string;
+  phaseSeconds?: string;
+  jitterSeconds?: string;
+  skippedDays?: number[];
+}
+
 export interface ScheduleList {
   results?: UpcomingRun[];
   bookmark?: string;
@@ -2467,6 +2475,7 @@ export interface ScheduleOptions {
   timeVariable?: string;
   expiresMs?: string;
   headers?: Header[];
+  calendar?: ScheduleCalendar;
 }
 
 export interface ScheduleState {
@@ -2522,6 +2531,7 @@ export interface ScheduledWfRun {
   state?: ScheduleState;
   intervalSeconds?: string;
   taskSignature?: string;
+  nextTimes?: string[];
 }
 
 export interface ScheduledWfRunId {

@@ -51,7 +51,11 @@ def details(schedule: ScheduledWfRun) -> Group:
         "warning": ". ".join(step_warnings(status.cron)),
         "overlap": status.overlap,
         "catch up": _catch_up(status.catch_up),
-        "next": _next(status),
+        "start": _time(status.start, status) if status.start else "",
+        "end": _time(status.end, status) if status.end else "",
+        "jitter": f"up to {duration(status.jitter.total_seconds())}" if status.jitter else "",
+        "skipped dates": ", ".join(map(str, status.skip)),
+        "next": _next(status) if status.paused else next_times(status) or _next(status),
         "running": ", ".join(status.running),
         "waiting to start": str(status.queued or ""),
         "backfill": f"{total - status.backfill_left} of {total} started" if status.backfill_left else "",
@@ -74,7 +78,8 @@ def details(schedule: ScheduledWfRun) -> Group:
 
 def _when(status: ScheduleStatus) -> str:
     if status.interval is not None:
-        return f"every {duration(status.interval.total_seconds())}"
+        phase = f", shifted by {duration(status.phase.total_seconds())}" if status.phase else ""
+        return f"every {duration(status.interval.total_seconds())}{phase}"
     return f"{status.cron} {status.timezone}"
 
 
@@ -83,6 +88,11 @@ def _outcome(firing: Firing, status: ScheduleStatus) -> str:
         more = f" ({firing.count} times, until {_time(firing.last_time, status)})" if firing.count > 1 else ""
         return _SKIPPED[firing.outcome] + more
     return f"failed to start: {firing.error}" if firing.error else firing.run_status or ""
+
+
+def next_times(status: ScheduleStatus) -> str:
+    """Returns a line for each."""
+    return "\n".join(_time(each, status) for each in status.next_times)
 
 
 def _next(status: ScheduleStatus) -> str:

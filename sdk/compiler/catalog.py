@@ -43,7 +43,7 @@ FUNCTIONS = _table("""
     math.isclose(abs_tol,rel_tol) math.isfinite math.isinf math.isnan math.isqrt math.lcm math.log math.log10 math.log2
     math.pow math.prod(start) math.sqrt math.trunc random.choice random.randint random.random random.randrange
     random.sample(k) random.shuffle random.uniform time.time uuid.UUID(hex,int) uuid.uuid4
-    konik.answered konik.comments konik.has_own konik.started_by
+    itertools.repeat(times) konik.answered konik.comments konik.has_own konik.started_by
 """)
 
 METHODS = _table("""
@@ -105,6 +105,7 @@ SINCE = {
     "konik.answered()": 6,
     "konik.comments()": 7,
     "stage()": 7,
+    "itertools.repeat()": 7,
     "konik.has_own()": 6,
     "konik.started_by()": 6,
     **{f"{name}()": 3 for name in EXTENSIONS},

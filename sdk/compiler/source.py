@@ -19,6 +19,7 @@ from types import FunctionType
 from typing import Any
 
 from konik.api.pb.wf_spec_pb2 import SourceText
+from konik.sdk.compiler.stored_generators import with_generators_moved
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.lazy_imports import globals_of
 from konik.sdk.source_files import Definition, definitions_of
@@ -45,6 +46,9 @@ class Source:
         begin, end = column(at.lineno, at.col_offset), column(at.end_lineno, at.end_col_offset)
         first: int = at.lineno
         return WorkflowSyntaxError(message, (self.file, first, begin, lines[first - 1], at.end_lineno, end))
+
+    def contains(self, error: SyntaxError) -> bool:
+        return self.file == error.filename and error.lineno in range(self.tree.lineno, (self.tree.end_lineno or 0) + 1)
 
     @property
     def stored_file(self) -> str:
@@ -79,7 +83,7 @@ def source_of(function: FunctionType) -> Source:
     for free, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
         with suppress(ValueError):  # the enclosing function has not assigned it yet
             outside[free] = cell.cell_contents
-    return Source(function, code.co_filename, lines, found[0], outside)
+    return Source(function, code.co_filename, lines, with_generators_moved(found[0]), outside)
 
 
 def source_of_workflow(function: FunctionType) -> Source:

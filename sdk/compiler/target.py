@@ -30,6 +30,7 @@ class Feature(enum.Enum):
     LEAN_TASKS = 6, "an asyncio task needs fewer temporaries, lists and method calls"
     REFLECTION = 6, "getattr() and hasattr() with a constant name"
     LOGGED_CLASSES = 6, "a log line can show `type(value)`"
+    PORTED_CODE = 7, "print(), unpacked arguments, itertools.repeat(), stored generators and computed defaults"
 
 
 class Target(NamedTuple):

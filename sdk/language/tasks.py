@@ -24,6 +24,7 @@ from konik.sdk import source_files
 from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import KonikError, TaskSignatureError, ValueConversionError
 from konik.sdk.language import rehearsal
+from konik.sdk.language.calendars import CalendarOptions
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of, terms_of
 from konik.sdk.language.retries import CLASS_LISTS, ExceptionClasses, InvalidOption, Retries, RetryPolicy, is_within
@@ -256,9 +257,10 @@ class Task(Generic[Function]):
         id: str | None = None,
         overlap: Literal["allow", "skip", "queue", "replace"] = "allow",
         catch_up: timedelta | None = None,
+        **calendar: Unpack[CalendarOptions],
     ) -> "RepeatedTask[Function]":
         """Describes a schedule for `client.start`, like `WorkflowFunction.every`: `refresh.every("0 8 * * *")`."""
-        return RepeatedTask(self, cron, timezone, id, overlap, catch_up)
+        return RepeatedTask(self, cron, timezone, id, overlap, catch_up, {}, calendar)
 
     def node(self) -> TaskNode:
         """The options as the cluster has them, for a call without a workflow. Raises InvalidOption."""
@@ -369,6 +371,7 @@ class TaskStart(Generic[Function]):
         id: str | None = None,
         overlap: Literal["allow", "skip", "queue", "replace"] = "allow",
         catch_up: timedelta | None = None,
+        **calendar: Unpack[CalendarOptions],
     ) -> "RepeatedTask[Function]":
         """Like `Task.every`. Each of the schedule's jobs gets the `headers`, and `expires` counts from its start."""
         for name, value in self.start_options.items():
@@ -377,7 +380,7 @@ class TaskStart(Generic[Function]):
                     f"{self.task.name}: this {name}= is for a single start. The jobs of a schedule take headers=, and "
                     "expires= as a timedelta. every() has its own id= and overlap="
                 )
-        return RepeatedTask(self.task, cron, timezone, id, overlap, catch_up, self.start_options)
+        return RepeatedTask(self.task, cron, timezone, id, overlap, catch_up, self.start_options, calendar)
 
 
 @dataclass(frozen=True)
@@ -391,6 +394,7 @@ class RepeatedTask(Generic[Function]):
     overlap: Literal["allow", "skip", "queue", "replace"]
     catch_up: timedelta | None
     start_options: Mapping[str, Any] = dataclasses.field(default_factory=dict[str, Any], hash=False)
+    calendar: CalendarOptions = dataclasses.field(default_factory=CalendarOptions, hash=False)
 
 
 def write_options(

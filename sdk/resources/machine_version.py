@@ -102,6 +102,9 @@ STRICT_WORKFLOWS: Final = 7
 STRICT: Final = "@workflow(strict=True)"
 """That option among the `needs` of a compiled workflow."""
 
+CALENDARS: Final = 7
+"""A schedule can have a start, an end, a phase, a jitter and skipped days."""
+
 CASES: Final = 7
 """The first version of the state machine that has stages, `Masked`, `Fixed()`, `Words` and the role `lead`."""
 

@@ -101,6 +101,7 @@ def _is_like(stored: ScheduledWfRun, request: ScheduleWfRequest) -> bool:
         is_derived(stored)
         and stored.cron_expression.upper().split() == request.cron_expression.upper().split()
         and stored.interval_seconds == request.interval_seconds
+        and stored.options.calendar.phase_seconds == request.options.calendar.phase_seconds
         and stored.options.time_zone.name == request.options.time_zone.name
         and set(stored.variables) == set(request.variables)
     )

@@ -3,8 +3,8 @@
 import inspect
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from dataclasses import dataclass, field
+from datetime import UTC, date, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, cast, get_args
 
@@ -22,10 +22,12 @@ from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleOptions, ScheduleState, TimeZone
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
+from konik.sdk.language.calendars import CalendarOptions
 from konik.sdk.logs import logger
 from konik.sdk.resources import owners, schedule_ids, time_zones
-from konik.sdk.resources.machine_version import JOB_OPTIONS, STARTS, require_version
+from konik.sdk.resources.machine_version import CALENDARS, JOB_OPTIONS, STARTS, require_version
 from konik.sdk.resources.runs import Run, TypedWorkflow
+from konik.sdk.resources.schedule_calendars import EPOCH, MILLISECOND, calendar_of
 from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.codec.times import require_aware
@@ -100,6 +102,13 @@ class ScheduleStatus:
     recent: tuple[Firing, ...]
     """The latest 20 firings, oldest first."""
     interval: timedelta | None = None
+    start: datetime | None = None
+    end: datetime | None = None
+    phase: timedelta | None = None
+    jitter: timedelta | None = None
+    skip: tuple[date, ...] = ()
+    next_times: tuple[datetime, ...] = field(default=(), compare=False)
+    """The next five times, in UTC and without their jitter. Only the status of a handle has them."""
 
     @property
     def skipped(self) -> int:
@@ -108,7 +117,7 @@ class ScheduleStatus:
 
 
 def status_of(schedule: ScheduledWfRun) -> ScheduleStatus:
-    options, state = schedule.options, schedule.state
+    options, state, calendar = schedule.options, schedule.state, schedule.options.calendar
     return ScheduleStatus(
         id=schedule.id.id,
         workflow=schedule.wf_spec_id.name,
@@ -129,6 +138,12 @@ def status_of(schedule: ScheduledWfRun) -> ScheduleStatus:
         backfill_left=len(state.backfill),
         recent=tuple(_firing(each) for each in state.recent),
         interval=timedelta(seconds=schedule.interval_seconds) or None,
+        start=EPOCH + calendar.start_ms * MILLISECOND if calendar.start_ms else None,
+        end=EPOCH + calendar.end_ms * MILLISECOND if calendar.HasField("end_ms") else None,
+        phase=timedelta(seconds=calendar.phase_seconds) or None,
+        jitter=timedelta(seconds=calendar.jitter_seconds) or None,
+        skip=tuple(EPOCH.date() + timedelta(days=each) for each in calendar.skipped_days),
+        next_times=tuple(each.ToDatetime(UTC) for each in schedule.next_times),
     )
 
 
@@ -180,6 +195,7 @@ class Timing:
     timezone: str = "UTC"
     overlap: Overlap = "allow"
     catch_up: timedelta | None = None
+    calendar: CalendarOptions = field(default_factory=CalendarOptions, hash=False)
 
     def __post_init__(self) -> None:
         zone, when = time_zones.official_name(self.timezone), cast(object, self.cron)
@@ -194,6 +210,13 @@ class Timing:
         catch_up = cast(object, self.catch_up)
         if catch_up is not None and not (isinstance(catch_up, timedelta) and catch_up >= timedelta()):
             raise WorkflowError(f"catch_up is None or a timedelta that is not negative, not {catch_up!r}")
+        if "skip" in self.calendar:  # It may be an iterator.
+            self.calendar["skip"] = tuple(self.calendar["skip"])
+        self._calendar()
+
+    def _calendar(self) -> schedules_pb2.ScheduleCalendar:
+        zone = time_zones.load(time_zones.official_name(self.timezone)) if self.calendar else UTC
+        return calendar_of(self.calendar, zone)
 
     def request(self, run: RunWfRequest, id: str | None, time_input: str = "") -> ScheduleWfRequest:
         """Returns the request for a schedule of that run. `time_input` names the input for the scheduled time."""
@@ -208,6 +231,8 @@ class Timing:
             options.expires_ms = run.expires_ms
         if (zone := time_zones.official_name(self.timezone)) != "UTC":
             options.time_zone.CopyFrom(time_zones.rules(zone))
+        if (calendar := self._calendar()).ByteSize():
+            options.calendar.CopyFrom(calendar)
         if self.catch_up is not None:
             options.catch_up_seconds = self.catch_up // timedelta(seconds=1)
         return ScheduleWfRequest(
@@ -286,12 +311,16 @@ async def put_schedule(
         await require_version(client, "a schedule with expires= or headers=", needed=JOB_OPTIONS)
     if request.interval_seconds:
         await require_version(client, "a schedule with an interval", ", or use a cron expression", needed=STARTS)
+    if request.options.HasField("calendar"):
+        await require_version(client, "a schedule with start=, end=, phase=, jitter= or skip=", needed=CALENDARS)
     if workflow is not None and schedule_ids.may_change(request):
         with suppress(PermissionDenied):
             schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)
     is_derived = request.HasField("options") and not request.HasField("id")
     earlier = await _derived_ids(client, request.wf_spec_name) if is_derived else []
     stored = await client.call("ScheduleWf", request, ScheduledWfRun)
+    if request.options.calendar.HasField("end_ms") and not stored.state.HasField("next_time"):
+        log.warning("The schedule %s has no time left before its end", stored.id.id)
     if earlier and stored.id.id not in earlier:
         log.warning(
             "The schedule %s is new, and those with other times or inputs keep firing: %s. Delete any that it "

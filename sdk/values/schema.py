@@ -19,7 +19,7 @@ from konik.sdk.values import transfers
 from konik.sdk.values.codec.choices import Enumeration, has_missing_hook, is_portable
 from konik.sdk.values.codec.classes import RecordShape, Slot
 from konik.sdk.values.codec.compiler import shape_of
-from konik.sdk.values.codec.containers import AbstractArray, FixedTuple
+from konik.sdk.values.codec.containers import FixedTuple
 from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.secrecy import declares_sealed
@@ -38,21 +38,16 @@ class UnresolvedAnnotation(TaskSignatureError):
 
 
 def require_sendable(annotation: Any) -> None:
-    """Raises TaskSignatureError, with the reason, if no value of this type can be sent, or if it is a Sequence.
+    """Raises TaskSignatureError, with the reason, if no value of this type can be sent.
 
     `round_trip_problem` finds the lesser faults. 0.1.0 (format 1) accepted those, so they only cause a warning.
     """
     with _reading(annotation):
         root = shape_of(annotation, Dialect.VARIABLE)
         list(walk(root))  # Resolves every annotation.
-        problem = _first_problem(root, _members, lambda shape: isinstance(shape, AbstractArray))
-        problem = problem or _first_problem(root, _required_parts, lambda shape: not shape.is_sendable)
+        problem = _first_problem(root, _required_parts, lambda shape: not shape.is_sendable)
     if problem is not None:
         raise TaskSignatureError(problem)
-
-
-def _members(shape: Shape) -> Iterable[Shape]:
-    return shape.parts() if shape.form in ("union", "wrapper") else ()
 
 
 def _required_parts(shape: Shape) -> Iterable[Shape]:

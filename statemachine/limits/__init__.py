@@ -709,6 +709,9 @@ SCHEDULE_LAG_MS_MAX = 1_000
 SCHEDULE_SKIPPED_PER_BATCH = 100
 """Missed times that one schedule counts in one entry."""
 
+SCHEDULE_NEXT_TIMES = 5
+"""The coming times that the answer about one schedule lists."""
+
 SCHEDULE_RECENT_MAX = 20
 """Firings that a schedule lists."""
 

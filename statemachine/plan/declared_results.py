@@ -10,8 +10,8 @@ from konik.statemachine.programs.values.classes import RecordClass
 
 
 class DeclaredResult:
-    def __init__(self, task: DeclaredTask, codec: Codec, notes: Notes) -> None:
-        self.task, self.type, self._forms = task, codec.link(task.result), codec.forms
+    def __init__(self, task: DeclaredTask, codec: Codec, notes: Notes, language: int) -> None:
+        self.task, self.type, self._forms, self._language = task, codec.link(task.result), codec.forms, language
         names = _names_in(task.result, codec)
         every = [task.note, *map(notes.on_record, names)] if task.is_strict else []
         for note in every:
@@ -25,7 +25,7 @@ class DeclaredResult:
             return False
         if not (text := output.json_obj or output.json_arr):
             return self.task.is_strict
-        form = self._forms.of_whole(self.type, text[0] == "[") if self._is_decided_by_pattern else None
+        form = self._forms.of_whole(self.type, text[0] == "[", self._language) if self._is_decided_by_pattern else None
         return form is None or not form.matches(text)
 
 

@@ -119,14 +119,14 @@ class Programs:
         """Returns None unless the notes declare the task with a well-formed type."""
         if task not in self._declared_results and (declared := self.notes.declarations.get(task)) is not None:
             with suppress(InvalidProgram):
-                self._declared_results[task] = DeclaredResult(declared, self.module.definitions.codec, self.notes)
+                self._declared_results[task] = self._linked(declared)
         return self._declared_results.get(task)
 
     def declared_content(self, cls: ExceptionClass, is_strict: bool) -> DeclaredResult:
         """Describes the content of a declared task's business error as if it were the result."""
         if (key := (cls.id, is_strict)) not in self._declared_contents:
             task = DeclaredTask(cls.content, "", is_strict, self.notes.on_value("failure", cls.name))
-            self._declared_contents[key] = DeclaredResult(task, self.module.definitions.codec, self.notes)
+            self._declared_contents[key] = self._linked(task)
         return self._declared_contents[key]
 
     def output_type(self, thread: str, node: str) -> tree.Json:
@@ -152,10 +152,13 @@ class Programs:
     @cached_property
     def strict_inputs(self) -> dict[str, DeclaredResult]:
         """Describes each typed input as if it were the result of a strict task."""
-        types, codec = self.document.get("variables", {}), self.module.definitions.codec
+        types = self.document.get("variables", {})
         names = [each for each in sorted(self.document.get("inputs", ())) if each in types]
         tasks = {name: DeclaredTask(types[name], "", True, self.notes.on_value("input", name)) for name in names}
-        return {name: DeclaredResult(task, codec, self.notes) for name, task in tasks.items()}
+        return {name: self._linked(task) for name, task in tasks.items()}
+
+    def _linked(self, task: DeclaredTask) -> DeclaredResult:
+        return DeclaredResult(task, self.module.definitions.codec, self.notes, self.module.definitions.language)
 
     def argument_types(self, task: str) -> list[tree.Json]:
         """Returns the types in which a workflow or a job passes its arguments to the task."""

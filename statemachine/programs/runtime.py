@@ -226,7 +226,7 @@ class Runtime(Meter):
             return None
         if self.open_heap().cells.header.size > HEAP_BYTES_PACKING_MAX:
             return None
-        if (form := self.definitions.codec.forms.of_whole(declared, text[0] == "[")) is None:
+        if (form := self.definitions.codec.forms.of_whole(declared, text[0] == "[", self.language)) is None:
             return None
         # The command that has brought a value has counted the work for its size.
         self.spend(40 + len(text) // (JSON_PER_UNIT if self._has_packed_whole else COPIED_PER_UNIT))

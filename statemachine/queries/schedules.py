@@ -14,7 +14,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import latest_plan
 from konik.statemachine.indexing import indexes
-from konik.statemachine.limits import PAGE_RESULTS_MAX
+from konik.statemachine.limits import PAGE_RESULTS_MAX, SCHEDULE_NEXT_TIMES
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.masks import hide_declared, hide_inputs, visible
 from konik.statemachine.queries.shared.pagination import Pair, in_key
@@ -37,7 +37,11 @@ from konik.statemachine.version import index_backfill
 
 @query("GetScheduledWfRun", ScheduledWfRunId, (ACL_WORKFLOW, READ))
 def get_scheduled_wf_run(reader: Reader, request: ScheduledWfRunId) -> ScheduledWfRun:
-    return shown(reader, get(reader, SCHEDULED_WF_RUNS, scheduled_wf_run_key(reader.tenant, request)))
+    schedule = get(reader, SCHEDULED_WF_RUNS, scheduled_wf_run_key(reader.tenant, request))
+    times, time_ms = cron.times_of(schedule), reader.now_ms
+    while len(schedule.next_times) < SCHEDULE_NEXT_TIMES and (next_ms := times.next_ms(time_ms)) is not None:
+        set_timestamp(schedule.next_times.add(), time_ms := next_ms)
+    return shown(reader, schedule)
 
 
 def state_of(reader: Reader, schedule: ScheduledWfRun) -> ScheduleState | None:

@@ -3,6 +3,9 @@
 Expressions are evaluated as Debian's cron does it. LittleHorse differs in the two day fields, so `debian_equivalent`
 translates the expression of a new schedule.
 
+A schedule with options can also name days by their place in the month: `L` and `LW` are its last day and its last day
+from Monday to Friday, and `MON#1` and `FRIL` are its first Monday and its last Friday.
+
 Logs and stored schedules from before the request limits can hold expressions of megabytes. An expression is therefore
 read in chunks and only once for each command, and the search for a time does not depend on its length.
 """
@@ -10,7 +13,7 @@ read in chunks and only once for each command, and the search for a time does no
 import re
 from bisect import bisect_left
 from calendar import monthrange
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import MAXYEAR, date
 from functools import cache, partial
 from typing import Final, NamedTuple
@@ -18,7 +21,7 @@ from typing import Final, NamedTuple
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import TimeZone
 from konik.statemachine import limits
-from konik.statemachine.timing import zones
+from konik.statemachine.timing import calendars, zones
 
 
 class _Field(NamedTuple):
@@ -40,6 +43,16 @@ _SPAN: Final = re.compile(r"(\*|\d++|[A-Za-z]{3})(?:-(\d++|[A-Za-z]{3}))?")
 """A term of a field's list, without its step."""
 _DIGITS_MAX: Final = 4_300
 """The length of a number, with its leading zeros. It is the most that `int` reads."""
+
+_NAMED: Final = {
+    "@HOURLY": "0 * * * *",
+    **dict.fromkeys(("@DAILY", "@MIDNIGHT"), "0 0 * * *"),
+    "@WEEKLY": "0 0 * * 0",
+    "@MONTHLY": "0 0 1 * *",
+    **dict.fromkeys(("@YEARLY", "@ANNUALLY"), "0 0 1 1 *"),
+}
+_PLACED_WEEKDAY: Final = re.compile(r"([0-7]|[A-Z]{3})(?:#([1-5])|L)")
+_LAST: Final = -1
 
 _CHUNK_CHARACTERS: Final = 65_536
 _COMMA: Final = re.compile(",")
@@ -78,45 +91,66 @@ def normal_form(expression: str) -> str:
     return " ".join(filter(None, (" ".join(chunk.upper().split()) for chunk in _chunks(expression, _BLANK))))
 
 
-def times_of(schedule: ScheduledWfRun) -> "Cron | Interval":
+def times_of(schedule: ScheduledWfRun, *, has_places: bool = True) -> calendars.Times:
     """Returns a schedule's interval, or parses its expression with the meaning that it had when it was stored."""
+    options = schedule.options
+    times: calendars.Times
     if schedule.interval_seconds:
-        return Interval(schedule.interval_seconds * 1000)
-    zone = schedule.options.time_zone if schedule.options.HasField("time_zone") else None
-    return Cron(schedule.equivalent_cron_expression or schedule.cron_expression, zone)
+        times = Interval(schedule.interval_seconds * 1000, options.calendar.phase_seconds * 1000)
+    else:
+        zone = options.time_zone if options.HasField("time_zone") else None
+        times = Cron(schedule.equivalent_cron_expression or schedule.cron_expression, zone, has_places=has_places)
+    return calendars.Narrowed(times, options) if options.HasField("calendar") else times
 
 
 class Interval(NamedTuple):
     """The multiples of a period since the epoch. They depend on no earlier time, so they cannot drift or shift."""
 
     period_ms: int
+    phase_ms: int = 0
 
     def next_ms(self, after_ms: int) -> int | None:
         """Like `Cron.next_ms`."""
-        due_ms = (after_ms // self.period_ms + 1) * self.period_ms
+        due_ms = ((after_ms - self.phase_ms) // self.period_ms + 1) * self.period_ms + self.phase_ms
         return due_ms if due_ms <= limits.TIME_MS_MAX else None
 
 
 class Cron:
     """A parsed cron expression, on the wall clock of a time zone or in UTC."""
 
-    def __init__(self, expression: str, zone: TimeZone | None = None) -> None:
-        """Raises ValueError with the reason if the expression is invalid."""
+    def __init__(self, expression: str, zone: TimeZone | None = None, *, has_places: bool = True) -> None:
+        """Raises ValueError with the reason if the expression is invalid. `has_places` allows `L`, `#` and `@`."""
         # With more fields than that, a rejection's message is cut before the count.
         texts = expression.split(maxsplit=limits.MESSAGE_CHARACTERS_MAX)
+        if has_places and len(texts) == 1 and texts[0].isascii() and (named := _NAMED.get(texts[0].upper())):
+            texts = named.split()
         if len(texts) != len(_FIELDS):
             raise ValueError(f"it has {len(texts)} fields, not 5: minute, hour, day of month, month, day of week")
-        values = [_values(field, text) for field, text in zip(_FIELDS, texts, strict=True)]
+        self._last_days, self._placed_weekdays = set[str](), set[tuple[int, int]]()
+        takers = {2: self._take_last_day, 4: self._take_placed_weekday} if has_places else {}
+        values = [_values(field, texts[index], takers.get(index)) for index, field in enumerate(_FIELDS)]
         for field, found in zip(_FIELDS, values, strict=True):
-            if not found:
+            if found is None:
                 raise ValueError(f"Bad {field.name}")
-        self._minutes, self._hours, self._days, self._months, weekdays = values
+        self._minutes, self._hours, self._days, self._months, weekdays = (each or [] for each in values)
         self._weekdays = {weekday % 7 for weekday in weekdays}
         self._needs_both_days = texts[2].startswith("*") or texts[4].startswith("*")
         self._follows_clock = texts[0].startswith("*") or texts[1].startswith("*")
         self._zone = zone
-        if self._needs_both_days and all(self._days[0] > monthrange(_LEAP_YEAR, month)[1] for month in self._months):
+        longest = max(monthrange(_LEAP_YEAR, month)[1] for month in self._months)
+        if self._needs_both_days and not self._last_days and self._days[0] > longest:
             raise ValueError("Bad day-of-month")
+
+    def _take_last_day(self, term: str) -> bool:
+        if is_last := term in ("L", "LW"):
+            self._last_days.add(term)
+        return is_last
+
+    def _take_placed_weekday(self, term: str) -> bool:
+        if (found := _PLACED_WEEKDAY.fullmatch(term)) is None or (weekday := _value(_FIELDS[4], found[1])) is None:
+            return False
+        self._placed_weekdays.add((weekday % 7, int(found[2] or _LAST)))
+        return True
 
     def next_ms(self, after_ms: int) -> int | None:
         """Returns the first time after `after_ms`, in milliseconds since the epoch, or None if there is none.
@@ -159,11 +193,24 @@ class Cron:
                     continue
                 before = date(year, month, 1).toordinal() - 1  # Ordinals that divide by 7 are Sundays.
                 first, last = start.day if (year, month) == (start.year, start.month) else 1, monthrange(year, month)[1]
-                for day in self._days if self._needs_both_days else range(first, last + 1):
-                    is_weekday = (before + day) % 7 in self._weekdays
+                days = self._days_of_month(before, last)
+                for day in days if self._needs_both_days else range(first, last + 1):
+                    is_weekday = self._is_weekday((before + day) % 7, day, last)
                     # If both fields must match, this loop has already selected the days of the month.
-                    if first <= day <= last and (is_weekday or (not self._needs_both_days and day in self._days)):
+                    if first <= day <= last and (is_weekday or (not self._needs_both_days and day in days)):
                         yield before + day - _EPOCH_DAY
+
+    def _days_of_month(self, before: int, last: int) -> list[int]:
+        """`before` is the ordinal of the day before the month, and `last` is the month's length."""
+        if not self._last_days:
+            return self._days
+        into_weekend = {6: 1, 0: 2}.get((before + last) % 7, 0)
+        return sorted({*self._days, *(last - into_weekend * (each == "LW") for each in self._last_days)})
+
+    def _is_weekday(self, weekday: int, day: int, last: int) -> bool:
+        if weekday in self._weekdays or (weekday, (day + 6) // 7) in self._placed_weekdays:
+            return True
+        return day > last - 7 and (weekday, _LAST) in self._placed_weekdays
 
     def _minute_from(self, earliest: int) -> int | None:
         """Returns the first matching minute of a day that is not before `earliest`."""
@@ -173,8 +220,8 @@ class Cron:
         return None
 
 
-def _values(field: _Field, text: str) -> list[int]:
-    """Returns the values of a field in order, or none if one of its terms is invalid.
+def _values(field: _Field, text: str, takes: Callable[[str], bool] | None) -> list[int] | None:
+    """Returns the values of a field in order, or None if one of its terms is invalid. `takes` can claim a term.
 
     Raises ValueError for a syntax error, which is reported before the invalid terms of any field.
     """
@@ -182,6 +229,8 @@ def _values(field: _Field, text: str) -> list[int]:
     for chunk in _chunks(text, _COMMA):
         span_of = cache(partial(_span, field))
         for term in set(chunk.split(",")):
+            if takes is not None and term.isascii() and takes(term.upper()):
+                continue
             span, has_step, digits = term.partition("/")
             values = span_of(span, has_step)
             if values is None or (has_step and not digits.isdecimal()):
@@ -190,7 +239,7 @@ def _values(field: _Field, text: str) -> list[int]:
                 found.update(values[::step])
             else:
                 is_valid = False
-    return sorted(found) if is_valid else []
+    return sorted(found) if is_valid else None
 
 
 def _span(field: _Field, text: str, has_step: str) -> range | None:

@@ -484,6 +484,12 @@ SUPERVISED_GROUPS: Final = Change(7)
 """SUPERVISE can be granted, and a login can ignore letter case."""
 FILES: Final = Change(7)
 """An answer can have only the files of its own run, and those that its form shows."""
+REPEAT: Final = Change(7)
+"""This language version has `itertools.repeat`."""
+PACKED_BOUNDS: Final = Change(7)
+"""In this language version, a value stays packed even if its fields have bounds."""
+CALENDAR_SCHEDULES: Final = Change(7)
+"""The cron expression of a schedule with options can have `L`, `#` and names such as `@daily`."""
 
 
 class UnknownVersion(Exception):

@@ -206,6 +206,8 @@ _ADDED_IN_7: Final = {
     "ThreadVarDef": "readable",
     "ServerACL": "user_groups",
     "PutStandaloneTaskRequest": "searchable",
+    "ScheduleOptions": "calendar",
+    "ScheduleCalendar": "start_ms end_ms phase_seconds jitter_seconds skipped_days",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

@@ -153,15 +153,16 @@ def test_every_kind_of_field_gives_the_value_that_was_entered(page, client):
     button(page, "Answer").click()
     expect_error(field(page, "Risk"), "Choose one")
     expect(field(page, "Amount")).to_be_focused()
-    for typed in ("1,000", "1 000", "1.000,5", "1e3", "0x10", "NaN"):
+    for typed in ("1,000.5", "10.00,5", "1e3", "0x10", "NaN"):  # The browser's language is German.
         field(page, "Amount").fill(typed)
         button(page, "Answer").click()
-        expect_error(field(page, "Amount"), "without commas")
-    fill(page, {"Amount": "1.000", "Rate": "1,000", "Limit": "1.000", "Meeting": "2030-03-31T02:30"})
+        expect_error(field(page, "Amount"), "as in 12000,50 or 12.000,50")
+    fill(page, {"Amount": "1,000", "Rate": "1.000", "Limit": "1,5", "Meeting": "2030-03-31T02:30"})
     expect(page.get_by_text("For 1000, leave it out.")).to_be_visible()
+    expect(page.get_by_text("This is read as 1000.")).to_be_visible()
     button(page, "Save").click()
-    expect_error(field(page, "Amount"), "Write 1000 or 1.00.")
-    for label, error in {"Rate": "without commas", "Limit": "not a whole number", "Meeting": "does not exist"}.items():
+    errors = {"Amount": "Write 1000 or 1,00.", "Limit": "not a whole number", "Meeting": "does not exist"}
+    for label, error in errors.items():
         expect_error(field(page, label), error)
 
     field(page, "Risk").select_option("very high")

@@ -74,6 +74,8 @@ def test_support_finds_what_has_happened_to_a_customer(visit, images):
     expect(rows(page).get_by_role("link")).to_have_text(["loan-1700", "loan-1420", "loan-310"])
 
     page.get_by_role("link", name="loan-1700").click()
+    expect(region(page, "What has happened")).to_contain_text(re.compile("otto.*payslip.*hanna.*answered", re.S))
+    page.get_by_role("link", name="Steps and code").click()
     region(page, "Graph").get_by_role("button", name="task pay, completed").click()
     expect(region(page, "Step")).to_contain_text("P-1")
     actions = ["sam.*started", "otto.*paused.*payslip", "otto.*resumed.*employer", "otto.*assigned", "hanna.*answered"]
@@ -86,6 +88,9 @@ def test_support_finds_what_has_happened_to_a_customer(visit, images):
 @pytest.mark.parametrize("role", ["support", pytest.param("auditor", marks=pytest.mark.fuzz)])
 def test_no_page_offers_a_reader_an_action_or_shows_an_error(visit, role):
     page = visit("sue", role, "/#/runs/loan-1999")
+    expect(region(page, "What has happened")).to_be_visible()
+    expect_no_action_or_error(page)
+    page.get_by_role("link", name="Steps and code").click()
     expect(region(page, "Waiting for")).to_be_visible()
     expect_no_action_or_error(page)
     for entry in page.get_by_role("navigation", name="Console").get_by_role("link").all():
@@ -146,7 +151,9 @@ def test_a_manager_sees_the_times_that_were_skipped(visit, images):
     expect_no_action_or_error(page)
     look_at_both_widths(page, SEEN / "slowest-runs.png")
     runs.first.get_by_role("link").click()
+    page.get_by_role("link", name="Steps and code").click()
     expect(region(page, "Timeline")).to_contain_text("1 d 6 h")
+    page.go_back()
     page.go_back()
     page.get_by_label("Runs started").select_option("last 24 hours")
     expect(sample).to_contain_text(re.compile(r"of the \d\d runs"))

@@ -153,3 +153,18 @@ def test_a_refresh_cannot_change_the_zone(cluster):
 def test_bad_options_are_refused(cluster, options, message):
     refused = cluster.refusal("ScheduleWf", request(**options))
     assert (refused.code, message in refused.message) == (Code.INVALID_ARGUMENT, True), refused.message
+
+
+@pytest.mark.parametrize("name", ["Europe/Berlin", "America/Santiago", "Pacific/Auckland"])
+def test_days_by_their_place_in_the_month_are_those_of_cronsim(name):
+    chance, zone = Random(name), time_zones.load(name)
+    days = ["L * *", "LW * *", "1,L 2 *", "L 2 *", "* * SUN#1", "* 2 MON#5", "* * 0L", "* 3,10 5L,1#2", "L * FRI#2"]
+    for _ in range(60):
+        expression = f"30 {chance.choice(('0', '2', '23'))} {chance.choice(days)}"
+        after = datetime(
+            chance.choice((2027, 2028, 2031)), chance.randrange(1, 13), chance.randrange(1, 29), 12, tzinfo=zone
+        )
+        oracle = CronSim(expression, after)
+        count = 2 if "#5" in expression else 14
+        expected = [ms(next(oracle)) for _ in range(count)]
+        assert [ms(each) for each in firings(expression.lower(), name, after, count)] == expected, expression

@@ -16,7 +16,7 @@ def test_events_of_starts_and_of_queues_arrive_once_and_in_order(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seeds", [range(102, 103), *fuzzed(range(100, 106))], ids=str)
+@pytest.mark.parametrize("seeds", [range(103, 104), *fuzzed(range(100, 106))], ids=str)
 def test_events_arrive_once_across_crashes_and_changes_of_leader(seeds, tmp_path):
     counts = Counter()
     for seed in seeds:

@@ -30,7 +30,7 @@ def test_a_disk_may_be_found_corrupted_after_the_last_fault(found: int) -> None:
 @pytest.mark.slow
 def test_the_seeds_cover_the_rare_events() -> None:
     counts = Counter[str]()
-    for seed in range(1, 17):
+    for seed in range(1, 19):
         counts += run(seed, SECONDS).counts
     for event in (
         "acknowledged",

@@ -34,13 +34,13 @@ async def flow(name: str, pin: Annotated[str, Var(masked=True)]) -> None:
 # Each `!` in a comment stands for one refusal of that line.
 PROGRAMS = {
     "one statement": """
-        print(os.getenv("A"))  # !!
+        vars(os.getenv("A"))  # !!
         order = await load(os.getenv("B"), datetime.now())  # !!
         order.nmae  # !
     """,
     "uses of a refused value": """
         link = socket.socket()  # !
-        print(link)  # !
+        vars(link)  # !
         link.sendall(time.monotonic())  # !
         with link as opened:
             await opened.drain(load(name))
@@ -56,7 +56,7 @@ PROGRAMS = {
     """,
     "blocks": """
         with timeout(None), open(name) as file:  # !
-            print(file.read())  # !
+            vars(file.read())  # !
         async for each in name:  # !
             if found := re.match("a", name):  # !
                 found.group(1)
@@ -82,7 +82,7 @@ PROGRAMS = {
         await send(link)
         close(link)
     def connect():
-        print("connecting")  # !
+        vars("connecting")  # !
         return socket.socket()  # !
     async def send(link):
         link.sendall(await load("a"))
@@ -94,7 +94,7 @@ PROGRAMS = {
     "handlers": """
         @interrupt(moved)  # !
         async def move(to, when):
-            print(await load(to.town))  # !
+            vars(await load(to.town))  # !
         @interrupt(paid)
         def pay(amount):
             input()  # !
@@ -107,10 +107,10 @@ PROGRAMS = {
         last = None
         for each in parallel([name]):
             last = await load(each)  # !
-        print(name)  # !
+        vars(name)  # !
     """,
     "methods that never run": """
-        print(Noisy(1).n)  # !
+        vars(Noisy(1).n)  # !
         input()  # !
     @dataclass
     class Noisy:
@@ -122,7 +122,7 @@ PROGRAMS = {
         pass
     @workflow
     def flow(first, second, *rest):  # !!!
-        print(first.anything())  # !
+        vars(first.anything())  # !
     """,
 }
 
@@ -142,10 +142,10 @@ def test_exactly_the_independent_refusals_are_reported(name):
 
 
 def test_the_attributes_describe_the_first_refusal_and_the_texts_show_all():
-    error, _ = refusal_of("        print(name)\n        time.sleep(1)")
-    assert error.text.strip() == "print(name)" and "sleep" not in error.msg
+    error, _ = refusal_of("        vars(name)\n        time.sleep(1)")
+    assert error.text.strip() == "vars(name)" and "sleep" not in error.msg
     for text in (str(error), str(pickle.loads(pickle.dumps(error))), "".join(traceback.format_exception_only(error))):
-        assert text.count("print() writes") == text.count("time.sleep() would") == 1
+        assert text.count("vars() is not") == text.count("time.sleep() would") == 1
 
 
 def test_too_many_steps_are_reported_once(monkeypatch):
@@ -154,11 +154,11 @@ def test_too_many_steps_are_reported_once(monkeypatch):
 
 
 def test_workflows_that_are_registered_together_are_reported_together():
-    second = "def shared():\n    input()\n@workflow\ndef other() -> None:\n    shared()\n    print()"
+    second = "def shared():\n    input()\n@workflow\ndef other() -> None:\n    shared()\n    vars()"
     module = module_of(HEAD + textwrap.indent("shared()\n", "    ") + second)
     with pytest.raises(WorkflowSyntaxError) as refusal:
         Cluster(module.flow, module.other)
-    assert [each.text.strip() for each in (refusal.value, *refusal.value.others)] == ["input()", "print()"]
+    assert [each.text.strip() for each in (refusal.value, *refusal.value.others)] == ["input()", "vars()"]
 
 
 def test_the_refusals_of_descendants_are_listed_too():
@@ -173,8 +173,8 @@ def test_the_refusals_of_descendants_are_listed_too():
 
     @workflow
     def top() -> None:
-        print(middle())
+        vars(middle())
 
     with pytest.raises(WorkflowSyntaxError) as refusal:
         top.compile()
-    assert [line.partition("(")[0] for line in str(refusal.value).splitlines()] == ["print", "input", "id"]
+    assert [line.partition("(")[0] for line in str(refusal.value).splitlines()] == ["vars", "input", "id"]

@@ -39,7 +39,7 @@ def test_every_kind_of_syntax_and_every_name_is_written(texts):
     # The explorer covers Konik's own functions.
     constructs = [each.__name__ for each in (*calls._INTRINSICS, *blocks._MANAGERS) if "konik" not in each.__module__]
     names = {each.rpartition(".")[2] for each in (*FUNCTIONS, *LIBRARY.methods, *LIBRARY.attributes, *constructs)}
-    names -= {"getattr", "hasattr"}  # See FUNCTIONS.
+    names -= {"getattr", "hasattr", "print"}  # See FUNCTIONS. test_ported_code.py reads the lines of `print`.
     assert names - {getattr(node, "attr", getattr(node, "id", "")) for node in nodes} == set()
 
 

@@ -120,7 +120,7 @@ REFUSED = [
     ("return sum(map(len, order.notes), charge(order))", "charge(order)", "Wrap it in list()"),
     ("return sum((len(note) for note in order.notes), charge(order))", "charge(order)", "Wrap it in list()"),
     ('os.getenv("REGION")', 'os.getenv("REGION")', "constant of the module, or in a @task"),
-    ("print(order)", "print(order)", "Use logging.info()"),
+    ("print(order, sep=str(order))", "print(order, sep=str(order))", "Write an f-string"),
     ("time.sleep(1)", "time.sleep(1)", "Write sleep(timedelta("),
     ("datetime.now()", "datetime.now()", "Write datetime.now(UTC)"),
     ("datetime.utcnow()", "datetime.utcnow()", "Write datetime.now(UTC)"),

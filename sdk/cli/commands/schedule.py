@@ -16,13 +16,14 @@ from konik.sdk.cli import schedule_tables
 from konik.sdk.cli.commands.start import Inputs, Name, request_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError, as_usage_error
-from konik.sdk.cli.output import Format, Output, as_dict, print_all, print_one, printable
+from konik.sdk.cli.output import Format, Output, as_dict, is_terminal, print_all, print_one, printable
 from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError
+from konik.sdk.language.calendars import CalendarOptions
 from konik.sdk.resources import schedule_ids, time_zones
 from konik.sdk.resources.machine_version import require_version
-from konik.sdk.resources.schedules import Schedule, Timing, list_schedules, put_schedule, schedule_owner
+from konik.sdk.resources.schedules import Schedule, Timing, list_schedules, put_schedule, schedule_owner, status_of
 from konik.sdk.values.transfers import owned_by
 
 T = TypeVar("T")
@@ -65,12 +66,18 @@ def start(
         typer.Option(help="After an outage, start the times missed by at most this long: 1h, or all. Default: one."),
     ] = None,
     time_input: Annotated[str, typer.Option(help="The input that receives each run's scheduled time.")] = "",
+    start: Annotated[str | None, typer.Option(help="No run before this date or time.")] = None,
+    end: Annotated[str | None, typer.Option(help="No run after this date or time. A date includes its day.")] = None,
+    phase: Annotated[str | None, typer.Option(help="Shifts the times of an interval: 1h with 15m is at :15.")] = None,
+    jitter: Annotated[str | None, typer.Option(help="Starts each run up to this long after its time.")] = None,
+    skip: Annotated[list[str] | None, typer.Option(help="A date without a run. Can be repeated.")] = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
     """Create or update a schedule that starts runs of a workflow or a task, and print its id."""
     with as_usage_error(WorkflowError):
-        timing = Timing(_when(cron), timezone, overlap.value, _catch_up(catch_up))
+        calendar = _calendar(timezone, start, end, phase, jitter, skip or [])
+        timing = Timing(_when(cron), timezone, overlap.value, _catch_up(catch_up), calendar)
 
     async def put(client: Client) -> ScheduledWfRun:
         placeholder = [f"{time_input}=1970-01-01T00:00Z"] if time_input else []
@@ -91,9 +98,32 @@ def start(
             with suppress(PermissionDenied):
                 if schedule_ids.keep_rounded(request, await list_schedules(client, request.wf_spec_name)):
                     typer.echo(KEEPS_ROUNDED, err=True)
-        return await put_schedule(client, request, None)
+        stored = await put_schedule(client, request, None)
+        with suppress(PermissionDenied):
+            return await _get(client, stored.id.id)
+        return stored
 
-    typer.echo(printable(ask_cluster(server, certificates, put).id.id))
+    typer.echo(printable((stored := ask_cluster(server, certificates, put)).id.id))
+    if is_terminal() and (times := schedule_tables.next_times(status_of(stored))):
+        typer.echo(f"It fires next at:\n{times}", err=True)
+
+
+def _calendar(
+    zone: str, start: str | None, end: str | None, phase: str | None, jitter: str | None, skip: list[str]
+) -> CalendarOptions:
+    rules, options = time_zones.load(time_zones.official_name(zone)), CalendarOptions()
+    with as_usage_error(ValueError, OverflowError):
+        if start is not None:
+            options["start"] = parse_time(start, zone=rules)
+        if end is not None:
+            options["end"] = parse_time(end, zone=rules, is_end=True)
+        if phase is not None:
+            options["phase"] = timedelta(seconds=parse_seconds(phase))
+        if jitter is not None:
+            options["jitter"] = timedelta(seconds=parse_seconds(jitter))
+        if skip:
+            options["skip"] = [parse_time(each, zone=rules).astimezone(rules).date() for each in skip]
+    return options
 
 
 def _when(text: str) -> str | timedelta:

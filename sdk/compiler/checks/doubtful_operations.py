@@ -9,7 +9,7 @@ from datetime import date, datetime, time
 
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.checks.class_options import OPERATORS
+from konik.sdk.compiler.checks.closed_values import ClosedValues
 from konik.sdk.compiler.checks.sent_values import Values, parts_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import class_of, is_exception_class
@@ -24,11 +24,13 @@ _CODEC = re.compile(r"utf8|(us)?ascii|latin1|iso88591|strict|ignore|replace")
 
 def check(to: Translator) -> None:
     values, source = Values(to), to.context.scope.source
+    closed = ClosedValues(values, to)
     for name, body in [*(("", x.body) for x in to.threads), *((x, y.body) for x, y in to.module.functions.items())]:
         place = ir.Place(source.file, source.tree.lineno, "")  # The functions of the module have no places.
         for node in walker.walk(body):
             place = node if isinstance(node, ir.Place) else place
-            for problem in (*_unsupported(node, values, to), *([_LOST_KEY] if _misses_key(node, values) else [])):
+            lost = [_LOST_KEY] if _misses_key(node, values) else []
+            for problem in (*_unsupported(node, values, to), *closed.problems(node), *lost):
                 to.warnings.add((place.file, place.line, f"in {name}, {problem}" if name else problem))
 
 
@@ -67,10 +69,6 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
             for each in (*given, *named.values()):
                 if isinstance(each, str) and not _CODEC.fullmatch(re.sub("[-_]", "", each.lower())):
                     yield f"a run cannot encode or decode with {each!r}. {_MOVE}"
-        case tree.BinaryOp(_, value) | tree.Item(value) | tree.BuiltInCall("len" | "abs" | "int" | "float", [value]):
-            entry = to.module.classes.get(to.module.class_ids.get(class_of(values.type_of(value)), ""), {})
-            if (OPERATORS - {"__format__", "__setattr__"}).intersection(entry.get("unsupported", ())):
-                yield f"a run cannot call the operators of {entry['name']}. Call a named method"
         case _:
             pass
 
@@ -92,7 +90,7 @@ def _not_data(action: str, pending: list[walker.Code], values: Values) -> Iterat
         match code:
             case tree.Display() | tree.DictDisplay() | tree.Pair():
                 pending += walker.children(code)
-            case tree.BuiltInCall("map" | "filter" | "zip" | "enumerate" | "reversed" | "iter"):
+            case tree.BuiltInCall("map" | "filter" | "zip" | "enumerate" | "reversed" | "iter" | "itertools.repeat"):
                 yield f"a run cannot {action} an iterator. Write list(…) around it"
             case tree.MethodCall(_, "keys" | "values" | "items") if action == "send":
                 if class_of(values.type_of(code.receiver)) is dict:

@@ -20,7 +20,7 @@ def refusing_at_users_line(workflow: Source, compiled: Sequence[Source]) -> Gene
         yield
     except WorkflowSyntaxError as error:
         foreign = [each for each in compiled if each.file.startswith(FOLDERS) and _package(each) != _package(workflow)]
-        failing = next((n for n, each in enumerate(foreign) if _contains(each, error)), None)
+        failing = next((n for n, each in enumerate(foreign) if each.contains(error)), None)
         if failing is None:
             raise
         own = [workflow, *(each for each in compiled if not any(each is other for other in foreign))]
@@ -32,11 +32,6 @@ def refusing_at_users_line(workflow: Source, compiled: Sequence[Source]) -> Gene
 
 def _package(source: Source) -> str:
     return str(source.function.__module__).partition(".")[0]
-
-
-def _contains(source: Source, error: SyntaxError) -> bool:
-    lines = range(source.tree.lineno, (source.tree.end_lineno or 0) + 1)
-    return source.file == error.filename and error.lineno in lines
 
 
 def _mentions(methods: Sequence[Source], own: Sequence[Source]) -> Iterator[tuple[Source, ast.AST]]:

@@ -49,6 +49,8 @@ class Omissions:
     refused: set[Span] = field(default_factory=set)
     repeated: set[Span] = field(default_factory=set)
     """What was refused again, such as the target of an assignment. Its whole statement is left out."""
+    skipped: set[Span] = field(default_factory=set)
+    """What was refused a third time. No call that contains it is translated."""
     unknown: set[Variable] = field(default_factory=set)
     """The variables that may hold something of an unknown value."""
     uses: set[Span] = field(default_factory=set)
@@ -63,6 +65,9 @@ class Omissions:
 
     def has(self, node: ast.AST, source: Source) -> bool:
         return bool(self) and _span(node, source) in self.refused
+
+    def skips(self, node: ast.AST, source: Source) -> bool:
+        return any(map(_span(node, source).contains, self.skipped))
 
     def has_statement(self, node: ast.stmt, source: Source) -> bool:
         inside = {each for each in self.repeated if _is_inside(each, node, source)}
@@ -110,9 +115,9 @@ def further_refusals(
     found: dict[Span, WorkflowSyntaxError] = {}
     span = _marked_by(first)
     for _ in range(_COMPILATIONS_MAX):
-        if omissions.is_final or span in omissions.repeated:
+        if omissions.is_final or span in omissions.skipped:
             break
-        (omissions.repeated if span in omissions.refused else omissions.refused).add(span)
+        next(each for each in (omissions.refused, omissions.repeated, omissions.skipped) if span not in each).add(span)
         try:
             compile_again()
             break

@@ -1,7 +1,8 @@
 """What an expression or a name of the source stands for while it is compiled, and Python's scopes of names."""
 
+import ast
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -89,3 +90,5 @@ class Closure:
 
     tree: Definition
     scope: Scope
+    defaults: Mapping[ast.expr, ast.expr] = field(default_factory=dict, compare=False)
+    """A stand-in for each default that the run has computed at the definition."""

@@ -675,7 +675,10 @@ _UNSUPPORTED: dict[type[ast.AST], str] = {
     ),
     ast.Yield: "generators are not supported. Collect the items in a list and return it",
     ast.YieldFrom: "generators are not supported. Collect the items in a list and return it",
-    ast.GeneratorExp: "a generator cannot be stored. Write a list comprehension, `[… for … in …]`",
+    ast.GeneratorExp: (
+        "a generator cannot be stored, unless a later line of its block reads its variable once. "
+        "Write a list comprehension, `[… for … in …]`"
+    ),
     ast.Starred: "`*` is not supported in this call. Pass the arguments one by one",
 }
 

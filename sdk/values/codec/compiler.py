@@ -10,7 +10,7 @@ from konik.sdk.values.annotations import PORTABLE, Var, constraints_of, is_alias
 from konik.sdk.values.codec import libraries
 from konik.sdk.values.codec.choices import Choice, Enumeration, has_plain_values
 from konik.sdk.values.codec.classes import NamedTupleShape, RecordShape
-from konik.sdk.values.codec.containers import AbstractArray, Array, Dictionary, FixedTuple, TypedDictionary, Untyped
+from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary, Untyped
 from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.codec.shape import Dialect, Shape
@@ -132,8 +132,6 @@ def _built_in(annotation: Any, kind: type, dialect: Dialect) -> Shape | None:
         return (NamedTupleShape if library == "namedtuple" else RecordShape)(annotation, dialect, shape_of)
     if is_subclass(kind, dict) and hasattr(kind, "__required_keys__"):
         return TypedDictionary(annotation, dialect, shape_of)
-    if kind in (collections.abc.Sequence, collections.abc.Collection) and not dialect.is_library:
-        return AbstractArray(list, (*typing.get_args(annotation), Any)[0], dialect, shape_of)
     collection = _collection(annotation, _CONCRETE.get(kind, kind), dialect)
     return collection or subclass_shape(annotation, kind, dialect, shape_of)
 

@@ -125,14 +125,6 @@ class Array(Shape):
         return (self.item,)
 
 
-class AbstractArray(Array):
-    """A Sequence or a Collection, which stands for lists and tuples alike."""
-
-    def problem(self) -> str:
-        item = self.item.name
-        return f"a tuple would arrive as a list in a Sequence or Collection; declare list[{item}] or tuple[{item}, ...]"
-
-
 def _sorted(items: list[Document]) -> list[Document]:
     """The items of a set in an order that does not depend on the hash seed."""
     keys = list(map(untagged, items))

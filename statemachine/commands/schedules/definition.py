@@ -27,7 +27,7 @@ from konik.statemachine.storage.tables import (
     schedule_state_key,
     scheduled_wf_run_key,
 )
-from konik.statemachine.timing import cron, zones
+from konik.statemachine.timing import calendars, cron, zones
 from konik.statemachine.topology import routing, slots
 from konik.statemachine.values.value import without_tags
 
@@ -126,6 +126,7 @@ def _check_options(request: ScheduleWfRequest) -> None:
     if options.overlap not in Overlap.values():
         raise invalid(f"{options.overlap} is not an overlap policy")
     check_headers(options.headers)
+    calendars.check(options.calendar, request.interval_seconds)
     if options.HasField("expires_ms") and (options.expires_ms <= 0 or not is_task_name(request.wf_spec_name)):
         raise invalid("expires_ms must be positive, and is only for the schedule of a standalone task")
     if options.catch_up_seconds < 0:
@@ -137,11 +138,14 @@ def _check_options(request: ScheduleWfRequest) -> None:
 def _derived_id(context: Context, definition: ScheduledWfRun) -> str:
     """Returns the same id for the same workflow, times and inputs.
 
-    Masked inputs are left out, because a reader could test guesses against the digest.
+    Masked inputs are left out, because a reader could test guesses against the digest. So are the start, the end, the
+    jitter and the skipped days, because a second schedule for each change of those would start every run twice.
     """
     identity = ScheduledWfRun(cron_expression=cron.normal_form(definition.cron_expression))
     identity.interval_seconds = definition.interval_seconds
     identity.options.time_zone.name = definition.options.time_zone.name
+    if phase := definition.options.calendar.phase_seconds:
+        identity.options.calendar.phase_seconds = phase
     for name in sorted(set(definition.variables) - masked_inputs(context, definition)):
         # With the tags, an upgraded client would add a second schedule.
         identity.variables[name].CopyFrom(without_tags(definition.variables[name]))
@@ -173,6 +177,7 @@ def _has_same_times(definition: ScheduledWfRun, before: ScheduledWfRun) -> bool:
         definition.HasField("options")
         and definition.cron_expression == before.cron_expression
         and definition.interval_seconds == before.interval_seconds
+        and definition.options.calendar.phase_seconds == before.options.calendar.phase_seconds
         and definition.options.time_zone.name == before.options.time_zone.name
     )
 
@@ -192,13 +197,16 @@ def _restart_timer(schedule: Schedule, keeps_missed: bool) -> None:
     With `keeps_missed`, a schedule that is catching up continues to. Programs often start right after an outage.
     """
     now_ms = schedule.context.now_ms
-    if keeps_missed and schedule.next_ms is not None and schedule.next_ms <= now_ms:
-        return
+    calendar = schedule.definition.options.calendar
+    if keeps_missed and (missed_ms := schedule.next_ms) is not None and missed_ms <= now_ms:
+        if not calendar.ByteSize() or schedule.time_after(missed_ms - 1) == missed_ms:
+            return
+        now_ms = missed_ms  # The calendar no longer has this time, but may have later ones that were missed.
     try:
         next_ms = schedule.time_after(now_ms)
     except ValueError as error:
         raise invalid(f"{schedule.definition.cron_expression!r} is no cron expression: {error}") from error
-    if next_ms is None:
+    if next_ms is None and not calendar.HasField("end_ms"):  # A program still starts after its schedule has ended.
         raise invalid("Cron expression does not yield a next execution time")
     schedule.stop_timer()
     schedule.start_timer(next_ms)

@@ -43,7 +43,10 @@ def _on_timer(context: Context, timer: ScheduledStart, created_ms: int) -> None:
         _legacy_fire(schedule, time_ms)
         return
     now_ms = meta.now_ms(context.txn)
-    if definition.HasField("options") and context.now_ms == time_ms < now_ms - limits.SCHEDULE_LAG_MS_MAX:
+    if (
+        definition.HasField("options")
+        and context.now_ms == schedule.due_ms(time_ms) < now_ms - limits.SCHEDULE_LAG_MS_MAX
+    ):
         # A handler runs at its timer's due time. A run that started then would have used up its timeouts.
         schedule.start_timer(time_ms)
     else:
@@ -55,10 +58,10 @@ def _catch_up(schedule: Schedule, time_ms: int, now_ms: int) -> int | None:
     """Skips a batch of due times, or up to the first one that counts, which then fires. Returns the next time."""
     for _ in range(limits.SCHEDULE_SKIPPED_PER_BATCH):
         next_ms = schedule.time_after(time_ms)
-        is_latest = next_ms is None or next_ms > now_ms
+        is_latest = next_ms is None or schedule.due_ms(next_ms) > now_ms
         if schedule.state.paused:
             _skip(schedule.state, time_ms, Firing.SKIPPED_PAUSED)
-        elif _is_missed(schedule, now_ms - time_ms, is_latest):
+        elif _is_missed(schedule, now_ms - schedule.due_ms(time_ms), is_latest):
             _skip(schedule.state, time_ms, Firing.SKIPPED_MISSED)
         else:
             _fire(schedule, time_ms)

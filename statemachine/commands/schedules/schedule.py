@@ -5,7 +5,7 @@ from konik.api.pb.internal_pb2 import ScheduledStart, Timer
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleState
-from konik.statemachine import meta
+from konik.statemachine import limits, meta, version
 from konik.statemachine.context import Context
 from konik.statemachine.queries.schedules import state_of
 from konik.statemachine.rejection import failed_precondition, not_found
@@ -16,7 +16,7 @@ from konik.statemachine.storage.tables import (
     schedule_state_key,
     scheduled_wf_run_key,
 )
-from konik.statemachine.timing import cron, timers, zones
+from konik.statemachine.timing import calendars, cron, timers, zones
 
 
 class Schedule:
@@ -29,7 +29,7 @@ class Schedule:
         self.definition = definition
         self.state = state
         self.key = scheduled_wf_run_key(context.tenant, definition.id)
-        self._times: cron.Cron | cron.Interval | None = None
+        self._times: calendars.Times | None = None
 
     @property
     def next_ms(self) -> int | None:
@@ -38,8 +38,16 @@ class Schedule:
     def time_after(self, time_ms: int) -> int | None:
         """Returns the next scheduled time, or None. Raises ValueError if the cron expression is invalid."""
         if self._times is None:
-            self._times = cron.times_of(self.definition)
+            has_places = self.definition.HasField("options") and version.CALENDAR_SCHEDULES.is_active(self.context.txn)
+            self._times = cron.times_of(self.definition, has_places=has_places)
         return self._times.next_ms(time_ms)
+
+    def due_ms(self, time_ms: int) -> int:
+        """Returns when a scheduled time fires: after its jitter, and before the next time."""
+        if not (jitter_ms := self.definition.options.calendar.jitter_seconds * 1000):
+            return time_ms
+        gap_ms = (self.time_after(time_ms) or limits.TIME_MS_MAX + 1) - time_ms
+        return time_ms + calendars.delay_ms(self.key, time_ms, min(jitter_ms, gap_ms))
 
     def save(self) -> None:
         """Stores the state."""
@@ -57,12 +65,12 @@ class Schedule:
         start = ScheduledStart(id=self.definition.id, moment_ms=time_ms)
         self._pin(start)
         timer = Timer(scheduled_start=start, subject_created_ms=milliseconds(self.definition.created_at))
-        timers.start(self.context, max(time_ms, meta.now_ms(self.context.txn) + 1), self.key, timer)
+        timers.start(self.context, max(self.due_ms(time_ms), meta.now_ms(self.context.txn) + 1), self.key, timer)
 
     def stop_timer(self) -> None:
-        """Removes the timer. That of a missed time has another key, and is ignored when it fires."""
+        """Removes the timer. That of a missed time, or of another jitter, has another key, and fires no time twice."""
         if self.next_ms is not None:
-            timers.stop(self.context, self.next_ms, self.key)
+            timers.stop(self.context, self.due_ms(self.next_ms), self.key)
 
     def request(self, time_ms: int) -> RunWfRequest:
         """Returns the request for the run of a scheduled time, without an id."""

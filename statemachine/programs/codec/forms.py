@@ -15,7 +15,8 @@ from hashlib import blake2b
 from typing import Any, Final, Protocol
 
 from konik.statemachine import version
-from konik.statemachine.programs.codec import patterns
+from konik.statemachine.programs.codec import bounds, patterns
+from konik.statemachine.programs.codec.bounds import Test
 from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.records import FINAL_KEY, RecordType
 from konik.statemachine.programs.codec.tags import Tagged, bare, mark_unset, split, unset_bitmap
@@ -74,6 +75,8 @@ class PartForm:
     """The form of a value whose document is the value itself."""
 
     depth = 0
+    test: Test | None = None
+    """Checks the bounds of a document that has matched the pattern. None if the type has none."""
 
     def __init__(self, pattern: str) -> None:
         self.pattern = pattern
@@ -97,9 +100,21 @@ class _OptionalForm(PartForm):
     def __init__(self, inner: PartForm) -> None:
         super().__init__(patterns.optional(inner.pattern))
         self.inner, self.depth = inner, inner.depth + 1
+        if test := inner.test:
+            self.test = lambda document: document is None or test(document)
 
     def value(self, document: Document, meter: Meter) -> Value:
         return None if document is None else self.inner.value(document, meter)
+
+
+class _BoundedForm(PartForm):
+    def __init__(self, inner: PartForm, test: Test) -> None:
+        super().__init__(inner.pattern)
+        self._inner, self.depth = inner, inner.depth + 1
+        self.test = test if (others := inner.test) is None else lambda document: test(document) and others(document)
+
+    def value(self, document: Document, meter: Meter) -> Value:
+        return self._inner.value(document, meter)
 
 
 class _AnyForm(PartForm):
@@ -125,7 +140,9 @@ class ContainerForm(PartForm):
         self._kind, self._parts, self.depth = kind, parts, 1 + max([part.depth for part in parts], default=0)
 
     def matches(self, text: str) -> bool:
-        return (self._with_escapes if "\\" in text else self._without_escapes).fullmatch(text) is not None
+        if (self._with_escapes if "\\" in text else self._without_escapes).fullmatch(text) is None:
+            return False
+        return self.test is None or self.test(json_text.parse_stored(text))
 
     @cached_property
     def _with_escapes(self) -> re.Pattern[str]:
@@ -219,6 +236,7 @@ class _RecordForm(ContainerForm):
             (each.name, position if self._is_tuple else key, fields[position])
             for position, (key, each) in enumerate(of.format.fields.items())
         ]
+        self.test = bounds.of_parts((key, form.test) for _, key, form in self._fields)
 
     def packed(self, packed: Packed) -> Value:
         if not isinstance(self._cls, RecordClass):
@@ -272,12 +290,13 @@ class ModuleForms:
         """Identifies the class table. The name of each form starts with it."""
         return blake2b(self.class_table.encode(), digest_size=8).hexdigest()
 
-    def of_whole(self, declared: WireType, is_array: bool) -> ContainerForm | None:
+    def of_whole(self, declared: WireType, is_array: bool, language: int) -> ContainerForm | None:
         """Returns the form of a VariableValue of this type that is a JSON_ARR or a JSON_OBJ."""
         try:
-            return self._of_types[declared, is_array]
+            form = self._of_types[declared, is_array]
         except KeyError:
-            return self._of_types.setdefault((declared, is_array), self._new_whole(declared, is_array))
+            form = self._of_types.setdefault((declared, is_array), self._new_whole(declared, is_array))
+        return None if form and form.test and not version.PACKED_BOUNDS.is_in(language) else form
 
     def _new_whole(self, declared: WireType, is_array: bool) -> ContainerForm | None:
         try:
@@ -326,22 +345,28 @@ class ModuleForms:
                 return _ScalarForm(patterns.one_of(texts), read)
             case ["union", "none", inner] | ["union", inner, "none"]:
                 return _OptionalForm(self._form(inner, dialect, depth))
+            case ["checked", inner, _] if (test := bounds.test_of(self._codec.link(node), _meter())) is not None:
+                return _BoundedForm(self._form(inner, dialect, depth), test)
             case ["record", *_] if isinstance(of := self._codec.link(node), RecordType):
                 form, dialect = self._record(of, node, dialect, depth), of.inner_dialect(dialect)
             case ["list" | "vartuple" as kind, item]:
                 form = _SequenceForm(
                     patterns.array(part(item).pattern), List if kind == "list" else Tuple, [part(item)]
                 )
+                form.test = bounds.of_each(part(item).test)
             case ["tuple", *items]:
                 parts = list(map(part, items))
                 form = _SequenceForm(rf"\[{','.join(each.pattern for each in parts)}\]", Tuple, parts)
+                form.test = bounds.of_parts(enumerate(each.test for each in parts))
             case ["dict", "str" | "any" as key, item]:
                 guard = r'(?!\{"\$)' if key == "any" else ""  # See `patterns.ANY`.
                 form = _DictForm(guard + patterns.members(f"{patterns.STRING}:{part(item).pattern}"), {}, part(item))
+                form.test = bounds.of_each(part(item).test)
             case ["typeddict", fields, _]:
                 known = {key: part(each) for key, each in fields.items()}
                 member = "|".join(_member(key, each) for key, each in known.items()) or "(?!)"
                 form = _DictForm(patterns.members(member), known, PartForm(""))
+                form.test = bounds.of_parts((key, each.test) for key, each in known.items())
             case _:
                 raise _NoForm
         form.dialect = INNER[dialect]

@@ -84,7 +84,7 @@ class CheckedType(WireType):
                 raise unsupported(f"the constraint {relation} on a {type_name(value)}")
             satisfies, words = RELATIONS[relation]
             # NaN meets no constraint, and ordering a Decimal NaN would raise.
-            if measured != measured or bound != bound or not satisfies(measured, _like(measured, bound)):
+            if measured != measured or bound != bound or not satisfies(measured, like(measured, bound)):
                 raise invalid(f"Input should {words} {bound}")
         meter.leave(2)
 
@@ -116,7 +116,7 @@ def _are_comparable(value: Value, bound: Value) -> bool:
     return type(value) in (date, timedelta)
 
 
-def _like(value: Value, bound: Value) -> Value:
+def like(value: Value, bound: Value) -> Value:
     """Converts a bound to the class of the field, as pydantic does."""
     if type(value) is Decimal and type(bound) is float:
         return Decimal(str(bound))

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterable
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import Error, raised, type_error, unsupported, value_error
 from konik.statemachine.programs.library.tables import ABSENT, function, host_attributes
 from konik.statemachine.programs.objects import Value
@@ -14,7 +15,17 @@ from konik.statemachine.programs.operations.text import charged, to_ascii, to_re
 from konik.statemachine.programs.runtime import Lambda, Runtime
 from konik.statemachine.programs.values import iteration
 from konik.statemachine.programs.values.classes import EnumMember
-from konik.statemachine.programs.values.iteration import DONE, Enumerate, Iterator, Lazy, Zip, each, items_of, iterator
+from konik.statemachine.programs.values.iteration import (
+    DONE,
+    Enumerate,
+    Iterator,
+    Lazy,
+    Repeat,
+    Zip,
+    each,
+    items_of,
+    iterator,
+)
 from konik.statemachine.programs.values.kinds import (
     BuiltInClass,
     List,
@@ -105,6 +116,11 @@ def _enumerate(runtime: Runtime, /, iterable: Value, start: int = 0) -> Iterator
 @function("zip")
 def _zip(runtime: Runtime, /, *iterables: Value, strict: Value = False) -> Iterator:
     return Zip(runtime, [iterator(runtime, iterable) for iterable in iterables], truth(strict))
+
+
+@function("itertools.repeat", since=version.REPEAT)
+def _repeat(runtime: Runtime, item: Value, /, times: int = ABSENT) -> Iterator:
+    return Repeat(runtime, item, None if times is ABSENT else times)
 
 
 @function("map")

@@ -30,7 +30,7 @@ from konik.statemachine.programs.storage.cells import (
 from konik.statemachine.programs.storage.packing import Packing
 from konik.statemachine.programs.storage.scalars import range_text, scalar, scalar_text
 from konik.statemachine.programs.values.classes import ISO_CALENDAR_DATE, EnumMember, RecordClass
-from konik.statemachine.programs.values.iteration import Cursor, DequeCursor, Enumerate, TableCursor, Zip
+from konik.statemachine.programs.values.iteration import Cursor, DequeCursor, Enumerate, Repeat, TableCursor, Zip
 from konik.statemachine.programs.values.kinds import Deque, Expired, List, Opaque, Record, Sequence, Tuple, Uuid
 from konik.statemachine.programs.values.mappings import (
     GAP,
@@ -76,6 +76,7 @@ _STORED: Final[dict[str, tuple[type, tuple[str, ...]]]] = {
     "deque cursor": (DequeCursor, ("source", "position", "step", "version")),
     "table cursor": (TableCursor, ("table", "part", "position", "step", "size", "version")),
     "enumerate": (Enumerate, ("inner", "count")),
+    "repeat": (Repeat, ("item", "left")),
     "zip": (Zip, ("inners", "strict")),
 }
 """The classes that have a head cell, by their stored name, each with the attributes that are loaded with it."""

@@ -127,6 +127,27 @@ class Enumerate(Iterator):
         return Tuple(meter, [self.count - 1, item])
 
 
+class Repeat(Iterator):
+    """`left` is None if it never ends."""
+
+    __slots__ = ("item", "left")
+
+    python_name = "repeat"
+
+    def __init__(self, meter: Meter, item: Value, left: int | None) -> None:
+        super().__init__(meter)
+        self.item = item
+        self.left = left
+
+    def advance(self, meter: Meter) -> Value:
+        meter.spend(4)
+        if self.left is not None:
+            if self.left <= 0:
+                return DONE
+            self.left -= 1
+        return self.item
+
+
 class Zip(Iterator):
     __slots__ = ("inners", "strict")
 

@@ -18,6 +18,7 @@ from konik.sdk import to_value
 from konik.statemachine.programs.codec.patterns import ANY_DEPTH_MAX
 from konik.statemachine.programs.meter import ITEMS_MAX
 from konik.statemachine.values.text import json_text
+from konik.statemachine.version import KNOWN
 from tests.samples import sample
 from tests.unit.values.trips import Program, stored
 
@@ -110,4 +111,6 @@ def test_untyped_json_stays_packed_up_to_a_depth():
 @pytest.mark.parametrize(("annotation", "_"), SAMPLES, ids=lambda each: str(each)[:20])
 def test_no_pattern_repeats_a_group_possessively(annotation, _):
     program = Program(annotation)
-    assert not re.search(r"(?<!\\)\)(?:[*+?]|\{[0-9,]+\})\+", program.codec.forms.of_whole(program.type, True).pattern)
+    assert not re.search(
+        r"(?<!\\)\)(?:[*+?]|\{[0-9,]+\})\+", program.codec.forms.of_whole(program.type, True, KNOWN).pattern
+    )

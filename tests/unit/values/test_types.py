@@ -6,7 +6,7 @@ import json
 import subprocess
 import typing
 import uuid
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import InitVar, dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -434,7 +434,6 @@ WARNED = [
     (dict[int | str, int], "keys of type .* cannot be told apart"),
     (dict[str | None, int], "cannot be told apart"),
     (list[complex], r"no VariableType for complex: .*convert\(\)"),
-    (Box[Sequence[str]], r"declare list\[str\] or tuple\[str, ...\]"),
     (collections.defaultdict[str, int], "without its default factory"),
     (Hashed, "cannot be made from its fields"),
     (Twins, "the same str"),
@@ -444,7 +443,6 @@ REFUSED = [
     (Street | Resident, "no single VariableType"),
     (Job, r"Job\.run: no VariableType for .*Callable"),
     (tuple[int, complex], r"no VariableType for complex: .*convert\(\)"),
-    (Sequence[str] | None, r"declare list\[str\] or tuple\[str, ...\]"),
     (Iterator[int], "no VariableType"),
 ]
 

@@ -23,6 +23,7 @@ from konik.statemachine.programs.values.classes import link_classes
 from konik.statemachine.programs.values.packed import Packable, Packed
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.value import kind
+from konik.statemachine.version import KNOWN
 
 
 class Program:
@@ -57,7 +58,7 @@ class Program:
 
     def packed(self, text):
         """Returns the value that keeps this text, or None if the type's pattern does not match it."""
-        form = self.codec.forms.of_whole(self.type, text[0] == "[")
+        form = self.codec.forms.of_whole(self.type, text[0] == "[", KNOWN)
         return form.packed(Packed(form, self.meter, text)) if form is not None and form.matches(text) else None
 
     def assert_packs_faithfully(self, text):

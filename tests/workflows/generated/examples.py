@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 PAGE = (Path(__file__).parents[3] / "docs" / "reference" / "programs.md").read_text()
 
 MODULE = """
-import calendar, copy, dataclasses, enum, json, math, random, time as clock, typing
+import calendar, copy, dataclasses, enum, itertools, json, math, random, time as clock, typing
 from collections import Counter, defaultdict, deque
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -90,7 +90,7 @@ FUNCTIONS = {
         dataclasses.astuple(Item(n)); attrs.evolve(Tag(1), count=n); msgspec.structs.replace(Pair(1), count=n)""",
     "Others": """
         Decimal(n); UUID(int=n); uuid4().version; Counter(s); defaultdict(list)[n]; clock.time() >= 0
-        bool(run_id()); deque(xs, maxlen=2)""",
+        bool(run_id()); deque(xs, maxlen=2); list(itertools.repeat(s, times=n))""",
 }
 
 STR, BYTES = "' a,B ' + s", "b' a,B ' + s.encode()"

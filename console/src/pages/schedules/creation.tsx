@@ -23,6 +23,11 @@ const CATCH_UPS = [
   ["86400", "Start those of the last day"],
 ];
 
+function restrictsBothDays(cron: string): boolean {
+  const [, , day, , weekday] = cron.trim().split(/\s+/);
+  return [day, weekday].every((each) => each && each !== "*" && each !== "*/1");
+}
+
 export function NewSchedule() {
   const specs = useStartable();
   const names = [...new Set((specs.answer?.results ?? []).map((id) => id.name!))];
@@ -79,7 +84,13 @@ export function NewSchedule() {
         <label>
           <span>Minute, hour, day, month, weekday</span>
           <input required {...field("cron")} />
-          <small>Or an interval, such as 30s or 1h30m.</small>
+          <small>
+            The day can be L for the last, and the weekday MON#1 for the first Monday. Or write @daily, or an interval
+            such as 30s.
+          </small>
+          {restrictsBothDays(form.cron) && (
+            <small role="alert">Each of these days matches, and also each weekday.</small>
+          )}
         </label>
         <label>
           <span>Time zone</span>

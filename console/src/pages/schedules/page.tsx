@@ -10,7 +10,7 @@ import type { Firing, Firing_Cause, Firing_Outcome, ScheduledWfRun } from "../..
 import { link } from "../../routes";
 import { Backfill, CancelBackfill, Delete, PauseOrResume, Trigger } from "./actions";
 import { FailedRuns } from "./failed_runs";
-import { intervalOf, latestRun, Outcome, OVERLAPS, zoneOf } from "./parts";
+import { calendarOf, intervalOf, latestRun, Outcome, OVERLAPS, zoneOf } from "./parts";
 
 const CAUSES: Record<Firing_Cause, string> = { CRON: "Schedule", TRIGGER: "Manual", BACKFILL: "Backfill" };
 
@@ -53,6 +53,7 @@ function Details({ of: schedule }: { of: ScheduledWfRun }) {
       {Number(count ?? 0).toLocaleString()}
     </Fact>
   );
+  const later = (schedule.nextTimes ?? []).filter((time) => time !== state.nextTime);
   return (
     <>
       {refusal && <p class="notice bad">The latest run could not start: {refusal}</p>}
@@ -71,6 +72,16 @@ function Details({ of: schedule }: { of: ScheduledWfRun }) {
         <Fact name="Next">
           <Deadline of={state.paused ? undefined : state.nextTime} />
         </Fact>
+        {!state.paused && later.length > 0 && (
+          <Fact name="Then">
+            {later.map((time) => (
+              <div key={time}>
+                <Time of={time} />
+              </div>
+            ))}
+          </Fact>
+        )}
+        {options?.calendar && <Fact name="Calendar">{calendarOf(options.calendar)}</Fact>}
         <Fact name="On overlap">{OVERLAPS[options?.overlap ?? "OVERLAP_ALLOW"]}</Fact>
         <Fact name="After an outage">{catchUp(schedule)}</Fact>
       </Facts>

@@ -2,7 +2,7 @@
 
 import { Status } from "../../components/status";
 import { Relative, Time, words } from "../../components/time";
-import type { Firing, Overlap, ScheduledWfRun, ScheduleState } from "../../contract";
+import type { Firing, Overlap, ScheduleCalendar, ScheduledWfRun, ScheduleState } from "../../contract";
 
 export const OVERLAPS: Record<Overlap, string> = {
   OVERLAP_ALLOW: "Start another run",
@@ -17,6 +17,19 @@ export function zoneOf(schedule: ScheduledWfRun): string {
 
 export function intervalOf({ intervalSeconds }: ScheduledWfRun): string | undefined {
   return intervalSeconds && `every ${words(Number(intervalSeconds) * 1000, 4)}`;
+}
+
+export function calendarOf({ startMs, endMs, phaseSeconds, jitterSeconds, skippedDays }: ScheduleCalendar): string {
+  const time = (ms: string) => `${new Date(Number(ms)).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  const dates = (skippedDays ?? []).map((day) => new Date(day * 86_400_000).toISOString().slice(0, 10));
+  const parts = [
+    startMs && `from ${time(startMs)}`,
+    endMs && `until ${time(endMs)}`,
+    phaseSeconds && `shifted by ${words(Number(phaseSeconds) * 1000, 4)}`,
+    jitterSeconds && `up to ${words(Number(jitterSeconds) * 1000, 4)} later`,
+    dates.length > 0 && `not on ${dates.join(", ")}`,
+  ];
+  return parts.filter(Boolean).join("; ");
 }
 
 export function skipped(state: ScheduleState): number {

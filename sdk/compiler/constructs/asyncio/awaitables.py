@@ -19,7 +19,7 @@ from konik.api.programs import tree
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.checks.shared_state import sharing
-from konik.sdk.compiler.constructs.common import fuel, functions
+from konik.sdk.compiler.constructs.common import fuel, functions, stand_ins
 from konik.sdk.compiler.constructs.common.arguments import Arguments, keywords_of
 from konik.sdk.compiler.constructs.steps import bound_calls, concurrency
 from konik.sdk.compiler.constructs.steps.asyncio_waits import latest_waiter, wait_unless
@@ -145,7 +145,7 @@ def as_completed(node: ast.Call, to: Translator) -> Operand:
     to.emit(*(tree.Assign(each, ir.call("collections.deque")) for each in (unfilled, unclaimed)))
     to.bind(call, to.code(calls, node))
     with to.collecting() as body:
-        site = _task_site(Completion, bound_calls.stand_in(Computed(call), node.args[0]), node, to)
+        site = _task_site(Completion, stand_ins.stand_in(Computed(call), node.args[0]), node, to)
         task = _new_task(site, {"_unfilled": unfilled, "_unclaimed": unclaimed}, to)
         to.emit(*(tree.Do(ir.method(x, "append", tree.Attribute(task, "_outcome"))) for x in (unfilled, unclaimed)))
         to.emit(tree.Do(ir.method(to.bind(items, task), "append", task)))
@@ -198,7 +198,7 @@ def _name(call: ast.expr, to: Translator) -> str:
     shape: list[object] = []
     for each in ast.walk(call):
         match each:
-            case bound_calls.Name(operand=Known(), id=name) | ast.Attribute(attr=name) | ast.keyword(arg=str(name)):
+            case stand_ins.Name(operand=Known(), id=name) | ast.Attribute(attr=name) | ast.keyword(arg=str(name)):
                 shape.append(name)
             case _:
                 shape.append(type(each).__name__)
@@ -282,7 +282,7 @@ def _copy_in_portions(node: ast.Call, to: Translator) -> list[ast.expr]:
     given = Arguments([calls, Computed(copied), Computed(seen)], {})
     has_more = functions.call_function(cast(FunctionType, copy_portion), given, node, to)
     to.emit(ir.While(to.code(has_more, node), [fuel.renewal(to)]))
-    own = bound_calls.stand_in(Computed(to.bind(copied, ir.call("list", to.code(calls, node)))), star)
+    own = stand_ins.stand_in(Computed(to.bind(copied, ir.call("list", to.code(calls, node)))), star)
     own.is_own_list = True
     return [ast.copy_location(ast.Starred(own, ast.Load()), star)]
 
@@ -308,7 +308,7 @@ def await_value(node: ast.expr, to: Translator) -> Operand:
     to.require_thread()
     flows, regions = to.call_flows, to.context.regions
     given = expression(node, to)
-    is_hidden = isinstance(node, bound_calls.Name) or (isinstance(node, ast.Name) and node.id.startswith("%"))
+    is_hidden = isinstance(node, stand_ins.Name) or (isinstance(node, ast.Name) and node.id.startswith("%"))
     is_stable = is_hidden and isinstance(given, Computed) and _is_lean(given.code, to)  # No code rebinds such a name.
     value = to.code(given if is_stable else to.save(given), node)
     values = flows.read(value, regions)

@@ -18,8 +18,11 @@ from typing import Any
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import Arguments, bind
+from konik.sdk.compiler.constructs.common.deep_refusals import naming_the_call
 from konik.sdk.compiler.constructs.common.names import declare, nested_hints
+from konik.sdk.compiler.constructs.common.stand_ins import stand_in
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.envelopes import mismatch
 from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
@@ -64,7 +67,13 @@ def _refuse_recursion(syntax: Definition, node: ast.AST, to: Translator) -> None
 
 
 def call_function(function: FunctionType, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
-    source, hints = source_at(function, node, to), hints_of(function)
+    source = source_at(function, node, to)
+    with naming_the_call(source, node, to):
+        return _call_function(source, arguments, node, to)
+
+
+def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
+    function, hints = source.function, hints_of(source.function)
     bound = bind(signature_of(function), arguments, node, to)
     for name, operand in bound.items():
         if hints.get(name) not in (Any, object) and (problem := mismatch(type_of(operand), hints.get(name))):
@@ -163,6 +172,22 @@ def _stays_known(argument: Known, name: str, scope: Scope, syntax: Definition, t
     return is_constant or not to.module.is_data(argument.value)
 
 
+def define(syntax: Definition, to: Translator) -> Known:
+    """Evaluates the defaults of a nested function or a lambda that are not constants."""
+    defaults: dict[ast.expr, ast.expr] = {}
+    for default in filter(None, (*syntax.args.defaults, *syntax.args.kw_defaults)):
+        if to.target.has(Feature.PORTED_CODE) and isinstance(found := expression(default, to), Computed):
+            to.require_thread()
+            defaults[default] = stand_in(to.save(found, is_lasting=True), default)
+    return Known(Closure(syntax, to.context.scope, defaults))
+
+
+def defined_now(function: ast.expr, to: Translator) -> ast.expr:
+    """For a lambda that is called later or repeatedly, so that its defaults are evaluated once."""
+    has_defaults = isinstance(function, ast.Lambda) and any((*function.args.defaults, *function.args.kw_defaults))
+    return stand_in(expression(function, to), function) if has_defaults else function
+
+
 def call_closure(closure: Closure, arguments: Arguments, node: ast.AST, to: Translator) -> Operand:
     """A call of a function or lambda that is defined inside the workflow. It shares its names, so it is inlined."""
     _refuse_recursion(closure.tree, node, to)
@@ -219,13 +244,9 @@ def _signature(closure: Closure, to: Translator) -> inspect.Signature:
         if default is None:
             return inspect.Parameter(name.arg, kind)
         with to.collecting(scope=closure.scope):
-            found = expression(default, to)
-            if not isinstance(found, Known):
-                raise to.refuse(
-                    default,
-                    "a default value of a nested function must be a constant. Remove the default, and pass the "
-                    "argument in each call",
-                )
+            found = expression(closure.defaults.get(default, default), to)
+            if not isinstance(found, Known) and default not in closure.defaults:
+                raise to.refuse(default, "this default must be a constant. Pass the argument in each call")
         return inspect.Parameter(name.arg, kind, default=found)
 
     positional = [*given.posonlyargs, *given.args]

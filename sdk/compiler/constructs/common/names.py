@@ -69,7 +69,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
             return to.known(getattr(owner.value, name))
     tables.refuse_member(owner, name, node, to)
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
-    code, annotation = tree.Attribute(owner.code, name), _attribute_type(class_of(owner.type), name)
+    code, annotation = tree.Attribute(to.code(owner, node), name), _attribute_type(class_of(owner.type), name)
     if class_of(owner.type) in (Answer, CommentedAnswer) and name == "value":
         annotation = next(iter(get_args(unwrapped(owner.type))), None)
     is_field = is_record(kind := class_of(owner.type)) and name in record_of(kind).fields

@@ -100,7 +100,9 @@ _BY_NAME = {
     "asyncio.timeout_at": "is not supported. Write `with timeout(…):`, which takes a datetime",
     "collections.OrderedDict": "is not supported. Use a dict, which keeps its order",
     "random.Random": "is not supported. Call the functions of the module, such as random.randint()",
-    "builtins.print": "writes to a terminal, and a run has none. Use logging.info(), which shows in the run's history",
+    "temporalio.upsert_search_attributes": (
+        "belongs to Temporal. Write stage('…') for a status that searches find, and @workflow(searchable=…) for inputs"
+    ),
     "builtins.input": "reads from a terminal, and a run has none. Use ask() with a form",
     **dict.fromkeys(("builtins.setattr", "builtins.vars"), _REFLECTION),
     **dict.fromkeys(("builtins.hash", "builtins.id"), "differs between processes. Use hashlib in a @task"),
@@ -127,7 +129,7 @@ _BY_PACKAGE = {
     **dict.fromkeys("requests httpx aiohttp boto3 botocore psycopg sqlalchemy redis".split(), _IO_LIBRARY),
     "itertools": "is not supported. Write a comprehension, or slice the list",
     **dict.fromkeys(_LOGGING, ONLY_LOG_CALLS),
-    "temporalio": "belongs to Temporal. docs/guides/from-temporal.md has its counterpart",
+    "temporalio": "belongs to Temporal. See docs/guides/from-temporal.md",
     "pydantic": _VALIDATES,
 }
 

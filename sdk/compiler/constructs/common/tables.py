@@ -71,7 +71,9 @@ def _type_for(functions: dict[str, object], to: Translator) -> type:
 
 def _is_function(value: object) -> bool:
     is_built_in = inspect.isbuiltin(value) and inspect.ismodule(value.__self__)
-    return isinstance(value, Task | Callee | Closure) or inspect.isfunction(value) or is_built_in
+    if isinstance(value, Closure):
+        return not value.defaults  # A table has only its name, and could outlive those values.
+    return isinstance(value, Task | Callee) or inspect.isfunction(value) or is_built_in
 
 
 def _leaves(value: Any, path: str) -> Iterator[tuple[str, object]]:

@@ -21,7 +21,7 @@ from konik.sdk.compiler.constructs.python import exceptions, statements
 from konik.sdk.compiler.constructs.steps import concurrency, deadlines, permits, tasks, waits
 from konik.sdk.compiler.source import body_of, parameters_of
 from konik.sdk.compiler.translation.masking import is_masked_whole
-from konik.sdk.compiler.translation.operands import Closure, Known
+from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import Activation, Translator, expression, statement
 from konik.sdk.language import primitives
 from konik.sdk.language.limits import Limit
@@ -100,7 +100,7 @@ def _(node: ast.FunctionDef | ast.AsyncFunctionDef, to: Translator) -> None:
                 "inside a workflow, the only supported decorator is @interrupt(event). Define this function at "
                 "the top level of the module",
             )
-    statements.bind_known(node.name, Known(Closure(node, to.context.scope)), node, to)
+    statements.bind_known(node.name, functions.define(node, to), node, to)
 
 
 def _is_event(value: object) -> TypeGuard[primitives.Event[Any]]:

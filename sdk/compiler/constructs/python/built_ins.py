@@ -5,14 +5,14 @@ import builtins
 import pkgutil
 import sys
 from collections import Counter, deque
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from functools import cache
 from typing import Any
 from uuid import UUID
 
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog, ir
-from konik.sdk.compiler.constructs.common import tables
+from konik.sdk.compiler.constructs.common import functions, tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.common.names import iterable_code
 from konik.sdk.compiler.constructs.python import comprehensions
@@ -61,6 +61,8 @@ def name_of(function: object) -> str | None:
 def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> Operand:
     if name in catalog.EXTENSIONS:
         to.target.require(Feature.EXTENSIONS)
+    if name == "itertools.repeat":
+        to.target.require(Feature.PORTED_CODE)
     keywords, allowed = keywords_of(node, to), catalog.FUNCTIONS[name]
     for keyword in keywords.keys() - allowed if allowed is not None else ():
         raise to.refuse(node, f"a workflow does not support `{keyword}=` of {name}(). Move this into a @task")
@@ -228,7 +230,7 @@ def _callback(function: ast.expr, arity: int, to: Translator) -> Operand:
     """Any callable as a lambda: `key=len` becomes `key=lambda x: len(x)`."""
     if isinstance(function, ast.Constant | ast.Name) and is_none(found := expression(function, to)):
         return found
-    names = [f"%{index}" for index in range(arity)]
+    function, names = functions.defined_now(function, to), [f"%{index}" for index in range(arity)]
     loads = [ast.copy_location(ast.Name(each, ast.Load()), function) for each in names]
     outer = to.context.scope
     scope = Scope(outer.source, Counter(names), outer, prefix=f"%{next(to.numbers)}.")
@@ -251,6 +253,8 @@ def _result_type(name: str, function: Any, arguments: list[Operand]) -> Annotati
         return generic(set if name == "set" else list, element_of(first))
     if name == "collections.deque":
         return generic(deque, element_of(first))
+    if name == "itertools.repeat":
+        return generic(Iterator, first)
     if name in ("enumerate", "zip"):
         elements = [int, element_of(first)] if name == "enumerate" else map(element_of, map(type_of, arguments))
         return generic(list, generic(tuple, *(each or object for each in elements)))

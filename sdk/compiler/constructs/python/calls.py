@@ -18,9 +18,10 @@ from uuid import UUID
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_groups
-from konik.sdk.compiler.constructs.common import functions, names, tables
+from konik.sdk.compiler.constructs.common import functions, names, stand_ins, tables
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of
 from konik.sdk.compiler.constructs.common.refusals import refusal_of
+from konik.sdk.compiler.constructs.common.unpacked_arguments import arguments_for
 from konik.sdk.compiler.constructs.python import (
     built_ins,
     classes,
@@ -46,6 +47,7 @@ from konik.sdk.compiler.constructs.steps import (
     tasks,
     waits,
 )
+from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
@@ -109,9 +111,9 @@ def _(node: ast.Call, to: Translator) -> Operand:
 def _await_result(operand: Operand, node: ast.Call, to: Translator) -> Operand | None:
     """Translates `await f()` as `call = f(); await call` if `f` is not async. `operand` is `f`, or its object."""
     evaluated = node.func.value if isinstance(node.func, ast.Attribute) else node.func
-    if node is not to.context.awaited or isinstance(evaluated, bound_calls.Name):
+    if node is not to.context.awaited or isinstance(evaluated, stand_ins.Name):
         return None
-    function: ast.expr = bound_calls.stand_in(operand, evaluated)
+    function: ast.expr = stand_ins.stand_in(operand, evaluated)
     if isinstance(node.func, ast.Attribute):
         function = ast.Attribute(function, node.func.attr, ast.Load())
     call = bound_calls.calling(function, node)
@@ -141,7 +143,7 @@ def _call_with_options(owner: Operand, options: ast.Call, node: ast.Call, to: Tr
 def _call_operand(called: Operand, node: ast.Call, to: Translator) -> Operand:
     choices = [called.value] if isinstance(called, Known) else tables.functions_of(called.type).values()
     if _is_stored(node, to) and choices and all(map(bound_calls.is_async, choices)):
-        return awaitables.coroutine(bound_calls.calling(bound_calls.stand_in(called, node.func), node), to)
+        return awaitables.coroutine(bound_calls.calling(stand_ins.stand_in(called, node.func), node), to)
     if isinstance(called, Known):
         return _call(called.value, node, to)
     if tables.functions_of(called.type):
@@ -200,7 +202,7 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         rest = ast.copy_location(ast.Call(node.func, node.args[1:], node.keywords), node)
         return built_ins.call_method(expression(node.args[0], to), called.__name__, rest, to)
     if isinstance(function, types.FunctionType) and functions.is_users(function, to):
-        arguments = arguments_of(node, to)
+        arguments = arguments_for(signature_of(called), node, to)
         # A bound method passes its object as the first argument.
         arguments.positional[:0] = [] if function is called else [Known(receiver)]
         return functions.call_function(function, arguments, node, to)
@@ -238,7 +240,7 @@ def _method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operan
     kind = class_of(type_of(owner))
     member = dict(own_members(kind)).get(name) if classes.is_users_class(kind) else None
     if _is_stored(node, to) and bound_calls.is_async(member):
-        receiver = bound_calls.stand_in(owner, typing.cast(ast.Attribute, node.func).value)
+        receiver = stand_ins.stand_in(owner, typing.cast(ast.Attribute, node.func).value)
         return awaitables.coroutine(bound_calls.calling(ast.Attribute(receiver, name, ast.Load()), node), to)
     if isinstance(owner, Computed):
         awaitables.refuse_method(owner, name, node, to)
@@ -386,6 +388,7 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     getattr: partial(reflection.call, "getattr"),
     hasattr: partial(reflection.call, "hasattr"),
     typing.cast: _cast,
+    print: logs.print_line,
     primitives.run_id: partial(_of_run, "konik.run_id"),
     primitives.started_by: partial(_of_run, "konik.started_by"),
     primitives.ask: forms.ask,

@@ -8,21 +8,22 @@ For any(), all() and next(), the loop ends at the deciding item.
 """
 
 import ast
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
 from konik.api.programs import tree
 from konik.api.programs.tree import Assignable, Expression
-from konik.sdk.compiler import ir
+from konik.sdk.compiler import ir, stored_generators
 from konik.sdk.compiler.constructs.asyncio import awaitables
 from konik.sdk.compiler.constructs.common.names import iterable_code, loop_target
 from konik.sdk.compiler.constructs.steps import concurrency
 from konik.sdk.compiler.source import bindings_of
+from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
-from konik.sdk.compiler.types import generic
+from konik.sdk.compiler.types import element_of, generic
 
 _CLASSES: dict[type, Any] = {ast.ListComp: list, ast.SetComp: set, ast.DictComp: dict, ast.GeneratorExp: list}
 
@@ -107,6 +108,16 @@ NOT_RESUMABLE = (
 @expression.register
 def _(node: ast.ListComp | ast.SetComp | ast.DictComp, to: Translator) -> Operand:
     return collect(node, _CLASSES[type(node)].__name__, to)
+
+
+@expression.register
+def _(node: stored_generators.Call, to: Translator) -> Operand:
+    to.target.require(Feature.PORTED_CODE)
+    iterable = expression_or_generator(node.args[0], to)
+    code = ir.call("iter", iterable_code(iterable, node, to))
+    if ir.is_lazy(code):
+        raise to.refuse(node, "a stored generator cannot read a generator, map() or filter(). Make that one a list")
+    return Computed(code, generic(Iterator, element_of(type_of(iterable))))
 
 
 def expression_or_generator(node: ast.expr, to: Translator) -> Operand:

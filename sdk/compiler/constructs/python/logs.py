@@ -10,17 +10,17 @@ import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import PurePath
-from typing import Any, cast
+from typing import Any, cast, get_args
 
 from konik.api.programs import stages, tree, walker
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, saved
+from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, keywords_of, saved
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
 from konik.sdk.compiler.constructs.python.operators import Keywords, arguments_with_dicts
 from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.envelopes import holds_envelope
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
-from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import BoundLogger, class_of, is_logger
 from konik.sdk.language import primitives
@@ -98,6 +98,23 @@ def _looks_up_or_computes(operand: Operand) -> bool:
     """Whether the operand has a subscript or an operator, which raise for ordinary data."""
     nodes = walker.walk(operand.code) if isinstance(operand, Computed) else ()
     return any(tag in ("item", "binary") for node in nodes for tag, _ in ir.released_tags(node))
+
+
+def print_line(node: ast.Call, to: Translator) -> Operand:
+    """`print` writes one line of the level INFO, so `end` and `flush` mean nothing."""
+    to.target.require(Feature.PORTED_CODE)
+    options = {name: to.constant_at(each) for name, each in keywords_of(node, to).items()}
+    separator, file = options.get("sep", NONE), options.get("file", NONE)
+    if options.keys() - {"sep", "end", "file", "flush"} or not separator or not file or not all(options.values()):
+        raise to.refuse(node, "print() takes only constants for sep, end, file and flush. Write an f-string")
+    if not any(file.value is each for each in (None, sys.stdout, sys.stderr)):
+        raise to.refuse(node, "print() can write only to the run's history. Write the file in a @task")
+    listed, item = expression(ast.copy_location(ast.Tuple(node.args, ast.Load()), node), to), to.local()
+    to.use(Operation.TEXT, node, *(get_args(type_of(listed)) or [None]), is_logged=True)
+    values = _printable(to.code(listed, node), to)
+    texts = tree.Comprehension("list", ir.call("str", item), [tree.ForClause(to.bind(item, values), values, [])])
+    to.emit(tree.WriteLog(logging.INFO, ir.method(" " if is_none(separator) else str(separator.value), "join", texts)))
+    return NONE
 
 
 def stage(node: ast.Call, to: Translator) -> Operand:

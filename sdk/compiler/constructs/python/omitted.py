@@ -78,8 +78,9 @@ def _translate_clause(node: ast.AST, to: Translator) -> None:
 def _translate_calls(nodes: Iterable[ast.AST], to: Translator) -> None:
     """The refused code might have awaited a call, or passed it to a task, so both are allowed."""
     for call in _outermost_calls(nodes):
-        with to.collecting(raced=(call,), task_arguments=(call,)):
-            expression(call, to)
+        if not to.omissions.skips(call, to.context.scope.source):
+            with to.collecting(raced=(call,), task_arguments=(call,)):
+                expression(call, to)
 
 
 def _outermost_calls(nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:

@@ -14,13 +14,13 @@ from typing import Any
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
-from konik.sdk.compiler.constructs.common import tables
+from konik.sdk.compiler.constructs.common import functions, tables
 from konik.sdk.compiler.constructs.common.arguments import Arguments
 from konik.sdk.compiler.constructs.common.functions import call_function, is_users
 from konik.sdk.compiler.constructs.common.names import iterable_code, target
 from konik.sdk.compiler.constructs.python.classes import class_code
 from konik.sdk.compiler.target import Feature
-from konik.sdk.compiler.translation.operands import NONE, Closure, Computed, Known, Operand, maker_of, type_of
+from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.translation.translator import Consumer, Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import Annotation, class_of, common, element_of, generic, is_immutable
@@ -54,7 +54,7 @@ def _(node: ast.Constant, to: Translator) -> Operand:
 
 @expression.register
 def _(node: ast.Lambda, to: Translator) -> Operand:
-    return Known(Closure(node, to.context.scope))
+    return functions.define(node, to)
 
 
 @expression.register

@@ -17,6 +17,8 @@ from konik.api.programs import tree
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.constructs.common import fuel, names, tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
+from konik.sdk.compiler.constructs.common.stand_ins import Name, stand_in
+from konik.sdk.compiler.constructs.common.unpacked_arguments import has_unknown_keys
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.source import bindings_of, parameters_of
 from konik.sdk.compiler.target import Feature
@@ -27,25 +29,6 @@ from konik.sdk.compiler.types import class_of, is_logger
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
-
-
-class Name(ast.Name):
-    """Stands for a value that has been evaluated. Refusals quote its source: `ast.unparse` goes by the class's name."""
-
-    operand: Operand
-    is_own_list = False
-    """Whether the value is a list that no other code can reach, so that it needs no copy."""
-
-
-@expression.register
-def _(node: Name, to: Translator) -> Operand:
-    return node.operand
-
-
-def stand_in(operand: Operand, node: ast.expr) -> Name:
-    name = ast.copy_location(Name(ast.unparse(node), ast.Load()), node)
-    name.operand = operand
-    return name
 
 
 class Calls(ast.expr):
@@ -114,13 +97,13 @@ class Binder:
         if not isinstance(node, ast.Call):
             return node
         node = with_one_star(node, self.to)
-        to, function, keywords = self.to, function or self.function(node.func), keywords_of(node, self.to)
-        given, inner = (*node.args, *keywords.values()), _coroutines_in(node, to)
+        to, function, keywords = self.to, function or self.function(node.func), _keywords(node, self.to)
+        given, inner = (*node.args, *(each for _, each in keywords)), _coroutines_in(node, to)
         with to.within(task_arguments=given if self._is_task(function) else ()):
             bound = {each: self.coroutine(each) if each in inner else self._argument(each) for each in given}
         if isinstance(function, Name) and (table := tables.functions_of(type_of(function.operand))):
             to.emit(tree.Do(tree.Which(to.code(function.operand, node), list(table))))  # It raises for None.
-        named = [ast.copy_location(ast.keyword(name, bound[each]), each) for name, each in keywords.items()]
+        named = [ast.copy_location(ast.keyword(name, bound[each]), each) for name, each in keywords]
         return ast.copy_location(ast.Call(function, [bound[each] for each in node.args], named), node)
 
     def function(self, node: ast.expr) -> ast.expr:
@@ -153,6 +136,8 @@ class Binder:
             # item.
             case ast.Name() if not self.saves_names and node.id not in self.own and is_inert(node, self.to):
                 return node
+            case ast.Starred():
+                return ast.copy_location(ast.Starred(self._value(listed([node])), ast.Load()), node)
             case ast.Call() if self._is_permit(node):  # A run cannot hold a permit, only its options.
                 return self.call(node)
             case ast.List(elts=items) | ast.Tuple(elts=items) if not items or any(map(self._is_permit, items)):
@@ -168,7 +153,11 @@ class Binder:
             return node
         if isinstance(node, ast.Lambda) and (late := late_name(node, self.own)):
             self.to.warn(node, f"as in Python, all these lambdas see the last {late!r}. Pass {late!r} as an argument")
-        return self._stand_in(self.to.save(expression(node, self.to)), node)
+        operand = self.to.save(expression(node, self.to))
+        if isinstance(operand, Known) and isinstance(closure := operand.value, Closure) and closure.defaults:
+            defaults = {at: self._stand_in(expression(each, self.to), at) for at, each in closure.defaults.items()}
+            operand = Known(replace(closure, defaults=defaults))  # Each call keeps its own.
+        return self._stand_in(operand, node)
 
     def _stand_in(self, operand: Operand, node: ast.expr) -> Name:
         name = stand_in(operand, node)
@@ -262,7 +251,7 @@ def active_parts(coroutine: ast.expr, to: Translator) -> Iterator[ast.expr]:
             elif to.constant_at(function) is None:
                 yield function
             inner = _coroutines_in(coroutine, to)
-            for argument in (*coroutine.args, *keywords_of(coroutine, to).values()):
+            for argument in (*coroutine.args, *(each for _, each in _keywords(coroutine, to))):
                 if argument in inner:
                     yield from active_parts(argument, to)
                 elif not is_inert(argument, to):
@@ -364,6 +353,13 @@ def listed(arguments: Sequence[ast.expr]) -> ast.expr:
             exhausted = ast.copy_location(ast.ListComp(each.value.elt, each.value.generators), each.value)
             items[index] = ast.copy_location(ast.Starred(exhausted, ast.Load()), each)
     return ast.copy_location(ast.List(items, ast.Load()), arguments[0])
+
+
+def _keywords(call: ast.Call, to: Translator) -> list[tuple[str | None, ast.expr]]:
+    """A `**` whose keys only the run knows gives a copy of its dict, without a name."""
+    if not has_unknown_keys(call, to):
+        return list(keywords_of(call, to).items())
+    return [(x.arg, x.value if x.arg else ast.copy_location(ast.Dict([None], [x.value]), x)) for x in call.keywords]
 
 
 def _coroutines_in(call: ast.Call, to: Translator) -> list[ast.expr]:

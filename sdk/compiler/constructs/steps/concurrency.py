@@ -20,7 +20,7 @@ from konik.api.pb.wf_spec_pb2 import ExitNode, Node
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.shared_state import sharing
-from konik.sdk.compiler.constructs.common import fuel, names
+from konik.sdk.compiler.constructs.common import fuel, names, stand_ins
 from konik.sdk.compiler.constructs.common.arguments import bind_syntax, keywords_of
 from konik.sdk.compiler.constructs.steps import bound_calls, compensation
 from konik.sdk.compiler.constructs.steps.asyncio_waits import after_waiters
@@ -105,14 +105,21 @@ def valued_branches(
 
 
 def gather(node: ast.Call, to: Translator) -> Operand:
-    keywords = keywords_of(node, to)
+    keywords, source = keywords_of(node, to), to.context.scope.source
     catches = expression(keywords.pop("return_exceptions"), to) if "return_exceptions" in keywords else Known(False)
     if keywords or not isinstance(catches, Known):
         raise to.refuse(node, "asyncio.gather() takes one keyword, `return_exceptions=True`")
 
+    is_several = len(node.args) > 1 or any(isinstance(x, ast.Starred | bound_calls.Calls) for x in node.args)
+
     def outcome(call: ast.expr) -> Operand:
         if not catches.value:
-            return awaited(call, to)
+            with to.collecting() as block:
+                found = awaited(call, to)
+            to.emit(*block)
+            if is_several and (_is_in_try(node, to) or _has_several_steps(block)):
+                to.warn(node, _ABORTS_OTHERS, source)
+            return found
         result, error = to.temporary(), to.temporary()
         with to.collecting() as body:
             to.assign(result, to.code(awaited(call, to), call))
@@ -128,7 +135,7 @@ def gather(node: ast.Call, to: Translator) -> Operand:
         case [ast.Starred(value=ast.ListComp() | ast.GeneratorExp() as each)]:
             if not bound_calls.active_parts_of_item(each, to):
                 return _gather_each(each, outcome, to)
-        case [ast.Starred(value=bound_calls.Name() as values)]:
+        case [ast.Starred(value=stand_ins.Name() as values)]:
             return _gather_each(_over(values, f"%call-{len(to.threads)}"), outcome, to)
         case [bound_calls.Calls()]:
             pass
@@ -151,6 +158,25 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     if binder.values and any(each.is_mutation for each in to.accesses[start:]):
         to.has_shared_objects = True  # Two of the values may be one object.
     return found
+
+
+_ABORTS_OTHERS = (
+    "if one call of this gather() fails, the others are aborted, while Python lets them finish. Write "
+    "`return_exceptions=True` to let them finish, or use `asyncio.TaskGroup` or `parallel` to abort them"
+)
+
+
+def _is_in_try(node: ast.Call, to: Translator) -> bool:
+    """Whether the run can continue after the call has failed, and so can miss the work of the other calls."""
+    lines = [node.lineno, *(getattr(each.site[0], "lineno", 0) for each in to.context.calls if each.site)]
+    tried = (x.body for each in to.context.calls for x in ast.walk(each.tree) if isinstance(x, ast.Try))
+    return any(body[0].lineno <= line <= (body[-1].end_lineno or 0) for body in tried for line in lines)
+
+
+def _has_several_steps(call: ir.Block) -> bool:
+    """If the failure ends the run, Python too abandons a single task. A helper could have had a clean-up."""
+    steps = list(walker.find(call, ir.Step))
+    return len(steps) > 1 or any(each.node.HasField("start_multiple_threads") for each in steps)
 
 
 def _gather_each(calls: ast.ListComp | ast.GeneratorExp, outcome: _Outcome, to: Translator) -> Operand:
@@ -206,7 +232,7 @@ def _fan_out(
     iterable, at_once = [*to.operands([items, *filter(None, [limit])]), NONE][:2]
     listed, outer = to.temporary(), to.context.scope
     code = names.iterable_code(iterable, items, to)
-    to.assign(listed, code if isinstance(items, bound_calls.Name) and items.is_own_list else ir.call("list", code))
+    to.assign(listed, code if isinstance(items, stand_ins.Name) and items.is_own_list else ir.call("list", code))
     at_once, branches = to.save(at_once), list[sharing.Branch]()
     if isinstance(at_once, Known) and (most := at_once.value) is not None and not (isinstance(most, int) and most > 0):
         raise to.refuse(limit or items, "the limit must be None, or a whole number of at least 1")

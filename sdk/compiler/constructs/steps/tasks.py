@@ -19,6 +19,7 @@ from konik.sdk.builder.threads import LATEST
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, for_step
 from konik.sdk.compiler.constructs.common.refusals import ONLY_FOR_STARTS
+from konik.sdk.compiler.constructs.common.unpacked_arguments import arguments_for
 from konik.sdk.compiler.constructs.steps import permits
 from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.target import Feature
@@ -113,10 +114,13 @@ def options(task: Task[Any], node: ast.Call, to: Translator) -> Operand:
     return Known(Configured(task, **computed, permits=asked) if computed or asked else task)
 
 
-def task_arguments(node: ast.Call, to: Translator, is_lasting: bool = False) -> Arguments:
-    """Translates the arguments of a call that ends in `task_call`."""
+def task_arguments(
+    node: ast.Call, to: Translator, is_lasting: bool = False, task: Task[Any] | None = None
+) -> Arguments:
+    """Translates the arguments of a call that ends in `task_call`. They can be unpacked if the `task` is given."""
     with to.within(task_arguments=(*node.args, *(each.value for each in node.keywords))):
-        return for_step(arguments_of(node, to), to, is_lasting)
+        found = arguments_of(node, to) if task is None else arguments_for(_signature(task), node, to)
+        return for_step(found, to, is_lasting)
 
 
 def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translator) -> TaskCall:
@@ -126,10 +130,7 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
     task = configured.task
     if to.definitions.tasks.setdefault(task.name, task).function is not task.function:
         raise to.refuse(node, f"two tasks are named {task.name}. Give one another name: @task(name='…')")
-    signature, annotations = signature_of(task.function), _annotations(task)
-    bound = bind(
-        signature.replace(parameters=[signature.parameters[name] for name in annotations]), arguments, node, to
-    )
+    annotations, bound = _annotations(task), bind(_signature(task), arguments, node, to)
     for name, annotation in annotations.items():
         operand, subject = bound[name], f"{name!r} of {task.name}"
         # The run has skipped this value's validators, and a worker runs them only for the parameter's own class.
@@ -141,6 +142,11 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
     named_last = max((place for place, name in enumerate(annotations, 1) if name in arguments.keywords), default=0)
     defaults = len(annotations) - max(len(arguments.positional), named_last)
     return TaskCall(configured, [to.code(bound[name], node) for name in annotations], defaults)
+
+
+def _signature(task: Task[Any]) -> inspect.Signature:
+    whole = signature_of(task.function)
+    return whole.replace(parameters=[whole.parameters[name] for name in _annotations(task)])
 
 
 def _annotations(task: Task[Any]) -> dict[str, Annotation]:
@@ -219,8 +225,9 @@ def output(annotation: Annotation, node: ast.AST, to: Translator, given: Sequenc
     return Computed(marked(ir.Output(to.describe(annotation, node), list(given), annotation), annotation), annotation)
 
 
-def call_task(called: object, node: ast.Call, to: Translator) -> Operand:
-    return _step(task_call(called, task_arguments(node, to), node, to), node, to)
+def call_task(called: Task[Any] | Configured, node: ast.Call, to: Translator) -> Operand:
+    arguments = task_arguments(node, to, task=called.task if isinstance(called, Configured) else called)
+    return _step(task_call(called, arguments, node, to), node, to)
 
 
 def validate(node: ast.Call, to: Translator) -> Operand:
@@ -305,7 +312,7 @@ def _literal_parts(code: Expression | tree.FormatField) -> str:
 
 
 def call_child(workflow: Callee, node: ast.Call, to: Translator) -> Operand:
-    start, undeclared = _start(workflow, arguments_of(node, to), node, to)
+    start, undeclared = _start(workflow, arguments_for(signature_of(workflow.function), node, to), node, to)
     wait = Node()
     wait.wait_for_child_wf.child_wf_run_id.node_output.node_name = start.name
     wait.wait_for_child_wf.child_wf_run_source_node = start.name

@@ -13,6 +13,7 @@ from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.api.pb.values_pb2 import ReturnType
 from konik.api.pb.wf_spec_pb2 import Node, SleepNode, WaitForConditionNode
 from konik.sdk.compiler import ir
+from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_for_step, bind_syntax
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.constructs.steps.deadlines import due
@@ -74,6 +75,7 @@ def _sleep(time: Operand, node: ast.AST, to: Translator) -> ir.Step:
 
 def wait_until(node: ast.Call, to: Translator) -> Operand:
     given = bind_syntax(inspect.signature(primitives.wait_until), node, to)
+    given["condition"] = functions.defined_now(given["condition"], to)
     time = to.save(expression(given["timeout"], to)) if "timeout" in given else NONE
     if isinstance(given["condition"], ast.Compare | ast.BoolOp | ast.UnaryOp):
         raise to.refuse(given["condition"], "wait_until() takes a function. Write `lambda:` before the condition")

@@ -110,10 +110,10 @@ def test_a_folder_follows_the_decorators_that_its_files_share(write, imports, de
 
 
 def test_a_deploy_reports_the_refusals_of_all_workflows(write):
-    flows = (f"@workflow\ndef use_{name}() -> None:\n    {name}()\n" for name in ("print", "input"))
+    flows = (f"@workflow\ndef use_{name}() -> None:\n    {name}()\n" for name in ("vars", "input"))
     write({"store.py": "from konik.sdk import workflow\n" + "".join(flows)})
     result = CliRunner().invoke(app, ["deploy", "store.py"])
-    assert "print()" in result.output and "input()" in result.output
+    assert "vars()" in result.output and "input()" in result.output
 
 
 @pytest.mark.parametrize(

@@ -109,7 +109,7 @@ def test_a_program_gets_that_warning_too(cluster, caplog):
     assert "only minute 0" in caplog.text
 
 
-@pytest.mark.parametrize("cron", ["*/60 */24 */31 */12 */7", "*/15 * * * *", "*/90", "*/² * * * *", ""])
+@pytest.mark.parametrize("cron", ["*/60 */24 */31 */12 *", "0 0 * * */7", "*/15 * * * *", "*/90", "*/² * * * *", ""])
 def test_other_expressions_get_none(cron):
     assert step_warnings(cron) == []
 

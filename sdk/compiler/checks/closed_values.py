@@ -1,0 +1,83 @@
+"""Finds operations on values that a run can only pass on, such as a `Path`, and those that need a class's operators."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any
+
+from konik.api.programs import tree, walker
+from konik.sdk.compiler import ir
+from konik.sdk.compiler.checks.class_options import OPERATORS
+from konik.sdk.compiler.checks.sent_values import Values
+from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.types import Annotation, class_of, element_of
+from konik.sdk.errors import TaskSignatureError
+from konik.sdk.values import schema
+from konik.sdk.values.type_tree import Opaque, Type, walk
+
+_ANY = OPERATORS - {"__format__", "__setattr__"}
+"""A class that has one of these gets no arithmetic, no items and no iteration."""
+_NONE = frozenset[str]()
+_ORDER, _EQUALITY = frozenset({"__lt__", "__le__", "__gt__", "__ge__"}), frozenset({"__eq__", "__ne__"})
+_OF_FUNCTIONS = {
+    **dict.fromkeys("len abs int float round list tuple set enumerate reversed iter".split(), _ANY),
+    **dict.fromkeys(("str", "repr", "format"), _NONE),
+    "bool": frozenset({"__bool__", "__len__"}),
+}
+_OF_AGGREGATES = {"sum": _ANY, "sorted": _ORDER, "min": _ORDER, "max": _ORDER}
+
+
+class ClosedValues:
+    def __init__(self, values: Values, to: Translator) -> None:
+        self._values, self._module = values, to.module
+        types = [field.type for record in values.types.classes.values() for field in record.fields]
+        for annotation in filter(None, to.arrivals):
+            with suppress(TaskSignatureError):
+                types.append(values.types.parse(schema.describe(annotation, lambda kind: kind.__name__)))
+        self._opaque = _opaque_names(types)
+        if any(each.name == "collections.deque" for each in walker.find(to.bodies(), tree.BuiltInCall)):
+            self._opaque.discard("deque")  # One that the run has made is open.
+
+    def problems(self, node: tree.Node) -> Iterator[str]:
+        for annotation, methods in self._operands(node):
+            if (kind := class_of(annotation)) is None:
+                continue
+            if kind.__name__ in self._opaque:
+                yield f"a run can only pass a {kind.__name__} on. Use it in a @task, or declare a plain type"
+            elif methods.intersection(self._entry(kind).get("unsupported", ())):
+                yield f"a run cannot call the operators of {self._entry(kind)['name']}. Call a named method"
+        if isinstance(node, tree.MethodCall) and node.name in ("model_dump", "model_dump_json"):
+            if node.name == "model_dump_json" or node.keywords.get("mode") == "json":
+                id = self._module.class_ids.get(class_of(self._values.type_of(node.receiver)), "")
+                record = self._values.types.classes.get(id)
+                for name in _opaque_names([each.type for each in record.fields] if record else []):
+                    yield f"a run cannot write the {name} in this model as JSON. Pass the model to a @task"
+
+    def _entry(self, kind: Any) -> dict[str, Any]:
+        return self._module.classes.get(self._module.class_ids.get(kind, ""), {})
+
+    def _operands(self, node: tree.Node) -> list[tuple[Annotation, frozenset[str]]]:
+        """Returns the type of each value that the node looks into, with the special methods that Python could call."""
+        type_of = self._values.type_of
+        match node:
+            case tree.BinaryOp("%", str(), value) | tree.FormatField(value) | tree.Attribute(value):
+                is_tested = isinstance(node, tree.Attribute) and node.name == "__class__"
+                return [] if is_tested else [(type_of(value), _NONE)]
+            case tree.BinaryOp(_, left, right) | tree.InPlaceOp(_, left, right):
+                return [(type_of(left), _ANY), (type_of(right), _ANY)]
+            case tree.Compare("in" | "not in", _, value) | tree.UnaryOp("-" | "+" | "~", value) | tree.Item(value):
+                return [(type_of(value), _ANY)]
+            case ir.For(_, value) | tree.ForClause(_, value):
+                return [(type_of(value), _ANY)]
+            case tree.Compare("==" | "!=" | "<" | "<=" | ">" | ">=" as symbol, left, right) if right is not None:
+                return [(type_of(each), _EQUALITY if symbol in ("==", "!=") else _ORDER) for each in (left, right)]
+            case tree.BuiltInCall(name, [value]) if name in _OF_FUNCTIONS:
+                return [(type_of(value), _OF_FUNCTIONS[name])]
+            case tree.BuiltInCall(name, [first, *others], keywords) if name in _OF_AGGREGATES and "key" not in keywords:
+                is_pair = others and name != "sum"
+                return [(type_of(first) if is_pair else element_of(type_of(first)), _OF_AGGREGATES[name])]
+            case _:
+                return []
+
+
+def _opaque_names(types: list[Type]) -> set[str]:
+    return {each.name for each in walk(*types) if isinstance(each, Opaque)}

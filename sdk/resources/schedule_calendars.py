@@ -1,0 +1,42 @@
+"""Converts the calendar options of a schedule to their message."""
+
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
+from typing import Any, Final
+
+from konik.api.pb.schedules_pb2 import ScheduleCalendar
+from konik.sdk.errors import WorkflowError, abridged
+from konik.sdk.language.calendars import CalendarOptions
+
+EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+MILLISECOND: Final = timedelta(milliseconds=1)
+
+
+def calendar_of(options: CalendarOptions, zone: tzinfo) -> ScheduleCalendar:
+    """Raises TypeError for an unknown option, and WorkflowError for a wrong one."""
+    for name in sorted(options.keys() - CalendarOptions.__annotations__.keys()):
+        raise TypeError(f"every() got an unexpected keyword argument {name!r}")
+    calendar = ScheduleCalendar(phase_seconds=_seconds(options, "phase"), jitter_seconds=_seconds(options, "jitter"))
+    if (start := options.get("start")) is not None:
+        calendar.start_ms = _milliseconds("start", start, time.min, zone)
+    if (end := options.get("end")) is not None:
+        calendar.end_ms = _milliseconds("end", end, time.max, zone)
+    days: list[Any] = list(options.get("skip", ()))
+    for day in (each for each in days if isinstance(each, datetime) or not isinstance(each, date)):
+        raise WorkflowError(f"skip takes a list of dates, such as [date(2027, 12, 25)], not {abridged(repr(day))}")
+    calendar.skipped_days.extend(sorted({(each - EPOCH.date()).days for each in days}))
+    return calendar
+
+
+def _seconds(options: CalendarOptions, name: str) -> int:
+    value = options.get(name) or timedelta()
+    if not isinstance(value, timedelta) or value < timedelta() or value.microseconds:
+        raise WorkflowError(f"{name} is a timedelta of whole seconds that is not negative, not {abridged(repr(value))}")
+    return value // timedelta(seconds=1)
+
+
+def _milliseconds(name: str, given: object, time_of_day: time, zone: tzinfo) -> int:
+    if isinstance(given, date) and not isinstance(given, datetime):
+        given = datetime.combine(given, time_of_day, zone)
+    if not isinstance(given, datetime) or given.utcoffset() is None:
+        raise WorkflowError(f"{name} is a date, or a datetime with a time zone, not {abridged(repr(given))}")
+    return (given - EPOCH) // MILLISECOND

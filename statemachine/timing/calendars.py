@@ -1,0 +1,55 @@
+"""Narrows a schedule's times to its start, its end and the days that it does not skip, and draws its jitter."""
+
+from hashlib import blake2b
+from typing import Final, Protocol
+
+from konik.api.pb.schedules_pb2 import ScheduleCalendar, ScheduleOptions
+from konik.statemachine import limits
+from konik.statemachine.rejection import invalid
+from konik.statemachine.timing import zones
+
+_DAY_MS: Final = 86_400_000
+
+
+class Times(Protocol):
+    def next_ms(self, after_ms: int) -> int | None:
+        """Returns the first time after `after_ms`, in milliseconds since the epoch, or None if there is none."""
+
+
+def check(calendar: ScheduleCalendar, interval_seconds: int) -> None:
+    """Raises INVALID_ARGUMENT."""
+    end_ms = calendar.end_ms if calendar.HasField("end_ms") else limits.TIME_MS_MAX
+    if not 0 <= calendar.start_ms <= end_ms <= limits.TIME_MS_MAX:
+        raise invalid("the start of a schedule must not be after its end, and both lie in the years 1970 to 9999")
+    if calendar.phase_seconds and not 0 < calendar.phase_seconds < interval_seconds:
+        raise invalid("a phase needs an interval, and must be positive and shorter than it")
+    if calendar.jitter_seconds < 0:
+        raise invalid("the jitter must not be negative")
+
+
+class Narrowed:
+    def __init__(self, times: Times, options: ScheduleOptions) -> None:
+        self._times, self._calendar, self._zone = times, options.calendar, options.time_zone
+        self._skipped = frozenset(options.calendar.skipped_days)
+
+    def next_ms(self, after_ms: int) -> int | None:
+        time_ms = self._times.next_ms(max(after_ms, self._calendar.start_ms - 1))
+        while time_ms is not None and (end_ms := self._end_of_skipped_ms(time_ms)) is not None:
+            time_ms = self._times.next_ms(end_ms - 1)
+        has_ended = time_ms is None or (self._calendar.HasField("end_ms") and time_ms > self._calendar.end_ms)
+        return None if has_ended else time_ms
+
+    def _end_of_skipped_ms(self, time_ms: int) -> int | None:
+        """Returns the next midnight or change of the clock, or None if the time's day is not skipped."""
+        zone, period = self._zone, zones.period_at(self._zone, time_ms)
+        day, into_day_ms = divmod(time_ms + (zone.offsets[period] * 1000 if zone.offsets else 0), _DAY_MS)
+        if day not in self._skipped:
+            return None
+        midnight_ms = time_ms - into_day_ms + _DAY_MS
+        return min(midnight_ms, zone.transitions[period] * 1000) if period < len(zone.transitions) else midnight_ms
+
+
+def delay_ms(schedule_key: bytes, time_ms: int, most_ms: int) -> int:
+    """Returns a time's jitter, below `most_ms`. It is derived, so that every replica and a restart agree on it."""
+    digest = blake2b(schedule_key + str(time_ms).encode(), digest_size=8).digest()
+    return int.from_bytes(digest, "big") % most_ms
