@@ -50,6 +50,7 @@ def upload_for_ever(port: int) -> None:
 
 
 def upload_at_once(port: int) -> None:
+    os.nice(19)  # Browsers run on other machines.
     list(ThreadPoolExecutor(UPLOADS).map(upload_for_ever, [port] * UPLOADS))
 
 

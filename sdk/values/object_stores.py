@@ -1,7 +1,6 @@
 """The places for `Stored` values: a directory, or a prefix in a bucket. Every method blocks."""
 
 import os
-import shutil
 from collections.abc import Generator, Iterator
 from contextlib import contextmanager, suppress
 from datetime import timedelta
@@ -16,6 +15,7 @@ from konik.sdk.values.bucket_calls import call
 RETRIES_MAX: Final = 3
 REQUEST_TIMEOUT: Final = timedelta(minutes=10)
 """obstore's default of 30 s covers a whole download, which is too short for a large value."""
+SYNCED_BYTES: Final = 1 << 20
 CREATIONS_MAX: Final = 3
 
 
@@ -76,9 +76,10 @@ class Directory:
             descriptor, temporary = self._create_beside(target)
             try:
                 with open(descriptor, "wb") as file:
-                    shutil.copyfileobj(source, file)
-                    file.flush()
-                    os.fsync(descriptor)
+                    # The disk may also have a node's log, whose syncs would wait for that of a whole file.
+                    while file.write(source.read(SYNCED_BYTES)):
+                        file.flush()
+                        os.fsync(descriptor)
                 os.replace(temporary, target)
             except BaseException:
                 os.unlink(temporary)

@@ -6,8 +6,11 @@ temporary file, because its path ends in its digest.
 
 import asyncio
 import hashlib
+import os
+import sys
 from collections.abc import AsyncIterable, AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import cached_property
 from http import HTTPStatus
 from pathlib import Path
@@ -30,6 +33,7 @@ CHUNK_BYTES: Final = 1 << 20
 UPLOADS_MAX: Final = 32
 """Bounds the temporary files."""
 _THREADS: Final = 4
+_NICENESS: Final = 10
 _STORE_SECONDS_MAX: Final = 120
 
 log = structlog.get_logger()
@@ -116,4 +120,10 @@ class FileStore:
 
     @cached_property
     def _threads(self) -> ThreadPoolExecutor:
-        return ThreadPoolExecutor(_THREADS, "files")
+        return ThreadPoolExecutor(_THREADS, "files", _yield_to_commands)
+
+
+def _yield_to_commands() -> None:
+    if sys.platform == "linux":  # Elsewhere, this would lower the whole process.
+        with suppress(OSError):
+            os.nice(_NICENESS)
