@@ -55,15 +55,17 @@ GROUPS = {
         "task Task workflow WorkflowFunction Failure TaskFailed ChildNotStarted InvalidChildId Aborted"
     ),
     "Wait in a workflow": "sleep Event wait_until timeout",
-    "Ask a person": "ask Answer Assignment reminder reassign started_by",
-    "Control a workflow's flow": "parallel first spawn undo restart run_id",
+    "Ask a person": "ask Answer Assignment reminder reassign started_by File",
+    "Control a workflow's flow": "parallel first spawn undo restart run_id stage",
     "Talk to a running workflow": "interrupt Request WorkflowEvent",
     "Inside a task": "task_context TaskContext RetryAfter CompleteLater Stream",
     "Limit concurrency and rates": "Limit Rate",
     "Start and control runs": "Client SyncClient from_environment Run SyncRun WithOptions RunFailed StartsFailed",
     "Start runs on a schedule": "Schedule SyncSchedule SCHEDULED_TIME",
     "Run tasks": "Worker Interceptor",
-    "Hide, store and convert values": "Var Multiline Sealed Stored configure_values collect_objects convert",
+    "Hide, store and convert values": (
+        "Var Masked Words Multiline Sealed Stored configure_values collect_objects convert"
+    ),
 }
 """The names that an application uses, by purpose. The other names of `konik.sdk` are on the pages below."""
 
@@ -122,7 +124,7 @@ def results() -> str:
     text = f"{HEAD}# Results\n\nThe functions and methods of [the SDK](sdk.md) return or take these objects."
     text += " To annotate one, import its class from `konik.sdk`.\n"
     found = [name for name in _other_names() if not _is_error(getattr(konik.sdk, name))]
-    return text + _section("Classes", konik.sdk, found)
+    return _abridged(text + _section("Classes", konik.sdk, found))
 
 
 def builder() -> str:
@@ -133,7 +135,7 @@ def builder() -> str:
     text += _section("konik.sdk.model", konik.sdk.model, konik.sdk.model.__all__)
     text += _section("konik.sdk", konik.sdk, LITTLEHORSE)
     methods = "".join(_member(konik.sdk.Client, name) for name in LITTLEHORSE_METHODS)
-    return f"{text}\n## Methods of Client\n{methods}"
+    return _abridged(f"{text}\n## Methods of Client\n{methods}")
 
 
 def integrations() -> str:
@@ -153,6 +155,13 @@ def _other_names() -> list[str]:
     """The names of `konik.sdk` that are neither on its main page nor on the builder's."""
     shown = " ".join(GROUPS.values()).split() + LITTLEHORSE + konik.sdk.builder.__all__ + konik.sdk.model.__all__
     return [name for name in konik.sdk.__all__ if name not in shown]
+
+
+def _abridged(page: str) -> str:
+    """Keeps only the first paragraph about each method, and says so after the page's introduction."""
+    title, _, rest = page.partition("\n## ")
+    short = re.sub(r"(?:\n\n?  \S[^\n]*(?:\n  [^\n]*)*)", lambda found: found[0] * (found[0][1] != "\n"), rest)
+    return f"{title.rstrip()} `help()` has the details of each method.\n\n## {short}"
 
 
 def _section(title: str, module: object, names: Iterable[str]) -> str:
@@ -326,14 +335,16 @@ def _models(annotation: Any) -> list[type[BaseModel]]:
 
 
 def calls() -> str:
-    """Lists the methods of the API, each with its comment in the contract."""
+    """Lists the methods of the API, each with the first sentence of its comment in the contract."""
     text = f"{HEAD}# Calls\n\nEvery node serves these methods over gRPC and [over HTTP](http.md)."
     text += " The services in `konik.v1` are Konik's additions to LittleHorse's API."
+    text += " The comments in `api/proto/` have the exact rules."
     pattern = r"((?:^  //[^\n]*\n)*)^  rpc (\w+)\((?:stream )?([\w.]+)\) returns \((?:stream )?([\w.]+)\)"
     for service, (file, about) in SERVICES.items():
         text += f"\n\n## {service}\n\n{about}\n"
         for comment, name, takes, gives in re.findall(pattern, (PROTO / file).read_text(), re.MULTILINE):
             said = " ".join(line.strip().removeprefix("//").strip() for line in comment.splitlines())
+            said = re.split(r"(?<=\.) (?=[A-Z`])", said, maxsplit=1)[0]
             taken, given = takes.rpartition(".")[2], gives.rpartition(".")[2]
             text += f"\n* `{name}`, {taken} → {given}: {said or 'As its name says.'}"
     return f"{text}\n"

@@ -1,6 +1,10 @@
 """A node's HTTP endpoints: metrics for Prometheus, and health for load balancers and orchestrators.
 
 LittleHorse's paths also work, so that existing probes need no change.
+
+`/readyz` answers 503 while a node starts or stops, or reaches no partition with a leader. It also does so if the node
+is cut off from a partition or has no current replica, but only if another node does better. A fault that all nodes
+share thus leaves them ready, and so does an election.
 """
 
 import asyncio

@@ -2,6 +2,18 @@
 
 A schema describes the plain spelling of each value, and decides nothing: the codec checks values, and also reads other
 spellings. `statemachine/programs/codec/linker.py` has the grammar of types.
+
+* An enum or a `Literal`: `enum`, with an enum's names in `x-enum-varnames`. A flag, or an enum with `_missing_`, has
+  `examples`.
+* `Decimal`, `date`, `time`, `datetime`, `UUID`: a string with the `format` `decimal`, `date`, `time`, `date-time` or
+  `uuid`. A `time` needs no offset.
+* Their bounds: `formatMinimum`, `formatMaximum`, `formatExclusiveMinimum`, `formatExclusiveMaximum`.
+* The digits of a `Decimal`: `x-multiple-of`, `x-decimal-places`, `x-max-digits`.
+* `timedelta`: a number with the `format` `seconds`; inside a pydantic or msgspec class, a string with the `format`
+  `duration`.
+* `EmailStr`: a string with the `format` `email`.
+* `Multiline()`, `Var(masked=True)`: `x-multiline`, `x-masked`.
+* `Stored()`, `Sealed()`: the envelope, with its key in `x-envelope`, and the schema of its content in `x-content`.
 """
 
 import re

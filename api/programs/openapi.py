@@ -1,4 +1,9 @@
-"""Builds the OpenAPI 3.1 document of the routes in `http_routes.py`, for a cluster or for a file."""
+"""Builds the OpenAPI 3.1 document of the routes in `http_routes.py`, for a cluster or for a file.
+
+If two classes have one name and different schemas, each gets that of its workflow in front, and so do the classes that
+contain them. Of several such names for one class, all but the first are aliases. A name that is still taken gets a
+number.
+"""
 
 import json
 import re

@@ -1,4 +1,8 @@
-"""The health, readiness and measurements of a node, combined from its replicas."""
+"""The health, readiness and measurements of a node, combined from its replicas.
+
+A count of backlogs that takes over 0.1 s continues in the next scrape, and `KonikBacklogMetricsOld` watches its age.
+Shortly after a split, `konik_changes_waiting` is an estimate.
+"""
 
 import asyncio
 from collections.abc import Callable

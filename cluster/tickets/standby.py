@@ -9,6 +9,13 @@ missed heartbeats it gets no calls. The exception is one trial for a worker that
 idle Python worker is as silent as a Java worker.
 
 This is a guess about a worker, so each node makes it for its own streams, and the log sees only ordinary tickets.
+
+While the node with a worker's latest heartbeat is lost, each other node applies the first rule that fits:
+
+* A worker that has reported one of this node's calls to it gets calls as usual.
+* One whose heartbeat is younger than 2 minutes gets calls only while no other worker asks, up to 0.75 s late.
+* One that is no Java client, and has had no call from this node since, gets one after calls have waited for 30 s.
+* Any other gets none, until it sends a heartbeat through another node. A poller without heartbeats is never held back.
 """
 
 import asyncio

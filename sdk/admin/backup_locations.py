@@ -1,6 +1,9 @@
 """Locations for the backups of one cluster: a directory, or a prefix in a bucket of an object store.
 
 A backup is named after the time when it was taken. It appears under that name only when it is complete.
+
+A bucket's status 408, 429 or 5xx, except 501 and 507, is retried for 15 minutes of pauses. So is a missing, broken or
+stalled connection, but only for 2 minutes if the store has not answered this command yet.
 """
 
 import os

@@ -4,6 +4,10 @@ A retry gets a copy of each changed value in dicts, collections, records and the
 
 Only the changed parts are stored. A change that cannot be stored has only its path and a hash, whose key never leaves
 the process. The hash shows whether a later attempt has got the same, changed object.
+
+It looks into dicts, lists, records and the user's classes, but not into a library's objects, such as a client.
+LangGraph's `UntrackedValue` is stored only with `keep_changes=True`. Numbers in one, such as the counters of
+LangChain's call limits, are stored unless the option is False.
 """
 
 import json

@@ -1,4 +1,8 @@
-"""Runs a LangGraph graph in a task. It needs the extra `langgraph`."""
+"""Runs a LangGraph graph in a task. It needs the extra `langgraph`.
+
+It wraps LangChain's chat models and tools, so a node that iterates over `stream` gets one chunk. A model with the tag
+`nostream` or with `PIIMiddleware` writes nothing to the `Stream`.
+"""
 
 from collections.abc import Callable, Mapping
 from typing import Any, cast

@@ -2,6 +2,8 @@
 
 A node is any function, and LangChain's callbacks cannot supply a result. This module therefore wraps six methods of
 `BaseChatModel` and `BaseTool` when it is imported. Outside `NodeCalls.intercepted`, they only call the originals.
+
+A retry also compares the model and the messages of an unfinished node, and fails rather than repeat a stored tool.
 """
 
 import asyncio

@@ -6,6 +6,13 @@ exists. The change feed only prompts that question, and a periodic sweep asks it
 Objects also reach other runs: those of a schedule or a keyed event, and any that a workflow sends in untyped content.
 The feed shows which, and the collector notes a *hold* for each. Such an object is released when its owner no longer has
 it, and a later sweep removes it unless it is held. If the feed was not complete during its life, it is kept.
+
+The collector keeps the objects whose users it cannot know. That affects those that travel in schedules and events, if
+they were written before a gap in the feed, or up to 70 minutes after a gap or the first collector's start. Masked or
+sealed events with untyped parts delay the removal of all earlier objects.
+
+Objects that are older than their tenant stay, and so do those that a schedule or an event gives to a run with a very
+long id. In the test kit, objects age by the real clock.
 """
 
 import asyncio

@@ -1,4 +1,8 @@
-"""Converts the fields of a form to the JSON that its schema describes, and back, for callers without its class."""
+"""Converts the fields of a form to the JSON that its schema describes, and back, for callers without its class.
+
+A string that misses its field's pattern is refused here, as it was typed, because the cluster checks no patterns. A
+pattern that Python cannot interpret is skipped.
+"""
 
 import json
 import re

@@ -1,6 +1,11 @@
 """A backend for Django's tasks framework. It needs the `django` extra, and `django-tasks` before Django 6.
 
 Each queue has a carrier (`sdk/worker/carriers.py`), which gets the function's path and its arguments as JSON.
+
+A task runs under its queue's name, such as `django-mail`, with the argument `function`, if no worker has registered it
+yet, after `using`, or under an ACL for that exact name. Workers that lack the function pass such a call on for a day,
+and then fail it. Metrics, retention and `konik queue` go by each task's own name. `konik queue move` cannot move a
+task, because the queue is part of its name.
 """
 
 import time

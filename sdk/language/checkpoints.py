@@ -14,6 +14,10 @@ A part inside other parts names them in its label. An attempt that skips one of 
 
 Releases before 0.3.0 stored no label. Their checkpoints are matched by number. `sealed_checkpoints.py` has the form for
 a task with `Sealed` values.
+
+A part with a key is recognised by it, in any order. One without is recognised by its function and its data arguments.
+Sequential parts, and those of one `gather`, fall back on their order with a warning, and the attempt fails if a result
+then turns out to belong to a later part. If two threads or asyncio tasks make parts that look alike, a retry fails.
 """
 
 import json

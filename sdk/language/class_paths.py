@@ -1,4 +1,9 @@
-"""The paths that tell exception classes with one name apart. `api/programs/class_names.py` compares them."""
+"""The paths that tell exception classes with one name apart. `api/programs/class_names.py` compares them.
+
+Two classes with one name, such as `csv.Error` and `sqlite3.Error`, are different if the worker or the workflow knows
+both, or one is from the standard library. Otherwise the name decides, so a class can move to another module while runs
+are live.
+"""
 
 import sys
 from collections.abc import Iterator

@@ -2,6 +2,13 @@
 
 The cluster starts no retry of a supervised attempt until the report comes, so that report waits for the function's real
 end. A function that does not end in time is *abandoned*: it is reported, although it still runs.
+
+Jobs and `@workflow` calls are supervised from version 5 on, for up to 2,000 pairs of a task and a queue in one worker.
+
+* An `async def` function that catches its cancellation is waited for like a thread, but for at least 1 s. Its result
+  does not count.
+* If the worker confirms nothing, the cluster ends the attempt 15 s after a thread would have been abandoned.
+* An unanswered heartbeat or checkpoint, as during an election, postpones the timeout by up to 5 s.
 """
 
 import asyncio

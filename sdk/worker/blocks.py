@@ -1,4 +1,10 @@
-"""The blocks of one attempt that hold or await permits: `with crm:` in the body of a task."""
+"""The blocks of one attempt that hold or await permits: `with crm:` in the body of a task.
+
+If the call has `limit=` with the same key, that permit pays for the first block, and later blocks go ahead of other
+waiters. Blocks that are nested so that they could deadlock raise WorkerError, but a cycle across processes or with a
+workflow's blocks is not detected. If all slots have waited for 5 s, queued calls may have the permits, so the worker
+starts up to 100 further attempts.
+"""
 
 import asyncio
 import math

@@ -1,6 +1,14 @@
 """Fuel and the other limits of programs.
 
 Every number in this file is replicated behaviour: changing one needs a new language version (`language.py`).
+
+No handler or other branch runs in the middle of the code between two steps. The exception is a loop that keeps raising
+and catching exceptions without reaching a step, or that computes the arguments for a very large `gather`: the others
+get their turns after it has run for a while.
+
+Collections are stored in pages. Indexing, `len`, `append`, `pop` at either end, looking up or adding a key, and one
+round of a loop cost the same for any size. Values that are no longer reachable are deleted, except cycles, which stay
+until the run is deleted.
 """
 
 import decimal

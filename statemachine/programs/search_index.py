@@ -1,6 +1,10 @@
 """The index that makes repeated searches of a list, a tuple or a dict's values take constant time.
 
 It lasts until the session commits and is never stored, so every replica builds it at the same point of a program.
+
+Repeating `in`, `index`, `count` or `remove` on a list, or `in` on the values of a dict without deletions, is cheap if
+the items are all ints, short strings, UUIDs, dates, or tuples of up to three of those. The search starts over after any
+change but appending, or removing a unique item from up to 10,000.
 """
 
 from bisect import bisect, insort

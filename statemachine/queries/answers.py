@@ -1,4 +1,9 @@
-"""The answered forms by period, person and workflow, each with what was shown, proposed and answered."""
+"""The answered forms by period, person and workflow, each with what was shown, proposed and answered.
+
+An omitted field has its default, unless that is computed, as by `uuid4`. A field is `*****` unless the workflow's
+version records that no part of it is masked. `@workflow` versions from before 0.4.0 never record that. If the code
+ignores the answer, those before language version 6 may not, nor one too large to store its descriptions.
+"""
 
 from typing import Final
 

@@ -3,6 +3,9 @@
 It merges a skip scan of the table of runs with one of each indexed field. Its cost therefore depends on the number of
 fields and on the size of the page. A match has the same sort key in every partition: its rank, its value unless that
 equals the text, its time and id in reverse order, and a digest of its field.
+
+Beyond about 2,000 fields with matches, or 1,500 matching ids that the caller may not read, the answer is incomplete.
+Values that share their first 45 bytes are read one by one, after the exact spelling.
 """
 
 import heapq

@@ -1,4 +1,10 @@
-"""Computes how long the runs of a workflow stay at each step, from a uniform sample (`indexing/samples.py`)."""
+"""Computes how long the runs of a workflow stay at each step, from a uniform sample (`indexing/samples.py`).
+
+Each round, branch or batch is a visit. Unfinished visits count in the percentiles (Kaplan-Meier); if too few have
+finished, the figure is a lower bound. A run's concurrent visits count once in a total, and waits for branches are never
+the slowest step. Of a long run, only the first and last 100 steps are read. Above 2,500 runs in a partition, their
+number is estimated from an index.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

@@ -3,6 +3,9 @@
 The run has one row for each key and name, so the cost does not depend on the number of its forms. A rewind or a restart
 changes no row: the reader decides whether the answer still counts. `steps_kept` only saves space, so the row of an
 answer that counts outlasts its form.
+
+An answer counts in other branches and handlers, and after a migration under the key that its form had. It does not
+count after a rewind or a restart has dropped it, if its step has failed, or in a child workflow.
 """
 
 from collections.abc import Iterable

@@ -7,6 +7,19 @@ A caller without a Principal counts as `anonymous`. To close a cluster, remove t
 listener with groups nobody does, and a call is allowed if the caller's Principal or that of any one group allows it.
 
 Each `principal` in this module is a packed `CallerIdentity`.
+
+Some requests need a second permission.
+
+* `ScheduleWf` or `CreateBulkJob` with an existing id: the same permission for the WfSpec of the existing object.
+* Any that needs `RUN` on the workflow `task:NAME`, such as starting, scheduling or rescuing a job: `RUN` on the task
+  `NAME` (`ACL_TASK`), which also allows reporting that task's results.
+* `CancelBulkJob`: `REPAIR` for a migration or a repair, `WRITE_METADATA` for a deletion, and otherwise `RUN`.
+* `ResolveIncident` with `FAIL` or `REPAIR`, or on an incident of failed compensations: `REPAIR` for the WfSpec.
+* `GetMetricWindow` of a quota: `READ` on `ACL_QUOTA`.
+* `PreviewMigration` with a candidate, whose verdicts could reveal masked values: `WRITE_METADATA` and `REPAIR` for the
+  WfSpec.
+* `ApplyWorkflowMigrationPlan` with values computed from variables or outputs, which may be masked: `WRITE_METADATA` for
+  the WfSpec.
 """
 
 from collections.abc import Callable, Sequence

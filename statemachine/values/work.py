@@ -4,6 +4,9 @@ Each size has its own limit, but sizes multiply: thousands of mutations can each
 of steps. A transaction therefore counts its work, up to `limits.WORK_PER_TRANSACTION_MAX`. Programs have fuel instead.
 
 Every number in this file is replicated behaviour: changing one needs a new state machine version.
+
+Reading paths in a JSON value costs 1 unit for each member or item, and assigning, appending or searching with `IN`
+costs 4. Using a value costs 1 for every 64 bytes, and giving it to a thread or a task also 1 for every 16.
 """
 
 from typing import Final, Protocol

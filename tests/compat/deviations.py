@@ -1,4 +1,4 @@
-"""Konik's intended differences from LittleHorse 1.2.1. docs/reference/compatibility.md lists their reasons."""
+"""Konik's intended differences from LittleHorse 1.2.1."""
 
 import re
 from collections.abc import Callable

@@ -14,7 +14,6 @@ from pathlib import Path
 
 from tests.compat.asking import Server
 from tests.compat.catalogue import Scenario, scenarios
-from tests.compat.page import PAGE, written
 from tests.compat.runner import recorded, run_scenario, write_records
 from tests.processes.server_processes import Cluster
 
@@ -55,7 +54,6 @@ def main() -> int:
     if own := [scenario for scenario in chosen if scenario.own]:
         with tempfile.TemporaryDirectory() as directory, Cluster(Path(directory), size=1) as konik:
             failed += record(own, Server(konik.bootstrap().addresses[0]))
-    PAGE.write_text(written())
     return 1 if failed else 0
 
 

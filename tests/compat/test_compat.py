@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
+from pathlib import Path
 
 import pytest
 
@@ -9,7 +10,6 @@ from tests.compat.asking import Server
 from tests.compat.catalogue import Scenario, scenarios
 from tests.compat.coverage import CLIENT_ONLY, ELSEWHERE, uncovered
 from tests.compat.deviations import DEVIATIONS
-from tests.compat.page import PAGE, ROOT, written
 from tests.compat.runner import Transcript, differences, recorded, run_scenario
 from tests.compat.sections import SECTIONS
 from tests.integrations.export.differences import DIFFERENCES
@@ -21,6 +21,9 @@ AT_ONCE = 8
 """Most scenarios wait for something now and then."""
 
 Transcripts = dict[str, Future[Transcript]]
+
+ROOT = Path(__file__).parents[2]
+PAGE = ROOT / "docs" / "reference" / "compatibility.md"
 
 
 @pytest.fixture(scope="module")
@@ -74,7 +77,3 @@ def test_every_section_has_a_test() -> None:
 
 def test_the_page_has_each_difference_in_the_output_topics() -> None:
     assert [each.reason for each in DIFFERENCES if f"* {each.reason}\n" not in PAGE.read_text()] == []
-
-
-def test_the_page_about_compatibility_is_up_to_date() -> None:
-    assert PAGE.read_text() == written(), "`make reference` writes it"

@@ -1,4 +1,16 @@
-"""The rules about backups: one for the cluster as a whole, and one for each record of a destination."""
+"""The rules about backups: one for the cluster as a whole, and one for each record of a destination.
+
+* A destination is known by its absolute path, or its URL without credentials. Equal names on two hosts or S3 endpoints
+  count as one.
+* `konik backups forget DESTINATION` removes a destination until its next report. One that never worked is also removed
+  when a new one stores its first backup of that kind.
+* The cluster keeps 32 records, one for each destination and command. It first drops those of commands that ran once. A
+  restored cluster starts with none.
+* If a proxy does not forward `ReportBackup`, the client reports through `Backup`. That needs a node of 0.7.0 or later.
+  With a node of 0.6.0, the client warns that the backup does not count.
+* Destinations are recorded from machine version 6 on. A client of 0.5.0 or earlier cannot report: its download counts
+  as a backup, and a working continuous backup hides its lag.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import Final

@@ -1,6 +1,10 @@
 """Warns before TLS refuses the certificate of a caller. Afterwards no node learns its name.
 
 A gateway tells its node's replica of partition 0 which certificates are in use. Nothing is stored or replicated.
+
+Health lists the 20 principals whose certificates expire first. A problem ends when the principal has used a renewed
+certificate, and has not used the old one for 90 s. It also ends 25 hours after the last use, or when the node restarts.
+Listeners with OAuth and intermediate CAs are not watched.
 """
 
 from collections.abc import Iterable, Iterator

@@ -3,6 +3,9 @@
 An election or a change of the routing table looks like a problem for a moment. A check therefore repeats its survey
 until each problem has either gone or lasted for a few seconds. In a healthy cluster it needs one survey, and while no
 one asks it costs nothing.
+
+One node asks all others, so the check needs no leader. A node that is cut off takes all others for dead, and so does
+its console. The command and the alerts therefore prefer well connected nodes.
 """
 
 import asyncio

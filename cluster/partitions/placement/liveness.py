@@ -2,6 +2,9 @@
 
 Only time that the leader of partition 0 has observed counts, while a majority answered it. A leader that is new, was
 paused or is cut off therefore declares no node dead.
+
+The time starts again with each answer of the node. A replica moves preferably to a zone that its partition lacks. A
+move to a node that is down delays all later moves, until that node is dead or removed.
 """
 
 from collections.abc import Collection, Iterable

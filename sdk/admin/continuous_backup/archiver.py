@@ -3,6 +3,10 @@
 One task stores segments, one takes bases and prunes, and one watches for other clusters, so a long transfer never
 delays the log. All state is in the destination, and a file appears there only when it is complete. The process may
 therefore be killed at any time.
+
+The follower takes a new base if a file that it needs is lost. It looks for its base and for a failed verification every
+minute, and for missing segments every hour. Only a verification finds a damaged file. Until then, health cannot show
+the loss.
 """
 
 import asyncio

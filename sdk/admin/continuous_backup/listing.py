@@ -1,4 +1,7 @@
-"""The follower's view of a folder. A week has 200,000 segments, so their times are sorted in a temporary file."""
+"""The follower's view of a folder. A week has 200,000 segments, so their times are sorted in a temporary file.
+
+A backup whose destination cannot be listed for a minute counts as lagging.
+"""
 
 import sqlite3
 import tempfile

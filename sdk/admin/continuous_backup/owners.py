@@ -2,6 +2,10 @@
 
 The first founding writes at the top of the destination, and its cuts say who it is. A cluster that was restored from
 the destination gets the next folder in `foundings/`, and becomes the owner with its first base.
+
+Foundings need machine version 6. Until then, a cluster is identified by its `cluster_id`, and a restored one needs a
+new destination. If the restored state is older than version 6, only nodes that `konik restore` of 0.6.0 or later has
+created know where it came from. Give the backup process the address of such a node until it has taken over.
 """
 
 import re

@@ -2,6 +2,9 @@
 
 For `return look_up(customer).city`, `zip_code` is one, so a worker's `zipCode` is only an unknown key. The analysis
 follows annotations, and a value of an unknown type may be of any class. All TypedDicts count as the class `dict`.
+
+A field counts as read if the workflow names it, or prints, compares, returns or sends its record. So does every field
+of a job's result or of a named tuple, and one that decides between the classes of a union.
 """
 
 from collections.abc import Iterator, Mapping

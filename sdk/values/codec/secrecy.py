@@ -2,6 +2,9 @@
 
 A library or a converter ignores the marker, and its output does not show what it has used. It is therefore never given
 a `Sealed` part. The search reads annotations instead of shapes, because such code also takes types that have no shape.
+
+A field's own serializer is skipped, and the receiver computes a model's computed fields. A value that cannot be written
+without the hook, as under `model_serializer` or `convert`, is refused. If it is sealed as a whole, all hooks run.
 """
 
 import ast

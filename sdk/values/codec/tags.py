@@ -2,6 +2,17 @@
 
 They travel beside the document, in `VariableValue.tags`, so a reader that does not know them gets the same JSON as
 ever. Each names its part by a position: parts are counted in the order of the JSON text, and the whole is 0.
+
+The tags are JSON, each with its position, name and detail: `[[0,"maxlen",2],[3,"member",["Refund",0]]]`.
+
+* `member` has the class's name, and the number of earlier members of the union with that name.
+* `maxlen` has a deque's bound.
+* `fold` has 1, `tzname` the name of a `timezone`, and `zone` the key of a `time`'s `ZoneInfo`.
+* `key`, on the item of a dict, says whether its key is JSON text, and has the key's own tags.
+* `unset` travels as a bit of `VariableValue.unset`, and marks a field outside `model_fields_set`. Migrations ignore it.
+
+Searches, a schedule's derived id and workflows below language version 4 ignore tags. In a deque that a workflow makes,
+only a record or an enum member keeps its subclass or its member of a union.
 """
 
 from collections import defaultdict

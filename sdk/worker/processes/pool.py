@@ -1,4 +1,12 @@
-"""The executor for `--processes`: keeps a number of children ready, and replaces those that end."""
+"""The executor for `--processes`: keeps a number of children ready, and replaces those that end.
+
+* A later child that cannot start is retried with backoff. Without preloading, it is replaced if its start takes ten
+  times as long as the first.
+* While an `async def` task blocks the event loop, children's checkpoints and reports wait. Up to 10 minutes of that
+  time do not count towards their timeouts.
+* The limit of memory applies to the resident size after each attempt, including shared pages.
+* SIGUSR1 interrupts a child's task. Children and their descendants end with a killed worker, except detached daemons.
+"""
 
 import asyncio
 import logging

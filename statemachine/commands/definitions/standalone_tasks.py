@@ -1,4 +1,9 @@
-"""PutStandaloneTask, which stores the WfSpec of a task that is started without a workflow (`plan/standalone.py`)."""
+"""PutStandaloneTask, which stores the WfSpec of a task that is started without a workflow (`plan/standalone.py`).
+
+Without live workers, the last choice of a job's options stands. The newest live worker sets a limit that no workflow
+uses, which needs the permission to register workflows. A schedule without an id keeps the masked, sealed and stored
+defaults of its caller.
+"""
 
 from copy import deepcopy
 from itertools import islice

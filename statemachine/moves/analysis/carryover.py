@@ -2,6 +2,9 @@
 
 Variables keep their names. Temporaries (loop iterators, deadlines, locals of inlined functions) are matched by the
 code that assigned them. A plan under which the new code would misread a value is refused.
+
+A helper function's variable is recomputed even if the helper assigns it again after the loop. A value that an earlier
+switch has kept is recomputed only when the code of its first value changes.
 """
 
 from collections import defaultdict

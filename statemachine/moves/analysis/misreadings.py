@@ -1,4 +1,10 @@
-"""Finds the fields and enum members that one version has written, and that another would read as something else."""
+"""Finds the fields and enum members that one version has written, and that another would read as something else.
+
+A run needs the consent `value:` if it has received such a value, or can still receive one from a call, an event or a
+child. With such an enum member in an input, it stays. It also needs `value:` for a passed input whose parameter is
+removed or swaps its name, and after a restart whose argument the edit can affect. A parent that has passed a renamed
+input to a child, or starts or stops passing an optional one, needs `arguments:`.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 

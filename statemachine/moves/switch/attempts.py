@@ -1,4 +1,8 @@
-"""Tries to switch a run whose thread 0 is at the head of a loop. `prepare` changes nothing, and `apply` cannot fail."""
+"""Tries to switch a run whose thread 0 is at the head of a loop. `prepare` changes nothing, and `apply` cannot fail.
+
+A run does one more round on the old code if a handler with `pauses=False` is running, a waiting interrupt has no new
+handler, an input does not fit its new type, or computing a first value fails.
+"""
 
 from collections.abc import Collection, Sequence
 from contextlib import suppress

@@ -1,6 +1,14 @@
 """Switches a run that stands at the first wait of a round, as if it had switched when that round began.
 
 The wait is given up before anything has reached it. The new one, or each branch of a `first`, has its start time.
+
+Such a first wait is a sleep, an event, a `wait_until`, or a `first` of those. The run finishes the round instead if
+something has already reached the wait, if the new wait needs another permit, or if a handler or `set` has changed its
+key, its duration or the loop's condition. If a new sleep in `first`, or a timeout of the wait, is already over, only an
+event that was sent before its end wins. A later event is left to the next wait.
+
+The wait may be in a helper function that first assigns its own variables. The run finishes the round if a handler or
+`set` has changed an argument of that call.
 """
 
 from collections.abc import Sequence

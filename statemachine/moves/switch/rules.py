@@ -1,6 +1,9 @@
 """The rule by which the live WfRuns of a WfSpec take a later version at the start of a round of a loop.
 
 It is a definition, so every partition has it when its command is answered. Its version always exists.
+
+A run in an inner loop switches at that loop's next round if the rest of the outer round is unchanged, or if only an
+exception ends the inner loop. Otherwise it finishes the outer round.
 """
 
 from functools import partial

@@ -1,4 +1,12 @@
-"""The interface of linked types."""
+"""The interface of linked types.
+
+Python does not check annotations, so a workflow tolerates a field or an item of the wrong type in a step's result. It
+keeps `None`, bools and numbers, and fails for other values only where it uses them. In an input, event or form, it
+tolerates only `None`, outside pydantic models.
+
+A missing field without a default, and a value that fits no member of a union, always raise an error. Python workers and
+typed results refuse all these values.
+"""
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable

@@ -3,6 +3,16 @@
 A packed value has its ordinary class, but lacks the attributes for its content. Reading one of them opens the value by
 one level, and its parts are packed in turn. Operations therefore need not know about packing. Only an assignment to a
 record's field has to say that the text is outdated: a `PagedList` records its own changes.
+
+A value is decoded at once instead, at about 100 units for each small record, in these cases:
+
+* Its type contains a set, bytes, a `timedelta`, a dict whose keys are not strings, a union other than `X | None`, a
+  recursive class, a `@struct`, a custom converter, or a pydantic model with computed fields, a root, or bounds on a
+  date or time.
+* It is not written as Konik's SDK writes that type, for example with missing, unknown or reordered fields, or a whole
+  number for a `float`. A subclass's instance, a named time zone, an integer beyond 64 bits, an infinite `float` or NaN,
+  and untyped JSON with more than eight levels count as such.
+* The run already holds more than 4 MB of values.
 """
 
 from abc import abstractmethod

@@ -1,4 +1,8 @@
-"""What a run remembers of events that are no longer stored. Each kind has a limit, beyond which the oldest goes."""
+"""What a run remembers of events that are no longer stored. Each kind has a limit, beyond which the oldest goes.
+
+After steps are dropped, a run still knows the latest 100 ids, and the latest 1,000 of events that were addressed to it
+and are repeated with the same content. Deleting the run forgets them, except under `"use-running"`.
+"""
 
 from hashlib import blake2b
 from typing import Final

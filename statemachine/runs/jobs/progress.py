@@ -2,6 +2,8 @@
 
 A job visits the partitions in the order of their numbers, with one batch in flight. Only the job's home stores its
 position. A split gives runs to a partition with the highest number, so the job cannot miss them.
+
+A batch that fails five times fails its job. A deletion that has to keep some runs deletes the others, and then fails.
 """
 
 from typing import Final

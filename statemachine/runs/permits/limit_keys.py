@@ -9,6 +9,9 @@ strict rate reserves likewise, and has a window of starts in place of the bucket
 
 Invariant: while the first waiter could be granted, a message to advance the key is on its way. If time alone will allow
 it, the key's timer is due by then.
+
+Under a token bucket, a call that costs more than the count waits for a full bucket, and later calls wait until the
+excess is refilled.
 """
 
 import math

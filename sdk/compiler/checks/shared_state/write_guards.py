@@ -9,6 +9,8 @@ For a plain variable it logs a warning instead, because replacing a handler's va
                                     if is_lost: raise Unsupported
 
 It also only logs for coroutines across an `await` that can suspend, because Python loses that update too.
+
+A lost write to a variable that a handler assigns is only logged, too.
 """
 
 import logging

@@ -10,6 +10,13 @@ The variables and compensations of the moved code stay those of the original thr
     await task                              for each in parallel(queue): each.outcome = ship()
 
 A task cannot outlive its scope, so a run that would continue without one stops (`abandoned_tasks.py`).
+
+A failed step of a task can be rescued at the task's `await`, unless the task has `finally`, `undo` or a semaphore, may
+be abandoned, or has its `gather` or whole function inside `try`. It cannot be in a workflow that calls `done()`,
+`result()` or `exception()`, nor under `as_completed`.
+
+A run that has taken a step in an `if`, `match` or `try` cannot migrate to code that adds `create_task` to that
+statement, because the statement becomes a branch.
 """
 
 from collections.abc import Iterator

@@ -8,6 +8,13 @@ it, in place of the error. Every other end of a hold is only recorded. The threa
 turn, so that a pause changes nothing but the timing.
 
 After a release, `ThreadRun.is_unwinding` keeps the failure from being held again on its way up.
+
+* An abort, a deadline, an enclosing `timeout` or a handler's failure ends the hold, and is raised in place of the
+  error.
+* The errors of compensations and requests are not held. Neither are those in the clean-up after `fail()` or an abort.
+* An error of the workflow's own code cannot be skipped. A rescue runs the code since the last step again. If the code
+  could not read that step's result, it repeats or skips the step.
+* A held handler keeps pausing the workflow, unless it has `pauses=False`.
 """
 
 from collections.abc import Iterator

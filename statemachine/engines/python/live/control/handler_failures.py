@@ -2,6 +2,17 @@
 
 They wait in the set `wakeups.UNRAISED`. Its first one is thread 0's pending failure, unless an abort is. It leaves the
 set only when it is raised, so neither an abort nor a failure of thread 0 that is rescued later can displace it.
+
+If the workflow fails, its handlers with `pauses=False` are aborted before it compensates. A rescue resumes them, except
+the handlers of requests, whose callers have got the error. If a handler has run a `finally` block, or has caught the
+abort and failed, the run cannot be rescued.
+
+A handler's exception cancels the workflow's current step, and is raised there. If that step succeeds anyway, the
+exception is raised at the next step, or at the end of a `try` body that catches it. An `undo` right after that `try`
+moves the exception outside it, so put `undo` into the same `try` as its step.
+
+When you rescue a handler's task, the cancelled step starts again, with a new timer or form. A step that had succeeded
+is not repeated.
 """
 
 from konik.api.pb.enums_pb2 import ERROR

@@ -3,6 +3,10 @@
 A pause keeps threads from moving, and their tasks and reminders from starting attempts. Running attempts, forms, timers
 and waits stay as they are, so nothing is lost. The reason is stored at the paused thread alone; its descendants find it
 there when they are woken, or when one of their attempts is due.
+
+During a pause or a pausing handler, time passes as if the next step were slow. An event that came in time ends its
+wait. A `timeout` block that has run out raises at the following step, and a branch of `first` with further steps can
+lose to a later event.
 """
 
 from konik.api.pb.enums_pb2 import HALTED, RUNNING

@@ -3,6 +3,10 @@
 Each thread keeps its first NodeRun, which keeps its version of the WfSpec stored, and its latest ones. A NodeRun is
 dropped after everything that it owns, such as the threads of its group. Whatever remains can therefore still reach its
 owner, and a transaction can stop anywhere. The next one finds the remaining work in the state.
+
+`keep_steps` is at least 10, and applies to each running branch. A dropped step takes its attempts, events, forms,
+branches and awaited child with it, except a child with its own `retention`. The run also keeps that many finished
+handlers, and at least 128. To limit a live run, migrate it to a version with the option.
 """
 
 from collections.abc import Iterator

@@ -2,6 +2,13 @@
 
 If later code reads the batch, the wait times out, and the failure is raised at the next step. Otherwise the
 wait itself raises it, and the events return to their queue. The thread then continues as if the first wait had failed.
+
+* If the code leaves the expired `timeout` block without another step, it gets the batch, and nothing is raised.
+* A read counts on either side of an `if`, also one of a value that is computed from the batch. A log line is no read.
+* If the exception also skips a step that gets the events, the batch returns, unless the remaining code passes all of it
+  to a step or returns it. If it skips another read, one in `except` or `finally` is enough.
+* A batch that a child workflow has returned stays taken. The parent logs a warning if it gets one together with an
+  abort or a handler's exception.
 """
 
 from collections.abc import Iterator

@@ -2,7 +2,8 @@
 
 A child's id is its parent's, `_` and the chosen part. Ids with the same text have one home, so every collision shows in
 this partition. A run uses each id once. A rewind, a restart or a new run with the parent's id begins again, and its
-child then replaces the finished one from before. No other run is ever replaced.
+child then replaces the finished one from before, unless that has a failed compensation. No other run is ever replaced.
+A taken id, or an argument of the wrong type, raises `ChildNotStarted`.
 """
 
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
