@@ -179,6 +179,10 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
         _require_eligible(context, task, names)
     elif not must_count:
         return Empty()
+    if form_secrets.masks_among(task, request.results):
+        request = deepcopy(request)
+        for field, value in form_secrets.restored(task, request.results).items():
+            request.results[field].CopyFrom(value)
     run = wf_runs.find(context, task.id.wf_run_id)
     if run is not None and task.status in OPEN and version.CHECKED_ANSWERS.is_active(context.txn):
         is_strict = is_person or request.check_constraints or run.plan.is_strict_in(context.txn)
@@ -298,10 +302,11 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
     _require_eligible(context, task, people.bound_names(context, user))  # A saved result can become part of the answer.
     if siblings.is_seat(task) and not task.HasField("user_id"):  # A colleague must not get the draft of a vote.
         _assign(_thread_position(context, task), task, user, _group_of(task), "")
+    results = _ingest_results(context, deepcopy(form_secrets.restored(task, request.results)))
     task.results.clear()
     saved = _add_event(context, task).saved
     saved.user_id = user
-    for field, value in _ingest_results(context, request.results).items():
+    for field, value in results.items():
         task.results[field].CopyFrom(value)
         saved.results[field].CopyFrom(value)
     return _save_with_reserve(context, task)

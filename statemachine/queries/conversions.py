@@ -37,10 +37,10 @@ from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition, not_found, wrong_fields
-from konik.statemachine.runs import files, people, standalone, user_tasks, wf_runs
+from konik.statemachine.runs import files, form_secrets, people, standalone, user_tasks, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.storage import keys, tables
-from konik.statemachine.values.value import is_null
+from konik.statemachine.values.value import MASK, is_null
 
 
 @query("ConvertInputs", ConvertInputsRequest, (ACL_WORKFLOW, RUN), "wf_spec_name")
@@ -148,10 +148,15 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
         conversion.check_names(given, fields, required, "")
         for each in filter(fields.__contains__, given):
             declared = TypeDefinition(primitive_type=fields[each].type)
-            value = conversion.value(given[each], declared, described.get(each, UNKNOWN), pointer("", each))
+            if each in form.secret_fields and given[each] == MASK.str:
+                value = MASK
+            else:
+                value = conversion.value(given[each], declared, described.get(each, UNKNOWN), pointer("", each))
             answer.results[each].CopyFrom(value)
         if form.status in user_tasks.OPEN and (run := wf_runs.find(context, form.id.wf_run_id)) is not None:
-            whole = engine_of(run.plan).check_answer(run, form, answer.results, is_strict=True)
+            whole = engine_of(run.plan).check_answer(
+                run, form, form_secrets.restored(form, answer.results), is_strict=True
+            )
             conversion.wrong = whole | conversion.wrong
     if conversion.wrong:
         raise conversion.refusal(f"the answer does not fit the form {name}")

@@ -6,18 +6,24 @@ from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.context import Reader
 from konik.statemachine.security.access import ANONYMOUS
-from konik.statemachine.values.value import MASK
+from konik.statemachine.values.value import MASK, NULL
 
 
 def hide(reader: Reader, form: UserTaskRun) -> None:
     """Masks the form in place. An unauthenticated caller could be anybody, so it reads no secret."""
     saves = [each.saved.results for each in form.events if each.HasField("saved")] if form.secret_fields else []
     for name in form.secret_fields:
-        values = [each[name] for each in (form.results, *saves) if name in each]
-        authors = [_author(form, name, each) for each in values]
+        proposed = [form.initial[name]] if _is_proposed(form, name) else []
+        values = [each[name] for each in (form.results, *saves) if name in each] + proposed
+        authors = [ANONYMOUS if each in proposed else _author(form, name, each) for each in values]
         for value, author in zip(values, authors, strict=True):
             if author != reader.principal or author == ANONYMOUS:
                 value.CopyFrom(MASK)
+
+
+def _is_proposed(form: UserTaskRun, name: str) -> bool:
+    """`initial` is a whole record, so it has None or an empty string where the workflow proposes nothing."""
+    return name in form.initial and form.initial[name] not in (NULL, VariableValue(str=""))
 
 
 def _author(form: UserTaskRun, name: str, value: VariableValue) -> str:
@@ -26,6 +32,12 @@ def _author(form: UserTaskRun, name: str, value: VariableValue) -> str:
         if event.HasField("completed") or event.saved.results.get(name) == value:
             return event.caller
     return ""
+
+
+def restored(form: UserTaskRun, sent: Mapping[str, VariableValue]) -> dict[str, VariableValue]:
+    """Asterisks stand for the secret of the draft, or else for the proposed one."""
+    known = {**form.initial, **form.results}
+    return {**sent, **{name: known[name] for name in masks_among(form, sent) if name in known}}
 
 
 def masks_among(form: UserTaskRun, sent: Mapping[str, VariableValue]) -> list[str]:

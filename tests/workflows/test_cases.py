@@ -187,10 +187,44 @@ def test_only_its_author_reads_a_secret():
         kit.save_form(form.id, {"password": "secret"})
     assert (read_by("ada"), read_by("bob"), read_by("anonymous")) == ("secret", "*****", "*****")
     with kit.called_by("bob"):
-        with pytest.raises(InvalidArgument, match="mask"):
-            kit.answer(Login("b", "*****"), "bob")
+        kit.save_form(form.id, {"bank": "a", "password": "*****"})
         kit.answer({"bank": "b"}, "bob", id=form.id)
     assert (read_by("ada"), read_by("bob"), run.result) == ("secret", "*****", 6)
+
+
+def test_a_mask_that_stands_for_no_secret_is_refused():
+    kit = Cluster(connected)
+    kit.start(connected)
+    with pytest.raises(InvalidArgument, match="mask"):
+        kit.answer(Login("b", "*****"), "bob")
+
+
+@dataclass
+class Accounts:
+    login: Login
+    pin: Masked[str] = ""
+    tan: Masked[str] = ""
+
+
+@pytest.mark.parametrize("is_saved", [False, True])
+def test_nobody_reads_a_proposed_secret_and_its_mask_keeps_it(is_saved):
+    @workflow
+    def corrected(login: Login) -> str:
+        answer = ask(Accounts, group="board", initial=Accounts(login, "4711"))
+        return answer.login.password + answer.pin
+
+    kit = Cluster(corrected)
+    run, (form,) = kit.start(corrected, Login("b", "secret")), kit.forms()
+    hidden = {"login": "*****", "pin": "*****", "tan": ""}
+    with kit.called_by("ada"):
+        assert kit.form(form.id).initial == kit.form(form.id).values == hidden
+        if is_saved:
+            kit.save_form(form.id, {"pin": "*****"})
+            assert kit.form(form.id).values == hidden
+    assert Gateway(kit.engine).post(f"/v1/forms/accounts/{form.id}?user=ada", hidden).status == 204
+    with kit.called_by("ada"):
+        assert "4711" not in str(kit.form(form.id)) and "secret" not in str(kit.form(form.id).values)
+    assert run.result == "secret4711"
 
 
 @dataclass
@@ -480,6 +514,7 @@ def test_json_callers_upload_and_fetch_files(desk):
         assert http.get(f"/v1/{path}/files/{name_of(photo)}").headers["content-type"] == "image/png"
         assert http.get(f"/v1/{path}/files/{name_of(secret)}").status == 404
     assert uploaded(http, form, bytes(2_000_001)).status == 413
+    assert http.post(f"/v1/{form}/files?filename=a", PNG, content_type="multipart/form-data; boundary=x").status == 415
     foreign, drawing = uploaded(http, "workflows/filed/b", PNG).json, uploaded(http, form, b"<svg/>").json
     assert list(http.post(f"/v1/{form}?user=ada", {"file": foreign}).wrong) == ["/file"]
     assert http.post(f"/v1/{form}?user=ada", {"file": drawing}).status == 204

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import AsyncIterator, Iterable
+from http import HTTPStatus
 from typing import Final
 from urllib.parse import quote
 
@@ -62,6 +63,9 @@ async def _upload(exchange: HttpExchange, run: str) -> Response:
         _ = owner.folder
     except ValueConversionError as error:
         raise Problem.of(Code.INVALID_ARGUMENT, str(error)) from None
+    if calls.content_type(request) == "multipart/form-data":
+        advice = "send the file's bytes as the body, as `curl --data-binary @FILE` does, and not as a multipart form"
+        raise Problem.of(Code.INVALID_ARGUMENT, advice, HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
     exchange.files.admit(int(request.headers.get("content-length", 0)))
 
     async def chunks() -> AsyncIterator[bytes]:

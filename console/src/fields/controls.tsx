@@ -5,7 +5,7 @@ import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { Linked } from "../components/linked";
 import { isObject, type Json, jsonText, own } from "./documents";
 import { type Draft, draftOf, EMPTIED, type Errors, isMandatory, partOf, pointer, Reader } from "./drafts";
-import { fileOf, fileText, Uploader } from "./files";
+import { fileOf, FileView, Uploader } from "./files";
 import { boundsText, isNumeric, reading } from "./scalars";
 import { type Field, type Kind, labelOf, type Part } from "./schema";
 import { Heading, isSame, Shown, Totals } from "./shown";
@@ -108,12 +108,12 @@ function Files(props: Props) {
         const file = fileOf(valueOf(item, each));
         return (
           file && (
-            <p class="uploaded">
-              {fileText(file)}{" "}
+            <div class="uploaded" key={file.id}>
+              <FileView of={file} />
               <button type="button" class="small" onClick={() => set(drafts.toSpliced(index, 1))}>
                 Remove<span class="unseen"> {file.name}</span>
               </button>
-            </p>
+            </div>
           )
         );
       })}

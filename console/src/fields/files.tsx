@@ -36,22 +36,31 @@ async function problemOf(response: Response): Promise<Error> {
   return Error(detail ?? `the node answers ${response.status}`);
 }
 
+/** This page's uploads, by their ids. The node serves one only when a draft or an answer has it. */
+const uploads = new Map<string, Blob>();
+const INLINE = /^(image\/(png|jpeg|webp|gif)|application\/pdf)$/;
+
+async function contentOf(route: string, id: string, signal: AbortSignal): Promise<Blob> {
+  const response = await authenticated((headers) => fetch(`${route}/${encodeURIComponent(id)}`, { headers, signal }));
+  if (!response.ok) throw await problemOf(response);
+  return response.blob();
+}
+
 /** The node gives a type only to the few formats that cannot run a script. Anything else can only be saved. */
 export function FileView({ of: file }: { of: StoredFile }) {
   const route = useContext(FileRoutes).fetch;
+  const isAvailable = !!route || uploads.has(file.id);
   const [isWanted, want] = useState(false);
   const [isLarge, enlarge] = useState(false);
   const [{ url, type = "", trouble }, tell] = useState<{ url?: string; type?: string; trouble?: Error }>({});
   const isLoaded = isWanted || /^image\/|^application\/pdf/.test(file.mediaType);
   const link = useRef<HTMLAnchorElement>(null);
   useEffect(() => {
-    if (!route || !isLoaded) return;
+    if (!isAvailable || !isLoaded) return;
     const loading = new AbortController();
     const { signal } = loading;
-    authenticated((headers) => fetch(`${route}/${encodeURIComponent(file.id)}`, { headers, signal }))
-      .then(async (response) => {
-        if (!response.ok) throw await problemOf(response);
-        const blob = await response.blob();
+    Promise.resolve(uploads.get(file.id) ?? contentOf(route!, file.id, signal))
+      .then((blob) => {
         const url = URL.createObjectURL(blob);
         signal.addEventListener("abort", () => URL.revokeObjectURL(url));
         tell({ url, type: blob.type });
@@ -74,7 +83,7 @@ export function FileView({ of: file }: { of: StoredFile }) {
           <a ref={link} href={url} download={file.name}>
             {fileText(file)}
           </a>
-        ) : route && !isLoaded ? (
+        ) : isAvailable && !isLoaded ? (
           <button type="button" class="small" onClick={() => want(true)}>
             Download {fileText(file)}
           </button>
@@ -101,7 +110,12 @@ async function upload(route: string, file: File, progress: (share: number) => vo
     });
   const response = await authenticated(send);
   if (!response.ok) throw await problemOf(response);
-  return parseJson(await response.text());
+  const value = parseJson(await response.text());
+  uploads.set(
+    fileOf(value)!.id,
+    file.slice(0, file.size, INLINE.test(file.type) ? file.type : "application/octet-stream"),
+  );
+  return value;
 }
 
 /** While it uploads, its form is not valid, so an answer cannot leave a file behind. */

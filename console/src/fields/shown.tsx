@@ -10,7 +10,7 @@ import { isNumeric, POINT, textOf } from "./scalars";
 import { Field, type Part } from "./schema";
 import { columnsOf, totalOf } from "./tables";
 
-const MASK = "*****";
+export const MASK = "*****";
 const UNTYPED = new Field({});
 const INSTANT = new Intl.DateTimeFormat([], { dateStyle: "medium", timeStyle: "long", hourCycle: "h23" });
 const DAY = new Intl.DateTimeFormat([], { dateStyle: "medium", timeZone: "UTC" });

@@ -9,7 +9,7 @@ const COLUMNS_MAX = 8;
 export function columnsOf(list: Field): Part[] | undefined {
   if (list.kind !== "list" || list.item().kind !== "record" || list.item().isNullable) return undefined;
   const columns = list.item().parts();
-  const isFlat = columns.every(({ field }) => !field.isContainer && !["union", "json", "file"].includes(field.kind));
+  const isFlat = columns.every(({ field }) => !field.isContainer && !["union", "json"].includes(field.kind));
   const shown = columns.filter(({ field }) => field.kind !== "constant");
   return isFlat && shown.length > 0 && shown.length <= COLUMNS_MAX ? shown : undefined;
 }

@@ -12,7 +12,7 @@ import { areEqual, documentOf, type JsonObject, jsonText, own, type Values } fro
 import type { Draft } from "../../fields/drafts";
 import { useEditor, type Variable, variableOf } from "../../fields/editor";
 import { labelOf, parseSchema } from "../../fields/schema";
-import { entriesOf, Shown, ShownParts } from "../../fields/shown";
+import { entriesOf, MASK, Shown, ShownParts } from "../../fields/shown";
 import { columnsOf } from "../../fields/tables";
 import { formLink, requireUser } from "./parts";
 
@@ -35,12 +35,9 @@ function savesOf(task: UserTaskRun) {
   return task.events?.flatMap((each) => each.saved ?? []) ?? [];
 }
 
-/** The proposal and the saved draft, without the secrets that somebody else has entered. */
-function draftOf({ initial, results, secretFields = [] }: UserTaskRun): Values {
-  const readable = Object.entries(results ?? {}).filter(
-    ([name, { str }]) => !secretFields.includes(name) || str !== "*****",
-  );
-  return { ...initial, ...Object.fromEntries(readable) };
+/** The proposal and the saved draft. The cluster takes the mask of a secret for the value that it hides. */
+function draftOf({ initial, results }: UserTaskRun): Values {
+  return { ...initial, ...results };
 }
 
 interface Props {
@@ -58,7 +55,19 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
   const { description, variables } = useMemo(() => fieldsOf(form), [form.schema]);
   // A colleague's later draft must not change a field that the user has already read.
   const [given, give] = useState(draftOf(task));
-  const editor = useEditor(key, variables, { given, sendsDefaults: true });
+  const [replaced, replace] = useState<string[]>([]);
+  const secrets = variables.filter(({ name }) => task.secretFields?.includes(name) && own(given, name)?.str === MASK);
+  const masks = Object.fromEntries(
+    secrets.flatMap(({ name }) => (replaced.includes(name) ? [] : [[name, given[name]!]])),
+  );
+  const editor = useEditor(
+    key,
+    variables.filter(({ name }) => !own(masks, name)),
+    {
+      given: Object.fromEntries(Object.entries(given).filter(([at]) => !secrets.some(({ name }) => name === at))),
+      sendsDefaults: true,
+    },
+  );
   const [saved, remember] = useState<object>();
 
   // The number of saves that the fields are based on. It is kept as long as the edits are.
@@ -68,6 +77,7 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
   const isOutdated = saves.length > known && !command.isBusy;
   const load = () => {
     give(draftOf(task));
+    replace([]);
     editor.reset();
     acknowledge(saves.length);
   };
@@ -80,7 +90,7 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
   const save = async (results: Values) => {
     // Without a value, a field that the user has emptied would show the proposal again.
     const emptied = Object.fromEntries(Object.keys(task.initial ?? {}).map((name) => [name, {}]));
-    await store({ ...emptied, ...results });
+    await store({ ...emptied, ...masks, ...results });
     remember(editor.edits);
   };
   const complete = async (results: Values) => {
@@ -103,8 +113,8 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
     });
   const submit = async (results: Values) => {
     await sendComment();
-    await answer(results);
-    give(results);
+    await answer({ ...masks, ...results });
+    give({ ...masks, ...results });
     editor.reset();
   };
   const button = (work: () => Promise<void>) => ({
@@ -124,6 +134,18 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
         </p>
       )}
       {editor.fields}
+      {secrets
+        .filter(({ name }) => own(masks, name))
+        .map(({ name, label, field }) => (
+          <p key={name}>
+            {label} has a secret value, which is kept.{" "}
+            {!field.has("x-fixed") && (
+              <button type="button" class="small" onClick={() => replace([...replaced, name])}>
+                Replace<span class="unseen"> {label}</span>
+              </button>
+            )}
+          </p>
+        ))}
       <Trouble of={command.trouble} />
       {isOutdated && (
         <p class="notice still" role="alert">
@@ -223,9 +245,11 @@ function documentsOf(values: Values = {}): JsonObject {
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, documentOf(value)]));
 }
 
-/** The names of the proposed fields that the answer has changed. */
+/** The names of the proposed fields that the answer has changed, as far as masks let it show. */
 export function changedFields(proposed: JsonObject, answered: JsonObject): string[] {
-  return Object.keys(proposed).filter((name) => !areEqual(proposed[name], own(answered, name)));
+  return Object.keys(proposed).filter(
+    (name) => own(answered, name) !== MASK && !areEqual(proposed[name], own(answered, name)),
+  );
 }
 
 /** What the user had typed into a form that has since closed or moved, so that it can still be copied. */
