@@ -28,11 +28,11 @@ def step_warnings(expression: str) -> list[str]:
             start = first if term[1] == "*" else term[1]
             warnings.append(
                 f"{term[0]} in the cron expression matches only {name} {start} of each {period}, because a step starts "
-                f"again each {period}. For a longer interval, use several schedules, or sleep in a workflow's loop"
+                f"again each {period}. For a longer period, give the schedule an interval"
             )
-    if not {texts[2], texts[4]} & {"*", "*/1"}:
+    if not {texts[2], texts[4]} & {"*", "*/1", "?"}:
         warnings.append(
             f"the cron expression matches each day {texts[2]} of a month, and also each weekday {texts[4]}. For the "
-            "first Monday of a month, write `*` as the day and MON#1 as the weekday"
+            "first Monday of a month, write `*` as the day and MON#1 as the weekday. The day LW is the last weekday"
         )
     return warnings

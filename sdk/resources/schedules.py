@@ -27,7 +27,7 @@ from konik.sdk.logs import logger
 from konik.sdk.resources import owners, schedule_ids, time_zones
 from konik.sdk.resources.machine_version import CALENDARS, JOB_OPTIONS, STARTS, require_version
 from konik.sdk.resources.runs import Run, TypedWorkflow
-from konik.sdk.resources.schedule_calendars import EPOCH, MILLISECOND, calendar_of
+from konik.sdk.resources.schedule_calendars import EPOCH, MILLISECOND, calendar_of, warn_of_late_start
 from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.codec.times import require_aware
@@ -211,7 +211,8 @@ class Timing:
         if catch_up is not None and not (isinstance(catch_up, timedelta) and catch_up >= timedelta()):
             raise WorkflowError(f"catch_up is None or a timedelta that is not negative, not {catch_up!r}")
         if "skip" in self.calendar:  # It may be an iterator.
-            self.calendar["skip"] = tuple(self.calendar["skip"])
+            days = self.calendar["skip"]
+            self.calendar["skip"] = (days,) if isinstance(days, date) else tuple(days)
         self._calendar()
 
     def _calendar(self) -> schedules_pb2.ScheduleCalendar:
@@ -233,6 +234,8 @@ class Timing:
             options.time_zone.CopyFrom(time_zones.rules(zone))
         if (calendar := self._calendar()).ByteSize():
             options.calendar.CopyFrom(calendar)
+            if isinstance(self.cron, timedelta) and "phase" not in self.calendar:
+                warn_of_late_start(calendar, self.cron)
         if self.catch_up is not None:
             options.catch_up_seconds = self.catch_up // timedelta(seconds=1)
         return ScheduleWfRequest(

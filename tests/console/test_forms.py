@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from enum import IntEnum
+from pathlib import Path
 from typing import Annotated, Literal
 from zoneinfo import ZoneInfo
 
@@ -14,7 +15,7 @@ import pytest
 from playwright.sync_api import expect
 
 from konik.api.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
-from konik.sdk import Event, SyncClient, Var, ask, workflow
+from konik.sdk import Event, File, Masked, SyncClient, Total, Var, ask, workflow
 from tests.console.browsing import answer
 from tests.console.documents import SEEN
 from tests.console.forms import DESKTOP, button, expect_error, field, fill, look_at_both_widths
@@ -104,6 +105,26 @@ def replace_card(old: Card, pin: Annotated[str, Var(masked=True)], copies: int =
     return [old.number, card_given.wait("key").number, copies]
 
 
+@dataclass
+class Extra:
+    amount: Annotated[Decimal, Total()]
+    receipt: File | None = None
+
+
+@dataclass
+class Payout:
+    extras: list[Extra]
+    iban: Masked[str] = ""
+    pin: Masked[str] = ""
+    tan: Masked[str] = ""
+
+
+@workflow
+def pay_out() -> list[str]:
+    payout = ask(Payout, user="ada", initial=Payout([Extra(Decimal(2)), Extra(Decimal(5))], "DE00", "1"))
+    return [payout.iban, payout.pin, payout.tan]
+
+
 @pytest.fixture(scope="module")
 def port(tmp_path_factory):
     (port,), log = free_ports(1, (0, PEER_PORT_OFFSET, HTTP_PORT_OFFSET)), tmp_path_factory.mktemp("dev") / "log"
@@ -119,7 +140,7 @@ def port(tmp_path_factory):
 @pytest.fixture(scope="module")
 def client(port):
     with SyncClient(f"127.0.0.1:{port}") as client:
-        for each in (agree, expense, hurry, replace_card):
+        for each in (agree, expense, hurry, replace_card, pay_out):
             client.deploy(each)
         yield client
 
@@ -205,6 +226,28 @@ def test_a_saved_value_does_not_return_to_a_field_that_was_emptied(page, client)
     button(page, "Answer").click()
 
     assert run.result(30) == Receipt(False, 100)
+
+
+def test_a_secret_of_a_proposal_or_a_draft_is_kept_until_it_is_replaced(page, client):
+    run = opened(page, client, pay_out)
+    field(page, "Tan").fill("7")
+    button(page, "Save").click()
+    expect(page.get_by_text("The draft is saved.")).to_be_visible()
+    page.reload()
+    expect(page.get_by_text("has a secret value")).to_have_count(3)
+    button(page, "Replace Pin").click()
+    field(page, "Pin").fill("2")
+    button(page, "Answer").click()
+
+    assert run.result(30) == ["DE00", "2", "7"]
+    expect(page.locator(".comparison")).not_to_contain_text("changed")
+
+
+def test_rows_with_a_file_have_a_total_and_show_an_upload_at_once(page, client):
+    opened(page, client, pay_out)
+    expect(page.locator("tfoot")).to_contain_text("7")
+    field(page, "Receipt").first.set_input_files(Path(__file__).parents[2] / "docs/images/schedule.png")
+    expect(page.get_by_role("img", name="schedule.png")).to_be_visible()
 
 
 def test_neither_enter_nor_an_outdated_tab_answers_a_form(page, client):

@@ -102,3 +102,10 @@ def test_a_wrong_option_is_refused(when, options, error, reason):
 def test_both_kinds_of_day_get_a_warning(caplog):
     begin("0 8 1-7 * MON")
     assert "and also each weekday MON" in caplog.text
+
+
+def test_a_long_interval_names_the_phase_that_fires_at_its_start(caplog):
+    start = datetime(2027, 4, 5, 9, tzinfo=UTC)
+    begin(14 * DAY, start=start)
+    phase = timedelta(seconds=caplog.records[-1].args[0])
+    assert begin(14 * DAY, start=start, phase=phase)[1].status.next_times[:2] == (start, start + 14 * DAY)

@@ -2,6 +2,7 @@
 
 import json
 import warnings
+from collections.abc import Sequence
 from decimal import Decimal
 from typing import Annotated
 
@@ -37,6 +38,18 @@ def child(a: int, b: int = 2) -> int:
 
 def helper(a, b=3):
     return a * b
+
+async def loudly(function):
+    try:
+        return await twice(function)
+    except Exception:
+        raise
+
+async def safely(function):
+    try:
+        return await twice(function)
+    except Exception:
+        return None
 
 async def twice(function):
     return await function() + await function()
@@ -143,6 +156,9 @@ def process(text): return add(len(checked(text)))
         ("await asyncio.gather(join(1), join(2))", False),
         ("await asyncio.gather(*(join(x) for x in xs))", False),
         ("await asyncio.gather(twice(lambda: join(1)), join(2), return_exceptions=True)", False),
+        ("await asyncio.gather(*(safely(lambda: join(1)) for x in xs))", False),
+        ("await asyncio.gather(*(loudly(lambda: join(1)) for x in xs))", True),
+        ("await asyncio.gather(safely(lambda: join(1)), join(2))", True),
         ("await asyncio.gather(twice(lambda: join(1)), join(2))", True),
         ("await asyncio.gather(*(twice(lambda: join(1)) for x in xs))", True),
         ("try:;     await asyncio.gather(join(1), join(2)); finally:;     await join(3)", True),
@@ -156,10 +172,13 @@ def test_a_deploy_warns_where_gather_would_abort_work_that_python_finishes(body,
 
 
 CLOSED = """
+import logging
 from collections import deque
 from dataclasses import dataclass
 from pathlib import Path
 from pydantic import BaseModel
+
+BASE = Path("data")
 
 class Upload(BaseModel):
     path: Path = Path("a")
@@ -186,6 +205,8 @@ def keep(path: Path) -> None: pass
     [
         *("upload().path.name", "upload().path / 'a'", "f'{upload().path}'", "len(upload().parts)"),
         *("[x for x in upload().parts]", "upload().model_dump_json()", "price() < price()", "max(price(), price())"),
+        *("print(upload().path)", "print(upload())", "logging.info('%s', upload().path)", "upload().model_dump()"),
+        *("BASE / str(xs)", "{upload().path}", "{upload().path: 1}", "keep(BASE)", "print(BASE)", "str(BASE)"),
         *("keep(upload().path)", "upload().path is None", "price() == price()", "price().cents + 1", "str(price())"),
     ],
 )
@@ -195,6 +216,16 @@ def test_a_deploy_warns_of_exactly_those_operations_that_the_run_cannot_do(value
         warnings.simplefilter("always")
         cluster = Cluster(flow)
     assert bool(caught) == (cluster.start(flow, [], {}).status != "COMPLETED")
+
+
+def test_a_deploy_warns_of_a_tuple_that_is_the_default_of_a_sequence():
+    @workflow
+    def counted(changed: Sequence[str] = ("eu",), kept: Sequence[str] = ["eu"]) -> bool:
+        return changed == kept
+
+    with pytest.warns(match="default of 'changed' arrives") as caught:
+        Cluster(counted)
+    assert len(caught) == 1
 
 
 class Reading(BaseModel):

@@ -123,6 +123,10 @@ def _calendar(
             options["jitter"] = timedelta(seconds=parse_seconds(jitter))
         if skip:
             options["skip"] = [parse_time(each, zone=rules).astimezone(rules).date() for each in skip]
+        for each in (
+            each for each in skip if parse_time(each, zone=rules) == parse_time(each, zone=rules, is_end=True)
+        ):
+            raise UsageError(f"--skip drops a whole day, so it takes a date without a time, and not {each!r}")
     return options
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import suppress
+from pathlib import PurePath
 from typing import Any
 
 from konik.api.programs import tree, walker
@@ -9,6 +10,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import OPERATORS
 from konik.sdk.compiler.checks.sent_values import Values
 from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.translation.uses import Operation, Use, classes_in
 from konik.sdk.compiler.types import Annotation, class_of, element_of
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.values import schema
@@ -16,6 +18,7 @@ from konik.sdk.values.type_tree import Opaque, Type, walk
 
 _ANY = OPERATORS - {"__format__", "__setattr__"}
 """A class that has one of these gets no arithmetic, no items and no iteration."""
+_DEEP = Operation.TEXT | Operation.HASH | Operation.DUMP
 _NONE = frozenset[str]()
 _ORDER, _EQUALITY = frozenset({"__lt__", "__le__", "__gt__", "__ge__"}), frozenset({"__eq__", "__ne__"})
 _OF_FUNCTIONS = {
@@ -41,8 +44,8 @@ class ClosedValues:
         for annotation, methods in self._operands(node):
             if (kind := class_of(annotation)) is None:
                 continue
-            if kind.__name__ in self._opaque:
-                yield f"a run can only pass a {kind.__name__} on. Use it in a @task, or declare a plain type"
+            if self._is_opaque(kind):
+                yield _only_passed_on(kind)
             elif methods.intersection(self._entry(kind).get("unsupported", ())):
                 yield f"a run cannot call the operators of {self._entry(kind)['name']}. Call a named method"
         if isinstance(node, tree.MethodCall) and node.name in ("model_dump", "model_dump_json"):
@@ -51,6 +54,15 @@ class ClosedValues:
                 record = self._values.types.classes.get(id)
                 for name in _opaque_names([each.type for each in record.fields] if record else []):
                     yield f"a run cannot write the {name} in this model as JSON. Pass the model to a @task"
+
+    def problems_inside(self, use: Use) -> Iterator[str]:
+        """Printing, hashing or dumping a value also looks into its fields and items."""
+        if use.operation & _DEEP:
+            kinds = (each for annotation in use.types for each in classes_in(annotation, use.operation))
+            yield from map(_only_passed_on, filter(self._is_opaque, kinds))
+
+    def _is_opaque(self, kind: type) -> bool:
+        return kind.__name__ in self._opaque or issubclass(kind, PurePath)
 
     def _entry(self, kind: Any) -> dict[str, Any]:
         return self._module.classes.get(self._module.class_ids.get(kind, ""), {})
@@ -77,6 +89,11 @@ class ClosedValues:
                 return [(type_of(first) if is_pair else element_of(type_of(first)), _OF_AGGREGATES[name])]
             case _:
                 return []
+
+
+def _only_passed_on(kind: type) -> str:
+    name = "Path" if issubclass(kind, PurePath) else kind.__name__
+    return f"a run can only pass a {name} on. Use it in a @task, or declare a plain type"
 
 
 def _opaque_names(types: list[Type]) -> set[str]:

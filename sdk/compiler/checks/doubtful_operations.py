@@ -25,6 +25,9 @@ _CODEC = re.compile(r"utf8|(us)?ascii|latin1|iso88591|strict|ignore|replace")
 def check(to: Translator) -> None:
     values, source = Values(to), to.context.scope.source
     closed = ClosedValues(values, to)
+    for use in to.uses:
+        for problem in closed.problems_inside(use):
+            to.warn(use.node, problem, use.source)
     for name, body in [*(("", x.body) for x in to.threads), *((x, y.body) for x, y in to.module.functions.items())]:
         place = ir.Place(source.file, source.tree.lineno, "")  # The functions of the module have no places.
         for node in walker.walk(body):

@@ -2,10 +2,12 @@
 
 import decimal
 from collections import defaultdict
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import PurePath
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import dump
@@ -17,11 +19,13 @@ from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation import zones
 from konik.sdk.compiler.translation.module import unique
 from konik.sdk.compiler.translation.translator import Translator
+from konik.sdk.compiler.translation.uses import Operation, classes_in
 from konik.sdk.compiler.types import unwrapped
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language.tasks import needed_versions
 from konik.sdk.resources.machine_version import CASES
 from konik.sdk.values import marked_fields, schema
+from konik.sdk.values.conversion import from_value
 from konik.sdk.values.typedefs import type_definition
 
 STATEMENT_CHARACTERS_MAX = 300
@@ -93,6 +97,7 @@ class Assembler:
                 definition.type_def.CopyFrom(type_definition(variable.type))
                 if not declared.required:
                     definition.default_value.CopyFrom(self._to.module.message(parameter.default, variable.type))
+                    self._check_default(variable, parameter.default, definition.default_value)
             except (TaskSignatureError, ValueConversionError) as error:
                 raise self._to.refuse(
                     parameter_at(self._tree, variable.name), f"{variable.name!r} cannot be an input: {error}"
@@ -103,6 +108,13 @@ class Assembler:
         if declared.readable:
             self.needs["Masked"] = CASES
         return declared
+
+    def _check_default(self, variable: ir.Variable, default: object, stored: VariableValue) -> None:
+        """A tuple in a Sequence arrives as a list. That is expected of what a caller sends, but not of a default."""
+        if {Sequence, Collection}.intersection(classes_in(variable.type, Operation.DUMP)):
+            if from_value(stored, variable.type) != default:
+                text = f"a tuple in the default of {variable.name!r} arrives as a list. Declare it as a tuple"
+                self._to.warn(parameter_at(self._tree, variable.name), text)
 
     def _write_nodes(self, thread: ir.Thread, spec: ThreadSpec) -> None:
         is_masked = self._to.masking.is_masked

@@ -111,14 +111,17 @@ def gather(node: ast.Call, to: Translator) -> Operand:
         raise to.refuse(node, "asyncio.gather() takes one keyword, `return_exceptions=True`")
 
     is_several = len(node.args) > 1 or any(isinstance(x, ast.Starred | bound_calls.Calls) for x in node.args)
+    blocks: list[ir.Block] = []
 
     def outcome(call: ast.expr) -> Operand:
         if not catches.value:
             with to.collecting() as block:
                 found = awaited(call, to)
             to.emit(*block)
-            if is_several and (_is_in_try(node, to) or _has_several_steps(block)):
-                to.warn(node, _ABORTS_OTHERS, source)
+            blocks.append(block)
+            if is_several and any(map(_can_fail, blocks)):
+                if _is_in_try(node, to) or any(map(_has_several_steps, blocks)):
+                    to.warn(node, _ABORTS_OTHERS, source)
             return found
         result, error = to.temporary(), to.temporary()
         with to.collecting() as body:
@@ -171,6 +174,16 @@ def _is_in_try(node: ast.Call, to: Translator) -> bool:
     lines = [node.lineno, *(getattr(each.site[0], "lineno", 0) for each in to.context.calls if each.site)]
     tried = (x.body for each in to.context.calls for x in ast.walk(each.tree) if isinstance(x, ast.Try))
     return any(body[0].lineno <= line <= (body[-1].end_lineno or 0) for body in tried for line in lines)
+
+
+def _can_fail(call: ir.Block) -> bool:
+    """Whether the error of a step can leave the call."""
+    caught = set[int]()
+    for each in walker.find(call, ir.Try):
+        is_caught = any(not x.classes or {"Exception", "BaseException"} & set(x.classes) for x in each.handlers)
+        if is_caught and not walker.contains([x.body for x in each.handlers], tree.RaiseError):
+            caught.update(map(id, walker.find(each.body, ir.Step)))
+    return not caught.issuperset(map(id, walker.find(call, ir.Step)))
 
 
 def _has_several_steps(call: ir.Block) -> bool:
