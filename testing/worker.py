@@ -1,4 +1,11 @@
-"""The test kit's worker. It runs each task in the test's process, as soon as the engine delivers it."""
+"""The test kit's worker. It runs each task in the test's process, as soon as the engine delivers it.
+
+* All `async def` tasks share one event loop, which is not the test's. A plain task runs in the test's thread, unless it
+  takes permits.
+* A wait without a timeout raises `RuntimeError` after ten idle seconds, or after 10,000 timers.
+* The kit serves all queues, and the tasks that the application deploys or gives to a `Worker`. That worker stays idle,
+  and is never ready.
+"""
 
 import copy
 import functools

@@ -6,6 +6,13 @@ The principal's name comes from the token's claims. Providers share no claim tha
 service's, or an access token from an ID token. This module knows how Keycloak, Auth0, Okta, Entra ID, Kubernetes and
 RFC 9068 mark them. A token with an unfamiliar subject counts as a user's, so that a user never gets the permissions of
 the client application.
+
+The rules for groups:
+
+* A token without the claim has no groups. Names that are unprintable or longer than 256 characters are ignored.
+* Entra ID omits the groups of a user who has more than 200. Such a token is refused with that reason.
+* A change of membership counts from the next token. A stream's address keeps its signer's group until it expires.
+* A command carries only its form's group and those that add a permission, 12 at most.
 """
 
 from collections.abc import Mapping

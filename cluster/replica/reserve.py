@@ -7,6 +7,7 @@
 * A ballast file holds further space, which other programs cannot take. It is released when almost nothing else is left.
 
 The ballast has no name, so it is not copied with the data directory, and disappears with its process.
+It has up to 128 MiB, which `df` counts and `du` does not. A node without any space stops replicating until it has some.
 """
 
 import asyncio

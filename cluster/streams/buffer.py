@@ -1,6 +1,14 @@
 """A node's buffer of the chunks that its workers have sent, and the subscriptions to it.
 
 It runs beside the replica of partition 0, because every node has one, and links already lead to it from all gateways.
+
+A piece has at most 64 KiB as JSON, and an attempt writes to at most 100 streams. Browsers can use half of a port's
+connections, or 25 on the `http` port. These buffers drop their oldest pieces:
+
+* A worker's, for one attempt: 1 MiB.
+* A checkpoint's: 512 KiB, and 750 kB together with its result.
+* A node's, for one run: 2 MiB, or about 7,000 tokens, until 5 minutes after the last piece.
+* A node's, for all runs: 32 MiB.
 """
 
 import asyncio

@@ -3,6 +3,9 @@
 The timer ends a run that waits. A running attempt may finish, and its retry is checked before it enters the queue.
 Timers can lag, and skipping expired attempts would make a poll's work unbounded. A worker therefore hands such an
 attempt back (`ScheduledTask.has_expired`).
+
+The period includes the `delay`. Rescuing a failed job removes its expiry. A failure whose retry would be due too late
+is logged as an ERROR, and a retry that expires in a backlog is not.
 """
 
 from typing import Final

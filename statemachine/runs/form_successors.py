@@ -3,6 +3,16 @@
 A branch fails, so the engine cancels the form in the branch beside it. It leaves a row under the digest of the form's
 question. After a rescue, a rewind or a migration, the form that opens with that question finds the row. It takes over
 the claim, the draft and the comments, and the cancelled form names it as its successor, so that a link still works.
+
+What a migration that changes an option does to an open form:
+
+* `title`, `notes`, `show`, `initial`, `exclude` or `distinct`: is replaced by a new one, with the consent `again:FORM`.
+* `user` or `group`: is reassigned, unless a person or an escalation has assigned it since. With `notify`, that needs
+  `timing:FORM`.
+* A reminder, an escalation or a deadline that is still to come: gets the new one.
+* One whose time has passed, or the task of `notify`: gets it with the consent `timing:FORM`. An overdue escalation
+  happens at once, unless the form has had one that was due then or later.
+* `due`, or `ask` to `ask.answer`: stays as it is, with the new due time.
 """
 
 from hashlib import blake2b

@@ -7,6 +7,9 @@ Every number in this file is replicated behaviour: changing one needs a new stat
 
 Reading paths in a JSON value costs 1 unit for each member or item, and assigning, appending or searching with `IN`
 costs 4. Using a value costs 1 for every 64 bytes, and giving it to a thread or a task also 1 for every 16.
+
+After 2,000,000 units, a builder run lets other callers have their turn. One step can always use 8,000,000 units. A step
+that exceeds the limit has no effect, and fails with `VAR_SUB_ERROR`. Split it, or move the computation into a task.
 """
 
 from typing import Final, Protocol

@@ -10,6 +10,10 @@
   With a node of 0.6.0, the client warns that the backup does not count.
 * Destinations are recorded from machine version 6 on. A client of 0.5.0 or earlier cannot report: its download counts
   as a backup, and a working continuous backup hides its lag.
+
+A destination of `konik backups take` is `backup-old` if the next backup is overdue, or if the last attempt failed and
+no backup is younger than two days. A command is *overdue* after twice the time between its last two runs, and after two
+days at the earliest. One that ran once is never overdue.
 """
 
 from collections.abc import Iterator, Sequence

@@ -6,6 +6,9 @@ one asks it costs nothing.
 
 One node asks all others, so the check needs no leader. A node that is cut off takes all others for dead, and so does
 its console. The command and the alerts therefore prefer well connected nodes.
+
+A problem is listed after 3 s, or twice `max_election_timeout_s` if that is longer. Elections, splits, moves and planned
+restarts of up to two minutes are no problems. If a node hangs, the check can take half a minute.
 """
 
 import asyncio

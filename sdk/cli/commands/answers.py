@@ -1,4 +1,9 @@
-"""`konik form answers` and `konik form export` give an auditor the answered forms."""
+"""`konik form answers` and `konik form export` give an auditor the answered forms.
+
+CSV is UTF-8 with a byte order mark, and has times in UTC. Text that a spreadsheet could take for a formula, a number or
+a date gets an apostrophe. Control characters are escaped, and cells are cut at 32,000 characters. `--format jsonl` is
+exact.
+"""
 
 import json
 import sys

@@ -1,6 +1,7 @@
 """An init process for `konik worker` as a container's PID 1, which inherits every orphan.
 
 The worker cannot reap them itself: it could not tell them from the subprocesses whose exit status a task waits for.
+A user's own program reaps only the orphans of its children, so it needs `docker run --init`.
 """
 
 import os

@@ -1,4 +1,7 @@
-"""Compares a child's tasks with its worker's. The files can change between their imports, as by a `git pull`."""
+"""Compares a child's tasks with its worker's. The files can change between their imports, as by a `git pull`.
+
+While a child has an incompatible signature, the worker takes no calls of that task, logs an ERROR, and is not ready.
+"""
 
 from collections.abc import Iterable
 from typing import Any

@@ -1,4 +1,9 @@
-"""An operator sets variables of a run. Nothing else changes, but a condition that they make true ends its wait."""
+"""An operator sets variables of a run. Nothing else changes, but a condition that they make true ends its wait.
+
+* A rescued step computes its arguments again, and is a new call if your values change them.
+* Rescued code runs again from the last step. Your values take effect after its last change to those variables.
+* The value follows a renamed variable, unless the same deploy edits a line that uses it.
+"""
 
 from collections.abc import Iterable
 

@@ -16,6 +16,10 @@
 
 If no compensation is owed and the open step can stop at once, 4 directly follows 2. Only 1 and 2 can refuse. A move
 between 3 and 4 replaces the stored trace with a trace of the new code (`retraced_with`).
+
+A rewind does not run the `finally` blocks around the step that it cancels, unless that step still succeeds. A
+compensation that a running task or branch registers meanwhile runs even without `--compensate`. If a compensation of
+`--compensate` fails, the run pauses: undo the effect by hand, dismiss the incident, and resume the run.
 """
 
 from collections.abc import Iterable, Iterator, MutableSequence

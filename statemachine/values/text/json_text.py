@@ -6,6 +6,10 @@ Integers and floats stay distinct: 1 and 1.0 are different values.
 
 The standard library's parser defines what is accepted. msgspec is faster, and serves the documents for which both give
 the same result. Their error messages never leave this module, because they differ between versions.
+
+JSON is stored without whitespace, and members keep their order, which also counts in searches. 1 and 1.0 are different
+values, and an integer beyond 64 bits becomes a double. Unlike LittleHorse, the API refuses anything that is not strict
+JSON, such as a repeated member or `NaN`.
 """
 
 import json

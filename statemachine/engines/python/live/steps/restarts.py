@@ -4,6 +4,14 @@ The WfRun stays, so its events, queued interrupts, parent, schedule, callers and
 keep counting, so every later call has a new idempotency key, and a late report or timer matches no new step. The
 Variables and the heap are replaced, and the NodeRuns from `WfRun.first_position` on are the history of a new run.
 `pruning.py` drops those before it.
+
+* Only the arguments remain, with their masks. Searches find the run by them, and `deadline=` starts again.
+* Running handlers and `finally` blocks finish first. Arguments that read what a handler changes are computed again, or
+  the compiler warns.
+* Unreceived events, interrupts and requests wait for the new code. Spawned children continue.
+* Callers, parents and schedules see one unfinished run.
+* The latest 100 earlier steps, or `keep_steps`, stay readable. A run has at most 2,147,483,647 steps over all its
+  restarts.
 """
 
 from copy import deepcopy
