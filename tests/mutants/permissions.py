@@ -13,9 +13,11 @@ ACCESS = "konik.statemachine.security.access"
 QUERIES = "konik.statemachine.queries.forms"
 
 MUTANTS = (
-    Mutant("people: a person acts only as themselves", PEOPLE, 'given not in ("", reader.principal)', "False", MATRIX),
+    Mutant(
+        "people: a person acts only as themselves", PEOPLE, "given and not is_caller(reader, given)", "False", MATRIX
+    ),
     Mutant("people: a foreign form is closed", PEOPLE, "if not _is_assignee(reader, task)", "if False", MATRIX),
-    Mutant("people: a colleague's claim holds", PEOPLE, "task.user_id != reader.principal", "False", MATRIX),
+    Mutant("people: a colleague's claim holds", PEOPLE, "not is_caller(reader, task.user_id)", "False", MATRIX),
     Mutant("people: exclude binds a login", PEOPLE, "if reader.identity.is_login", "if False", MATRIX),
     Mutant(
         "people: an event names its caller",

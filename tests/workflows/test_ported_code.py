@@ -39,6 +39,12 @@ def child(a: int, b: int = 2) -> int:
 def helper(a, b=3):
     return a * b
 
+async def each_of(xs):
+    return [await join(x) for x in xs]
+
+async def either(x):
+    return await join(x) if x else await join(0, 1)
+
 async def loudly(function):
     try:
         return await twice(function)
@@ -159,6 +165,8 @@ def process(text): return add(len(checked(text)))
         ("await asyncio.gather(*(safely(lambda: join(1)) for x in xs))", False),
         ("await asyncio.gather(*(loudly(lambda: join(1)) for x in xs))", True),
         ("await asyncio.gather(safely(lambda: join(1)), join(2))", True),
+        ("await asyncio.gather(either(xs[0]), either(xs[1]))", False),
+        ("await asyncio.gather(each_of(xs), join(2))", True),
         ("await asyncio.gather(twice(lambda: join(1)), join(2))", True),
         ("await asyncio.gather(*(twice(lambda: join(1)) for x in xs))", True),
         ("try:;     await asyncio.gather(join(1), join(2)); finally:;     await join(3)", True),

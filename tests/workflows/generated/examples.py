@@ -62,7 +62,8 @@ FUNCTIONS = {
         range(n); dict.fromkeys(s, n); bytes.fromhex(s[:4])""",
     "Iterables": """
         len(s); sum(xs); min(xs); max(xs); sorted(xs); any(xs); all(xs); list(enumerate(xs)); list(zip(xs, s))
-        list(map(str, xs)); list(filter(None, xs)); list(reversed(xs)); next(iter(xs))""",
+        list(map(str, xs)); list(filter(None, xs)); list(reversed(xs)); next(iter(xs))
+        list(itertools.repeat(s, times=n))""",
     "Other built-ins": """
         abs(-n); round(x); divmod(n, 2); pow(n, 2); bin(n); oct(n); hex(n); chr(n); ord(s[0]); repr(s); ascii(s)
         format(x, '>6'); isinstance(n, int); type(n).__name__; getattr(s, 'missing', n); hasattr(s, 'upper')""",
@@ -90,7 +91,7 @@ FUNCTIONS = {
         dataclasses.astuple(Item(n)); attrs.evolve(Tag(1), count=n); msgspec.structs.replace(Pair(1), count=n)""",
     "Others": """
         Decimal(n); UUID(int=n); uuid4().version; Counter(s); defaultdict(list)[n]; clock.time() >= 0
-        bool(run_id()); deque(xs, maxlen=2); list(itertools.repeat(s, times=n))""",
+        bool(run_id()); deque(xs, maxlen=2)""",
 }
 
 STR, BYTES = "' a,B ' + s", "b' a,B ' + s.encode()"

@@ -120,7 +120,7 @@ def gather(node: ast.Call, to: Translator) -> Operand:
             to.emit(*block)
             blocks.append(block)
             if is_several and any(map(_can_fail, blocks)):
-                if _is_in_try(node, to) or any(map(_has_several_steps, blocks)):
+                if _is_in_try(node, to) or any(_most_steps(each) > 1 for each in blocks):
                     to.warn(node, _ABORTS_OTHERS, source)
             return found
         result, error = to.temporary(), to.temporary()
@@ -186,10 +186,14 @@ def _can_fail(call: ir.Block) -> bool:
     return not caught.issuperset(map(id, walker.find(call, ir.Step)))
 
 
-def _has_several_steps(call: ir.Block) -> bool:
-    """If the failure ends the run, Python too abandons a single task. A helper could have had a clean-up."""
-    steps = list(walker.find(call, ir.Step))
-    return len(steps) > 1 or any(each.node.HasField("start_multiple_threads") for each in steps)
+def _most_steps(code: walker.Code) -> int:
+    """Counts the steps on the longest path. If the failure ends the run, Python too abandons a single one."""
+    if isinstance(code, ir.Step):
+        return 2 if code.node.HasField("start_multiple_threads") else 1
+    if isinstance(code, ir.If):
+        return max(_most_steps(code.then), _most_steps(code.otherwise))
+    inside = sum(map(_most_steps, walker.children(code)))
+    return 2 * inside if isinstance(code, ir.While | ir.For) else inside
 
 
 def _gather_each(calls: ast.ListComp | ast.GeneratorExp, outcome: _Outcome, to: Translator) -> Operand:

@@ -7,6 +7,7 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import itertools
 import json
 import math
 import random
@@ -106,6 +107,7 @@ MODULES = (
     dataclasses,
     datetime,
     decimal,
+    itertools,
     json,
     math,
     msgspec,
