@@ -201,6 +201,7 @@ def take(
 
 @app.command(name="list")
 def list_backups(
+    context: typer.Context,
     place: Place,
     output: Output = Format.TABLE,
     server: Annotated[
@@ -217,6 +218,10 @@ def list_backups(
 
     It reads the names of the files. `konik backups verify` checks their content.
     """
+    # A wrong option is an error, but a wrong variable of the environment must not stop a listing. This calls nobody.
+    sources = map(context.get_parameter_source, ("server", "certificates"))
+    if any(each is not None and each.name == "COMMANDLINE" for each in sources):
+        ask(server, certificates, lambda _: asyncio.sleep(0))
     kept = backup_locations.place(place)
     tenures = list(owners.tenures(kept))
     found = [{"name": name} for name in kept.names()]

@@ -125,8 +125,9 @@ def needed(command: Any) -> list[str]:
     arguments = [each.name for each in command.params if each.param_type_name == "argument" and each.required]
     arguments += ["name" for each in WITH_SUBJECT if COMMANDS[tuple(each.split())] is command]
     required = [each.opts[0] for each in command.params if each.required and each.opts[0] in REQUIRED]
+    right = RIGHT | ({"nodes": "a=b"} if command is COMMANDS["init",] else {})
     return [
-        *(RIGHT.get(name, A_FILE) for name in arguments),
+        *(right.get(name, A_FILE) for name in arguments),
         *(("--config", A_FILE) if "--config" in options(command) else ()),
         *(("--group", "credit") if "role" in arguments else ()),
         *(("total=1",) if command is COMMANDS["form", "save"] else ()),

@@ -156,3 +156,10 @@ def test_the_list_gives_each_time_to_one_owner(tmp_path):
     listed = konik("backups", "list", tmp_path)
     assert listed.stdout.splitlines() == [f"restorable from {shown(a)} to {shown(b)}" for a, b in [(15, 30), (35, 50)]]
     assert "foundings/2-ab" in listed.stderr and "3-cd" not in listed.stderr
+
+
+def test_a_wrong_variable_of_the_environment_does_not_stop_the_list(tmp_path, monkeypatch):
+    write(tmp_path, [15], log(10, 20))
+    monkeypatch.setenv("KONIK_CERTIFICATES", "nowhere")
+    assert "restorable" in konik("backups", "list", tmp_path).stdout
+    assert "not a directory" in konik("backups", "list", tmp_path, "--certificates", "nowhere", code=2).stderr
