@@ -65,13 +65,13 @@ async def test_nothing_outside_the_process_has_the_marker(tmp_path, request, pro
     leaks_of_children.clear()
     request.addfinalizer(configure_values)
     configure_values(objects=tmp_path / "objects", keys={"one": KEY})
-    value = tuple(each for _, each in SHAPES)
     faults = [each for each in FAULTS if not each.startswith("back-off")]
     with client_cluster(tmp_path / "cluster", size=1) as cluster, watching(has_stacks=True) as exports:
         cluster.bootstrap()
         async with Client(cluster.addresses, interceptors=[Watched()]) as client:
             await client.subscribe("all")
             await client.deploy(carried, flow)
+            value = tuple(each for _, each in SHAPES)  # Only now: the stack of a deploy's warning has this frame.
             async with Worker(client, [carry, call, call_async], processes=processes):
                 assert await (await carried.start(client, value, PLAIN)).result(timeout=60) == value
                 runs = [await flow.start(client, MARKER, each, one) for each in faults for one in (False, True)]

@@ -32,7 +32,7 @@ def warn_of_workflow(
         log.warning(
             "only the SDK checks %s, so %s can get a value from another caller that its class refuses. "
             "Write `value = validate(value)` in the workflow",
-            *(", ".join(places), name),
+            *(", ".join(dict.fromkeys(places)), name),
         )
     for (kind, parameter), annotation in exchanged.items():
         if kind == "input" and _hides_other_fields(annotation):
