@@ -11,6 +11,7 @@ from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of
 from konik.sdk.compiler.constructs.common.known_keywords import keywords_in
+from konik.sdk.compiler.constructs.common.names import iterable_code
 from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand
 from konik.sdk.compiler.translation.translator import Translator
@@ -20,6 +21,20 @@ _PLAIN = (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
 
 def has_unknown_keys(node: ast.Call, to: Translator) -> bool:
     return any(each.arg is None and keywords_in(each.value, to) is None for each in node.keywords)
+
+
+def late_star(node: ast.Call) -> ast.Starred | None:
+    """The `*xs` of `f(*xs, c=xs.pop())`. CPython unpacks an only positional argument after it has the keywords."""
+    match node.args:
+        case [ast.Starred() as star] if not all(isinstance(each.value, ast.Constant) for each in node.keywords):
+            return star
+        case _:
+            return None
+
+
+def keyword_values(node: ast.Call) -> list[ast.expr]:
+    """A `**` copies its dict, which a later argument may change."""
+    return [x.value if x.arg else ast.copy_location(ast.Dict([None], [x.value]), x) for x in node.keywords]
 
 
 def arguments_for(signature: Signature, node: ast.Call, to: Translator) -> Arguments:
@@ -39,9 +54,12 @@ def arguments_for(signature: Signature, node: ast.Call, to: Translator) -> Argum
 
 def _by_name(signature: Signature, node: ast.Call, to: Translator) -> ir.Variable:
     """Evaluates the arguments. Returns a variable with a dict that has each under its parameter's name."""
-    listed = ast.copy_location(ast.List(node.args, ast.Load()), node)
-    found = to.operands([listed, *(each.value for each in node.keywords)])
-    positional, *values = (to.code(to.save(each), node) for each in found)
+    star = late_star(node)
+    first = star.value if star else ast.copy_location(ast.List(node.args, ast.Load()), node)
+    saved = list(map(to.save, to.operands([first, *keyword_values(node)])))
+    if star:
+        saved[0] = to.save(Computed(tree.ListDisplay([tree.Star(iterable_code(saved[0], star, to))])))
+    positional, *values = (to.code(each, node) for each in saved)
     names = [name for name, each in signature.parameters.items() if each.kind is not each.KEYWORD_ONLY]
     callee, is_too_long = ast.unparse(node.func), tree.Compare(">", ir.call("len", positional), len(names))
     to.raise_if(is_too_long, TypeError, f"{callee}() got too many positional arguments", node)

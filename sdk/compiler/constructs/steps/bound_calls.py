@@ -18,7 +18,7 @@ from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.constructs.common import fuel, names, tables
 from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.common.stand_ins import Name, stand_in
-from konik.sdk.compiler.constructs.common.unpacked_arguments import has_unknown_keys
+from konik.sdk.compiler.constructs.common.unpacked_arguments import has_unknown_keys, keyword_values, late_star
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.source import bindings_of, parameters_of
 from konik.sdk.compiler.target import Feature
@@ -100,7 +100,11 @@ class Binder:
         to, function, keywords = self.to, function or self.function(node.func), _keywords(node, self.to)
         given, inner = (*node.args, *(each for _, each in keywords)), _coroutines_in(node, to)
         with to.within(task_arguments=given if self._is_task(function) else ()):
-            bound = {each: self.coroutine(each) if each in inner else self._argument(each) for each in given}
+            if (star := late_star(node)) and not inner:
+                unread = ast.copy_location(ast.Starred(self._value(star.value), ast.Load()), star)
+                bound = {each: self._argument(each) for _, each in keywords} | {star: self._argument(unread)}
+            else:
+                bound = {each: self.coroutine(each) if each in inner else self._argument(each) for each in given}
         if isinstance(function, Name) and (table := tables.functions_of(type_of(function.operand))):
             to.emit(tree.Do(tree.Which(to.code(function.operand, node), list(table))))  # It raises for None.
         named = [ast.copy_location(ast.keyword(name, bound[each]), each) for name, each in keywords]
@@ -359,7 +363,7 @@ def _keywords(call: ast.Call, to: Translator) -> list[tuple[str | None, ast.expr
     """A `**` whose keys only the run knows gives a copy of its dict, without a name."""
     if not has_unknown_keys(call, to):
         return list(keywords_of(call, to).items())
-    return [(x.arg, x.value if x.arg else ast.copy_location(ast.Dict([None], [x.value]), x)) for x in call.keywords]
+    return list(zip((each.arg for each in call.keywords), keyword_values(call), strict=True))
 
 
 def _coroutines_in(call: ast.Call, to: Translator) -> list[ast.expr]:
