@@ -1011,4 +1011,66 @@ MUTANTS = (
         " and role.leader == sender and",
         " and",
     ),
+    # -- thin and long links ---------------------------------------------------------------------------------------
+    _core(
+        "a leader whose bytes flow is not silent",
+        "long_frame",
+        "rules.follower",
+        "max(follower.deadline, state.election_deadline())",
+        "follower.deadline",
+    ),
+    _core(
+        "only the leader's bytes put an election off",
+        "long_frame",
+        "core",
+        "elif isinstance(role, Follower) and peer == role.leader:\n            follower.on_receiving",
+        "elif isinstance(role, Follower):\n            follower.on_receiving",
+    ),
+    _core(
+        "a repeated answer confirms no later read",
+        "long_frame",
+        "rules.follower",
+        "HeartbeatAnswer(state.term, follower.answered)",
+        "HeartbeatAnswer(state.term, follower.answered + 9)",
+    ),
+    _core(
+        "an answer is repeated once in an interval",
+        "long_frame",
+        "rules.follower",
+        "        follower.answered_at = state.now\n",
+        "",
+    ),
+    _core(
+        "a follower whose bytes flow is not silent",
+        "long_frame",
+        "core",
+        "role.progress[peer].heard = self._state.now",
+        "pass",
+    ),
+    _core("terms that commit nothing back off", "barren_terms", "state", "self.barren_terms += 1", "pass"),
+    _core("a failover does not back off", "barren_terms", "state", "self.barren_terms - 2", "self.barren_terms - 1"),
+    _core(
+        "the back-off has a limit", "barren_terms", "state", "BACKOFF_DOUBLINGS_MAX = 2", "BACKOFF_DOUBLINGS_MAX = 9"
+    ),
+    _core(
+        "a commit ends the back-off",
+        "barren_terms",
+        "state",
+        "self.commit, self.barren_terms = index, 0",
+        "self.commit = index",
+    ),
+    _core(
+        "a distant successor gets three round trips",
+        "distant_successor",
+        "rules.leadership_transfer",
+        "3 * round_trip",
+        "0",
+    ),
+    _core(
+        "one late answer is no distance",
+        "distant_successor",
+        "progress",
+        "min(latest, self._previous), latest",
+        "latest, latest",
+    ),
 )

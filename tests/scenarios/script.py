@@ -211,6 +211,10 @@ class Stage:
         """connection A B up: A's connection to B came up (or went down)."""
         self._act(name, lambda core: core.connected(peer, state == "up"))
 
+    def receiving(self, name: str, peer: str) -> None:
+        """receiving B A: a part of a long frame from A has arrived at B."""
+        self._act(name, lambda core: core.receiving(peer))
+
     def handicap(self, name: str) -> None:
         """handicap A: it is not fit to lead."""
         self.world.replicas[name].core.handicap = True
