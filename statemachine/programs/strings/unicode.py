@@ -14,10 +14,16 @@ from konik.statemachine.programs.meter import Meter
 
 REVISED_CASE: Final = frozenset("\u019b\u0264\u10fc\ua7f2\ua7f3\ua7f4\uab69\U0001171e")
 """Characters of Unicode 14 whose case properties changed later."""
-REVISED_NUMERIC: Final = frozenset("\u4e24\u4eac\u4fe9\u5006\u62d0\u6d1e\u7695\u79ed\u920e\u94a9")
+REVISED_NUMERIC: Final = frozenset(
+    "\u4e24\u4eac\u4fe9\u5006\u62d0\u6d1e\u7695\u79ed\u920e\u94a9"
+    "\U00012038\U00012039\U00012079\U00012226\U0001222b\U0001230b\U0001230d\U00012399"
+)
 """Characters of Unicode 14 that became numeric later."""
 
 _NEVER_ASSIGNED: Final = "\uffff"
+_ALWAYS_SMALL: Final = "\u0138"
+_WITHOUT_CAPITAL: Final = dict.fromkeys(_ALWAYS_SMALL + "\u0295\ua7d3\ua7d5", _ALWAYS_SMALL)
+"""Small letters without a capital in Unicode 14. The first stands in for the others, which Unicode 17 has revised."""
 
 
 def _unassigned(meter: Meter, text: str) -> set[str]:
@@ -38,12 +44,14 @@ def change_case(meter: Meter, method: Callable[[str], str], text: str) -> str:
         return method(text)
     unassigned = _unassigned(meter, text)
     _require_stable_case(text)
-    if not unassigned:
+    if unassigned:
+        meter.spend(3 * len(text))
+    elif not any(each in text for each in _WITHOUT_CAPITAL):
         return method(text)
-    meter.spend(3 * len(text))
-    originals = iter([character for character in text if character in unassigned])
-    changed = method(text.translate(dict.fromkeys(map(ord, unassigned), _NEVER_ASSIGNED)))
-    return "".join([next(originals) if character == _NEVER_ASSIGNED else character for character in changed])
+    stand_ins = dict.fromkeys(unassigned, _NEVER_ASSIGNED) | _WITHOUT_CAPITAL
+    originals = iter([character for character in text if character in stand_ins])
+    changed = method(text.translate(str.maketrans(stand_ins)))
+    return "".join([next(originals) if each in (_NEVER_ASSIGNED, _ALWAYS_SMALL) else each for each in changed])
 
 
 def classifiable(meter: Meter, text: str, method: str = "") -> str:
@@ -53,6 +61,8 @@ def classifiable(meter: Meter, text: str, method: str = "") -> str:
     unassigned = _unassigned(meter, text)
     if method in ("islower", "isupper", "istitle"):
         _require_stable_case(text)
+        for revised in _WITHOUT_CAPITAL:
+            text = text.replace(revised, _ALWAYS_SMALL)
     replaced = unassigned | REVISED_NUMERIC if method == "isnumeric" else unassigned
     return text.translate(dict.fromkeys(map(ord, replaced), _NEVER_ASSIGNED))
 

@@ -50,6 +50,11 @@ def test_other_interpreters_agree_on_a_sample(version):
     assert_agrees(version, Size(random_cases=600, hostile=(), unicode_step=31))
 
 
+@pytest.mark.slow
+def test_the_newest_interpreter_agrees_on_every_character():
+    assert_agrees(PYTHONS[-1], Size(random_cases=0, hostile=(), unicode_step=1))
+
+
 @pytest.mark.fuzz
 @pytest.mark.parametrize("version", PYTHONS)
 def test_other_interpreters_and_hash_seeds_agree(version):
