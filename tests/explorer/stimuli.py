@@ -27,7 +27,7 @@ from konik.api.pb.run_requests_pb2 import (
 )
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, PutRequestRequest, TerminateWfRunRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
-from konik.api.pb.user_task_pb2 import CANCELLED, CompleteUserTaskRunRequest, UserTaskRun
+from konik.api.pb.user_task_pb2 import CANCELLED, DONE, CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import RetryAfter, task_context
@@ -323,7 +323,9 @@ def _answer(step, ledger, cluster):
     try:
         cluster.call("CompleteUserTaskRun", request, Empty)
     except Refused as refusal:
-        assert form.status == CANCELLED or ("first()" in str(refusal) and _has_thread_in_line(ledger, cluster))
+        is_second_seat = step.call in ledger.answered and form.status != DONE and "another form" in str(refusal)
+        is_overtaken = "first()" in str(refusal) and _has_thread_in_line(ledger, cluster)
+        assert form.status == CANCELLED or is_second_seat or is_overtaken
         return False
     return True
 

@@ -64,6 +64,11 @@ def offered(kit, user):
     return page.forms
 
 
+def test_the_steps_of_a_vote_have_the_place_of_its_call():
+    nodes = [node for thread in voted.compiled.request.thread_specs.values() for node in thread.nodes.values()]
+    assert {place.partition(":")[0] for node in nodes for place in node.places} == {"test_cases.py"}
+
+
 def test_a_vote_has_one_row_for_each_person_and_two_can_type_at_once():
     kit = Cluster(voted)
     run = kit.start(voted, 3)

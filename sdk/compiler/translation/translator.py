@@ -38,6 +38,7 @@ from konik.sdk.compiler.translation.operands import Computed, Known, Operand, Sc
 from konik.sdk.compiler.translation.uses import Operation, Use
 from konik.sdk.compiler.types import Annotation, conflicts, is_immutable, named
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
+from konik.sdk.language import votes
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Callee
 from konik.sdk.language.tasks import Task
@@ -316,7 +317,7 @@ class Translator:
         for node in body:
             slots, start = thread.slots if thread else 0, len(self.context.block)
             try:
-                with self.within(place=ir.Place(self.context.scope.source.file, node.lineno, heading_of(node))):
+                with self.within(place=self._place_of(node)):
                     self.announce()
                     is_omitted = self.omissions.has_statement(node, self.context.scope.source)
                     translated = OmittedStatement(node) if is_omitted else node
@@ -342,6 +343,13 @@ class Translator:
 
     def raise_if(self, test: Expression, kind: type[BaseException], message: Expression, node: ast.AST) -> None:
         self.emit(ir.If(test, [tree.RaiseError(tree.NewException(self.class_id(kind, node), [message]))]))
+
+    def _place_of(self, node: ast.stmt) -> ir.Place | None:
+        """The SDK's own workflow code has the place of the user's call."""
+        source = self.context.scope.source
+        if source.function.__module__ == votes.__name__:
+            return self.context.place
+        return ir.Place(source.file, node.lineno, heading_of(node))
 
     def announce(self) -> None:
         """Names the current statement as the source of what is emitted next. Functions of the module have no places."""
