@@ -4,7 +4,7 @@ from collections.abc import Callable, Generator
 from enum import Enum
 from typing import NamedTuple
 
-from tests.straight.programs import PROGRAMS
+from tests.straight.programs import PROGRAMS, WITH_RECORDS
 from tests.straight.sites import Site
 
 When = Enum("When", "UNREGISTERED UNSTARTED QUEUED RUNNING FINISHED")
@@ -22,7 +22,7 @@ class Case(NamedTuple):
         return f"{self.program}-{self.name}-{self.when.name.lower()}"
 
     def play(self):
-        site, unfinished = Site(PROGRAMS[self.program]), []
+        site, unfinished = Site((PROGRAMS | WITH_RECORDS)[self.program]), []
 
         def reach(point):
             if point is self.when and (rest := self.circumstance(site)) is not None:

@@ -171,6 +171,11 @@ report("returned_attempt", JOB, status=TASK_PENDING)
 report("other_attempt", JOB, attempt_number=1)
 
 
+@at(UNSTARTED, of=programs.WITH_RECORDS)
+def record_input(site):
+    site.text = programs.Order("ada", []) if site.program is programs.ship else programs.Payee("ada", "DE02")
+
+
 @at(RUNNING, of=["job-with-record"])
 def padded_output(site):
     """Today's API server keeps it out of the log. It would be small enough without its spaces."""

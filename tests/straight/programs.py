@@ -13,6 +13,7 @@ from konik.sdk import (
     Event,
     Failure,
     Limit,
+    Masked,
     Rate,
     Var,
     Workflow,
@@ -48,6 +49,12 @@ kept = workflow(retention=DAY)
 class Order:
     id: str
     prices: list[Decimal]
+
+
+@dataclass
+class Payee:
+    name: str
+    iban: Masked[str]
 
 
 class Refusal(Failure):
@@ -176,6 +183,16 @@ def logs_and_draws(text: str) -> None:
     echo(f"{uuid4()} {datetime.now(UTC)}")
     logging.info("between")
     echo(str(uuid4()))
+
+
+@task(searchable=["text.id"])
+def ship(text: Order) -> None:
+    return
+
+
+@workflow(retention=DAY, searchable=["text.name"])
+def partly_masked(text: Payee) -> None:
+    return
 
 
 @workflow(retention=DAY, searchable=["text"])
@@ -502,3 +519,6 @@ PROGRAMS = {
     **_named(interruptible, condition, later_events, sending, restarting, dropped_history, long_computation),
     **_named(built_branches, built_condition, built_threads, built_dynamic_task, built_failure, built_interruptible),
 }
+
+WITH_RECORDS = {"searchable-job": ship, "partly-masked": partly_masked}
+"""Their `text` is a record, which a circumstance must give."""
