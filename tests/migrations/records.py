@@ -494,6 +494,10 @@ def differences(run, twin, before):
                         continue
                     if name == "UserTaskRun.results" and _is_fuller_answer(before.rows[table].get(key), one, other):
                         continue
+                    if name == "UserTaskRun.due_time" and expected is None and _is_due_since_the_move(run, one):
+                        continue
+                    if name == "DeferredMessage.request" and one.batch.kind == "ListEarlierCalls":
+                        continue  # It names the task that was called at the upgrade. A replaced call lists itself.
                     if name == "UserTaskAction.user_task_guid" and _names_its_form(run, one.user_task_action):
                         continue
                     if table == "PART_NODE_RUN" and name in _refused_kinds(before.rows[table].get(key), one, other):
@@ -580,6 +584,12 @@ def _unnoticed_stall(run, twin):
 def _names_its_form(run, action):
     """A timer that a move starts has the generated id of its form. The twin's has none if version 2 has started it."""
     return action.user_task_guid == run.steps[place(action.node_run_id)].user_task.user_task_run_id.user_task_guid
+
+
+def _is_due_since_the_move(run, form):
+    """A form that has opened before version 6 has no due time. A move gives it the end of its step."""
+    step = run.steps[place(form.node_run_id)]
+    return form.due_time in (step.deadline, step.timeout) and all(x.machine_version < 6 for x in run["PART_WF_RUN"])
 
 
 def _is_fuller_answer(before, form, twin):

@@ -31,7 +31,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.statemachine import limits
-from konik.statemachine.indexing import indexes
+from konik.statemachine.indexing import indexes, samples
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
@@ -42,6 +42,7 @@ pytestmark = pytest.mark.slow
 
 MINUTE, DAY = timedelta(minutes=1), timedelta(days=1)
 METRIC_INDEX = keys.INDEX + keys.text("default") + indexes._METRIC_WINDOW
+SAMPLE_INDEX = keys.INDEX + keys.text("default") + samples.LETTER
 endless = workflow(keep_steps=10)
 
 tick = Event("tick", int)
@@ -175,10 +176,13 @@ def wide() -> None:
 
 
 def stored(cluster, tables=(keys.WF_RUN, keys.INDEX, keys.TIMER, keys.TASK_QUEUE, keys.CORRELATION_WAITER)):
-    """The number of keys and their bytes. Metric windows are left out: they belong to no run, and expire."""
+    """The number of keys and their bytes.
+
+    Metric windows are left out: they belong to no run, and expire. So is the sample, which has a random eighth of runs.
+    """
     pairs = [(key, value) for key, value in cluster.engine.view.items() if key[:1] in tables]
     pairs = [(key, value) for key, value in pairs if key[:1] != keys.TIMER or key[9:10] == keys.WF_RUN]
-    pairs = [(key, value) for key, value in pairs if not key.startswith(METRIC_INDEX)]
+    pairs = [(key, value) for key, value in pairs if not key.startswith((METRIC_INDEX, SAMPLE_INDEX))]
     return len(pairs), sum(len(key) + len(value) for key, value in pairs)
 
 

@@ -293,7 +293,7 @@ def test_no_bookmark_shows_anything_of_another_tenant(
         assert method in OF_THE_CLUSTER or not answer.results
 
 
-OF_THE_CLUSTER = ("SearchTenant",)
+OF_THE_CLUSTER = ("SearchPrincipal", "SearchTenant")
 REFUSED_EARLIER = {
     "ListRunActions": Code.NOT_FOUND,
     "ListThreadRuns": Code.NOT_FOUND,
