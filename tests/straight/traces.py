@@ -1,13 +1,14 @@
 """Records everything that a machine does with one entry, in a form that can be compared."""
 
 from collections.abc import Iterator, Mapping
+from copy import deepcopy
 from dataclasses import fields
 from typing import Any, NamedTuple
 
 from google.protobuf.message import Message
 
 from konik.api.programs.class_names import ClassNames
-from konik.statemachine.entry import Batch, Effect, TransactionOutput
+from konik.statemachine.entry import Batch, Delivery, Effect, TransactionOutput
 from konik.statemachine.execution.transactions import EntryProgress
 from konik.statemachine.machine import Machine
 from konik.statemachine.storage.transaction import View
@@ -112,6 +113,9 @@ class Tracer:
 def _comparable(effect: Effect) -> dict[str, Any]:
     """Includes the type, because named tuples of different types can be equal."""
     described = {"type": type(effect).__name__} | effect._asdict()
+    if isinstance(effect, Delivery):  # It may share its TaskRun with a later cancellation, which it never reads.
+        described["task_run"] = deepcopy(effect.task_run)
+        described["task_run"].ClearField("cancelled")
     for name, value in described.items():
         if isinstance(value, Message):
             described[name] = Serialised(type(value), value.SerializeToString(deterministic=True))

@@ -18,6 +18,7 @@ pytestmark = pytest.mark.slow
 ITEMS = 20
 
 
+@pytest.mark.no_oracle
 @pytest.mark.parametrize("form", ["Semaphore", "create_task", "as_completed"])
 def test_an_item_waits_once_and_needs_no_review(form):
     with (
@@ -29,6 +30,7 @@ def test_an_item_waits_once_and_needs_no_review(form):
     assert reviews.call_count <= 3
 
 
+@pytest.mark.no_oracle
 @pytest.mark.parametrize(("form", "sessions"), [("Semaphore", 5), ("create_task", 6), ("as_completed", 5)])
 def test_an_item_ends_without_a_further_session_and_leaves_no_temporaries(form, sessions):
     cluster, counts = Cluster(FORMS[form]), []
