@@ -7,7 +7,7 @@ import json
 import traceback
 import typing
 import warnings
-from collections.abc import Callable, Container, Generator, Mapping, Sequence
+from collections.abc import Callable, Container, Generator, Mapping, Sequence, Set
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
@@ -69,6 +69,7 @@ from konik.sdk.resources.machine_version import (
 )
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
+from konik.sdk.values.records import ADDED_SUBCLASSES
 from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in
 
 ENTRYPOINT = "entrypoint"
@@ -289,14 +290,16 @@ def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str]
 def _translate(source: Source, deadline: timedelta | None, omissions: Omissions, target: Target) -> Translator:
     """Translates the workflow. That is repeated only if later code disproves an assumption that is already in the IR.
 
-    The assumptions are that branches share no objects, that no global object changes, and that each exception class has
-    a name of its own.
+    The assumptions are that branches share no objects, that no global object changes, that each exception class has a
+    name of its own, and that none of `ADDED_SUBCLASSES` is used.
     """
 
     def translate(qualified: Container[str] = (), changing: Container[int] = ()) -> Translator:
-        def attempt(target: Target, is_shared: bool = False) -> Translator:
-            to = _translate_once(source, deadline, omissions, Module(target, qualified, changing), is_shared)
-            return attempt(target, is_shared=True) if to.assumes_no_sharing and to.has_shared_objects else to
+        def attempt(target: Target, is_shared: bool = False, added: Set[type] = frozenset()) -> Translator:
+            to = _translate_once(source, deadline, omissions, Module(target, qualified, changing, added), is_shared)
+            used = ADDED_SUBCLASSES & to.module.class_ids.keys()
+            must_share = to.assumes_no_sharing and to.has_shared_objects
+            return attempt(target, is_shared or must_share, added | used) if must_share or used - added else to
 
         is_earlier = target.release <= attempts.LAST_RELEASE
         return attempts.with_fewest_features(attempt, target) if is_earlier else attempt(target)
@@ -405,7 +408,7 @@ def _locals(to: Translator) -> dict[str, Any]:
     for variable in to.threads[0].variables:
         if variable.type is not None and variable not in to.inputs:
             with suppress(TaskSignatureError, KeyError):
-                types[variable.name] = schema.describe(variable.type, to.module.class_ids.__getitem__)
+                types[variable.name] = schema.describe(variable.type, to.module.class_ids.__getitem__, to.module.added)
     return types
 
 

@@ -17,7 +17,7 @@ from konik.sdk.values import losses
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, walk
 from konik.sdk.values.conversion import within_json
-from konik.sdk.values.records import library_of, record_of
+from konik.sdk.values.records import ADDED_SUBCLASSES, library_of, record_of
 from konik.sdk.values.schema import constant_default, require_sendable
 from konik.sdk.values.typedefs import type_definition
 
@@ -48,14 +48,21 @@ class Answer(Generic[T]):
 
         @property
         def comments(self) -> list[Comment]:
-            """Only the answer to a form with `comments=True` has them."""
+            """Only the answer to a form with `comments=True` has them.
+
+            They reach tasks and clients. Give another workflow `answer.comments` as a value of its own.
+            """
+            ...
 
 
 @dataclass(frozen=True)
 class CommentedAnswer(Answer[T]):
     """The `Answer` to a form with `comments=True`."""
 
-    comments: list[Comment]
+    comments: list[Comment]  # pyright: ignore[reportIncompatibleMethodOverride]
+
+
+ADDED_SUBCLASSES.add(CommentedAnswer)
 
 
 @dataclass(frozen=True)

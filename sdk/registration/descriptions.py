@@ -8,7 +8,7 @@ Release 0.2.0 stored only what `Describer` gives. Fingerprints are computed from
 
 import enum
 import typing
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
@@ -31,6 +31,8 @@ _MSGSPEC_CONSTRAINTS: Final = ("gt", "ge", "lt", "le", "multiple_of", "pattern",
 
 class Describer:
     """Describes annotations as release 0.2.0 did, and collects their classes."""
+
+    added: Iterable[type] = ()
 
     def __init__(self) -> None:
         self.classes: dict[str, Record] = {}

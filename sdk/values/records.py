@@ -84,6 +84,12 @@ def is_record(kind: object) -> bool:
 STRUCTS = WeakKeyDictionary[type, str]()
 """The name of each class that `@struct` has made a StructDef."""
 
+ADDED_SUBCLASSES = set[type]()
+"""Subclasses that the SDK has given to a released class. Their documents have further keys, and no class's name.
+
+They would change every type that has the base class, so only a workflow that uses one knows it. Others read the base.
+"""
+
 RECORDS = WeakKeyDictionary[type, Record]()
 """The cache of `record_of`."""
 

@@ -158,20 +158,20 @@ def _parts_and_subclasses(shape: Shape) -> Iterator[Shape]:
             yield found
 
 
-def describe(annotation: Any, class_id: ClassId) -> TypeJson:
+def describe(annotation: Any, class_id: ClassId, added: Iterable[type] = ()) -> TypeJson:
     """The type JSON of an annotation. A type that programs cannot open is described as opaque.
 
     It refuses only annotations that cannot be read, with TaskSignatureError. Call `require_sendable` for the types of
     values that enter or leave a run.
     """
     with _reading(annotation):
-        return _Describer(class_id)(shape_of(annotation, Dialect.VARIABLE))
+        return _Describer(class_id, added)(shape_of(annotation, Dialect.VARIABLE))
 
 
 def describe_validated(annotation: Any, is_strict: bool, class_id: ClassId) -> TypeJson:
     """Like `describe`, for a field that pydantic validates. The result includes its constraints."""
     with _reading(annotation):
-        described = _Describer(class_id)(shape_of(annotation, Dialect.PYDANTIC))
+        described = _Describer(class_id, ())(shape_of(annotation, Dialect.PYDANTIC))
     return ["checked", described, {"strict": ["bool", True]}] if is_strict else described
 
 
@@ -182,7 +182,9 @@ def is_describable(kind: type) -> bool:
         return isinstance(shape, RecordShape) or (isinstance(shape, Enumeration) and is_portable(kind))
 
 
-def describe_class(kind: type, class_id: ClassId, keeps_unset: bool = True) -> dict[str, Any]:
+def describe_class(
+    kind: type, class_id: ClassId, keeps_unset: bool = True, added: Iterable[type] = ()
+) -> dict[str, Any]:
     """The class table's entry for a record class or an enum, without its methods and properties.
 
     `keeps_unset` matters if a default has a model with unset fields. Raises TaskSignatureError for other classes.
@@ -191,7 +193,8 @@ def describe_class(kind: type, class_id: ClassId, keeps_unset: bool = True) -> d
         raise TaskSignatureError(f"a workflow can pass a {kind.__name__} on, but cannot look inside it or make one")
     bases = [class_id(base) for base in kind.__mro__[1:] if is_own_class(base)]
     with _reading(kind):
-        details = _enum(kind) if issubclass(kind, enum.Enum) else _record(kind, _Describer(class_id), keeps_unset)
+        describer = _Describer(class_id, added)
+        details = _enum(kind) if issubclass(kind, enum.Enum) else _record(kind, describer, keeps_unset)
     return {"name": kind.__name__, "bases": bases, **details}
 
 
@@ -274,8 +277,8 @@ _DESCRIBED_SHAPES_MAX = 100_000
 class _Describer:
     """Describes one annotation. A shape that contains itself gets a number, by which its inside refers to it."""
 
-    def __init__(self, class_id: ClassId) -> None:
-        self._class_id = class_id
+    def __init__(self, class_id: ClassId, added: Iterable[type]) -> None:
+        self._class_id, self.added = class_id, added
         self._open: list[Shape] = []
         self._referenced = set[Shape]()
         self._count = 0

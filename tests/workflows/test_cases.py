@@ -10,6 +10,7 @@ import pytest
 
 from konik.api.pb.security_pb2 import PutPrincipalRequest, ServerACLs
 from konik.sdk import (
+    Answer,
     Assignment,
     Failure,
     File,
@@ -567,3 +568,54 @@ def test_a_dead_store_fails_only_files(tmp_path):
     (tmp_path / "default").write_text("in the way")
     http = Gateway(Cluster(filed, billed).engine, files=tmp_path)
     assert (uploaded(http, "workflows/filed/a", PNG).status, http.post("/v1/workflows/billed", {}).status) == (503, 202)
+
+
+@task
+def comments_in(answer: Answer[Vote]) -> list[str]:
+    return [each.text for each in answer.comments if answer.value.is_approved]
+
+
+@dataclass
+class Minutes:
+    answer: Answer[Vote] | None
+
+
+def test_comments_travel_wherever_an_answer_is_declared():
+    @workflow
+    def minuted(minutes: Minutes) -> tuple[list[str], Minutes]:
+        answer: Answer[Vote] = ask.answer(Vote, group="board", comments=True)
+        minutes.answer = answer
+        return comments_in(answer), minutes
+
+    kit = Cluster(minuted)
+    run = kit.start(minuted, Minutes(None))
+    kit.comment_on_form(kit.forms()[0].id, "why?", user="ada")
+    kit.answer(Vote(True), "ada")
+    texts, minutes = run.result
+    assert texts == [each.text for each in minutes.answer.comments] == ["why?"]
+    assert minutes.answer.value == Vote(True)
+
+
+def test_a_workflow_that_asks_for_no_comments_reads_an_answer_that_has_some():
+    @workflow
+    def asks() -> Answer[Vote]:
+        return ask.answer(Vote, group="board", comments=True)
+
+    @workflow
+    def parent() -> bool:
+        return asks().value.is_approved
+
+    kit = Cluster(parent)
+    run = kit.start(parent)
+    kit.answer(Vote(True), "ada")
+    assert run.result is True
+
+
+def test_a_workflow_that_asks_for_no_comments_has_the_answer_of_earlier_releases():
+    @workflow
+    def plain() -> Answer[Vote]:
+        answer = ask.answer(Vote, group="board")
+        return answer
+
+    assert "Comment" not in str(plain.compiled.request)
+    assert "answer" in json.loads(plain.compiled.request.module)["locals"]

@@ -5,7 +5,7 @@ import inspect
 import json
 import math
 from collections import Counter, defaultdict
-from collections.abc import Callable, Container, Hashable, Iterator
+from collections.abc import Callable, Container, Hashable, Iterable, Iterator
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from types import MappingProxyType, ModuleType
@@ -55,8 +55,16 @@ def has_private_class(value: object) -> bool:
 class Module:
     """What becomes `WfSpec.module`."""
 
-    def __init__(self, target: Target = CURRENT, qualified: Container[str] = (), changing: Container[int] = ()) -> None:
+    def __init__(
+        self,
+        target: Target = CURRENT,
+        qualified: Container[str] = (),
+        changing: Container[int] = (),
+        added: Iterable[type] = (),
+    ) -> None:
         self.target = target
+        self.added = added
+        """Those of `ADDED_SUBCLASSES` that the workflow uses."""
         self.changing = changing
         """The `id` of each object of the user's module that the workflow may change. Only a run can read it."""
         self.qualified = qualified
@@ -80,7 +88,7 @@ class Module:
 
     def describe(self, annotation: Annotation) -> Any:
         """The type as the codec reads it. Raises TaskSignatureError if values of it cannot be stored."""
-        return "any" if annotation is None else schema.describe(annotation, self.class_id)
+        return "any" if annotation is None else schema.describe(annotation, self.class_id, self.added)
 
     def class_id(self, kind: type[object]) -> str:
         """Adds a record, enum or exception class to the class table. Raises TaskSignatureError."""
@@ -90,7 +98,8 @@ class Module:
                 if issubclass(kind, BaseException):
                     self.classes[id] = self._exception(kind)
                 else:
-                    self.classes[id] = schema.describe_class(kind, self.class_id, self.target.has(Feature.UNSET_FIELDS))
+                    keeps_unset = self.target.has(Feature.UNSET_FIELDS)
+                    self.classes[id] = schema.describe_class(kind, self.class_id, keeps_unset, self.added)
             except (TaskSignatureError, UnreadableAnnotation):
                 del self.class_ids[kind]
                 raise

@@ -30,7 +30,16 @@ from konik.sdk.values.codec.shape import (
 from konik.sdk.values.codec.tags import Tagged, as_set
 from konik.sdk.values.markers import Marking, marking_of
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
-from konik.sdk.values.records import MISSING, STRUCTS, Field, field_types, is_record, library_of, record_of
+from konik.sdk.values.records import (
+    ADDED_SUBCLASSES,
+    MISSING,
+    STRUCTS,
+    Field,
+    field_types,
+    is_record,
+    library_of,
+    record_of,
+)
 
 CLASS_KEY = "$class"
 """Names the class of an instance of a subclass, where the annotation names only its base class."""
@@ -95,9 +104,18 @@ class RecordShape(Shape):
         """The subclasses that this process has defined, by the names that `CLASS_KEY` gives them."""
         return {} if self.kind in STRUCTS else {each.__qualname__: each for each in _descendants(self.kind)}
 
+    @cached_property
+    def added(self) -> dict[type, "RecordShape"]:
+        """The shapes of this class's `ADDED_SUBCLASSES`, with its type arguments."""
+        arguments = typing.get_args(self.annotation)
+        kinds: list[Any] = [each for each in ADDED_SUBCLASSES if each.__base__ is self.kind]
+        shapes = {each: self.compile(each[arguments] if arguments else each, self.dialect) for each in kinds}
+        return {kind: shape for kind, shape in shapes.items() if isinstance(shape, RecordShape)}
+
     def write(self, value: object) -> Document:
+        if (kind := type(value)) in self.added:
+            return self.added[kind].write(value)
         document = super().write(value)
-        kind = type(value)
         if kind is not self.kind and is_plain_dict(document) and kind in self.subclasses().values():
             subclass = self.compile(kind, self.dialect)
             # The signature names only the base class, so nothing has checked the subclass.
@@ -183,6 +201,9 @@ class RecordShape(Shape):
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_dict(document):
             return self.read_other(document, exact)
+        for added in self.added.values():
+            if added.slots.keys() <= document.keys():
+                return added.read(document, exact)
         if CLASS_KEY in document:
             document = dict(document)
             subclass = self.subclasses().get(str(document.pop(CLASS_KEY)))
@@ -281,7 +302,9 @@ class RecordShape(Shape):
                 if isinstance(shape := self.compile(subclass, self.dialect), RecordShape):
                     _ = shape.slots  # Resolves the annotations, which may raise NameError.
                     options.setdefault("subclasses", {})[name] = describer.class_id(subclass)
-        return ["record", describer.class_id(self.kind), *([options] if options else [])]
+        own = ["record", describer.class_id(self.kind), *([options] if options else [])]
+        added = [describer(shape) for kind, shape in self.added.items() if kind in describer.added]
+        return ["union", own, *added] if added else own
 
     def parts(self) -> Iterable[Shape]:
         return [slot.shape for slot in self.slots.values()]
@@ -328,7 +351,7 @@ def _descendants(kind: type) -> Iterator[type]:
     subclasses: list[type] = type.__subclasses__(kind)
     for subclass in subclasses:
         is_parametrized = getattr(subclass, "__pydantic_generic_metadata__", {}).get("origin") is not None
-        if not is_parametrized and subclass not in STRUCTS:
+        if not is_parametrized and subclass not in STRUCTS and subclass not in ADDED_SUBCLASSES:
             yield subclass
         yield from _descendants(subclass)
 

@@ -49,6 +49,9 @@ class Dialect(enum.Enum):
 class Describer(Protocol):
     """Makes the type JSON of the parts of a shape."""
 
+    added: Iterable[type]
+    """Those of `ADDED_SUBCLASSES` that it describes."""
+
     def __call__(self, shape: "Shape") -> TypeJson: ...
 
     def class_id(self, kind: type) -> str: ...
