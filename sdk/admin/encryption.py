@@ -85,7 +85,7 @@ class PrivateKeys:
             raise SettingError("--key-file takes the path of a file, and not the key itself")
         self._keys = [key for file in files for key in _keys_in(file)]
 
-    def decrypt(self, source: Path, target: Path, progress: Callable[[int, int], None] = lambda *_: None) -> None:
+    def decrypt(self, source: Path, target: Path, progress: Callable[[int, int], None] = lambda _, __: None) -> None:
         """Writes the plain file. Raises Damaged, MissingKey and OSError, after which `target` must not be used."""
         with source.open("rb") as file:
             _checked_header(file)  # age would take damage in its own header for a wrong key.
@@ -122,7 +122,7 @@ def _keys_in(file: Path) -> list[object]:
 
 def _age() -> Any:
     try:
-        import pyrage
+        import pyrage  # pyright: ignore[reportMissingTypeStubs]
     except ImportError as missing:
         raise SettingError(
             "encrypted backups need the pyrage package. Run pip install '.[server]' in a clone of Konik"

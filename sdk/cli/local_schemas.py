@@ -4,7 +4,9 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
+from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.schemas_pb2 import ListedSchema
+from konik.api.pb.values_pb2 import InlineStructDef
 from konik.api.pb.wf_spec_pb2 import JobVersion, WfSpec
 from konik.api.programs.notes import Notes
 from konik.api.programs.workflow_schemas import DefinitionLookups, WorkflowTypes
@@ -21,9 +23,13 @@ def listed_in(where: str) -> Iterator[ListedSchema]:
     """Yields what ListSchemas would give an administrator. Raises UsageError."""
     workflows, tasks = deployed_in(where)
     for workflow in workflows:
-        yield from of_workflow(workflow).listed(ListedSchema.WORKFLOW, workflow.name, lambda *_: (True, True))
+        yield from of_workflow(workflow).listed(ListedSchema.WORKFLOW, workflow.name, _may_see_all)
     for task in tasks:
-        yield from _of_job(task).listed(ListedSchema.JOB, task.name, lambda *_: (True, True))
+        yield from _of_job(task).listed(ListedSchema.JOB, task.name, _may_see_all)
+
+
+def _may_see_all(*_: object) -> tuple[bool, bool]:
+    return True, True
 
 
 def of_workflow(workflow: WorkflowFunction[..., Any]) -> WorkflowTypes:
@@ -47,4 +53,8 @@ def _definitions(structs: list[type], compiled: Compiled | None = None) -> Defin
     forms = {each.name: each.fields for each in compiled.forms} if compiled else {}
     tasks = {each.name: each.definition() for each in compiled.tasks} if compiled else {}
     fields = {each.name: each.struct_def for each in map(struct_definition, structs)}
-    return DefinitionLookups(events.__getitem__, forms.__getitem__, lambda id: fields[id.name], tasks.__getitem__)
+
+    def struct(id: StructDefId) -> InlineStructDef:
+        return fields[id.name]
+
+    return DefinitionLookups(events.__getitem__, forms.__getitem__, struct, tasks.__getitem__)

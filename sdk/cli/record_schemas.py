@@ -113,7 +113,8 @@ class _Subset:
                 return {"type": "string", "format": format}
             case {"type": kind} if kind in _JAVA_TYPES:
                 return {"type": kind}
-        return {}
+            case _:
+                return {}
 
     def _java(self, schema: Schema) -> str:
         match schema:
@@ -123,7 +124,8 @@ class _Subset:
                 return f"java.util.Map<String, {self._java(item)}>"
             case {"items": item}:
                 return f"java.util.List<{self._java(item)}>"
-        return _JAVA_FORMATS.get(schema.get("format", "")) or _JAVA_TYPES.get(schema.get("type", ""), "Object")
+            case _:
+                return _JAVA_FORMATS.get(schema.get("format", "")) or _JAVA_TYPES.get(schema.get("type", ""), "Object")
 
 
 def _without_null(schema: Schema) -> Schema:

@@ -120,7 +120,7 @@ async def full_page(
     while last.bookmark and len(found.results) < limit:
         request.bookmark, request.limit = last.bookmark, limit - len(found.results)
         last = await client.call(method, request, page_type)
-        found.results.extend(last.results)
+        found.results.extend(last.results)  # pyright: ignore[reportArgumentType]
     return found, urlsafe_b64encode(last.bookmark).decode() or None
 
 

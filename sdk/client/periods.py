@@ -31,4 +31,5 @@ def bound(name: str, given: object, now: datetime, *, is_end: bool = False) -> d
             return parse_time(given.isoformat(), is_end=is_end)
         case timedelta():
             return now + given
-    raise TypeError(f"{name} must be a datetime, a date or a timedelta, but is {given!r}")
+        case _:
+            raise TypeError(f"{name} must be a datetime, a date or a timedelta, but is {given!r}")

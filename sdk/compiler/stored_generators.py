@@ -12,6 +12,7 @@ from copy import deepcopy
 from weakref import WeakKeyDictionary
 
 from konik.sdk.source_files import Definition
+from konik.sdk.values.narrowing import is_list
 
 _REWRITTEN: WeakKeyDictionary[Definition, Definition] = WeakKeyDictionary()
 """The compiler recognises recursion by the identity of a function's tree."""
@@ -31,7 +32,7 @@ def with_generators_moved(function: Definition) -> Definition:
 
 
 def _movable(function: Definition) -> Iterator[tuple[ast.Assign, ast.Name]]:
-    blocks = [x for node in ast.walk(function) for _, x in ast.iter_fields(node) if isinstance(x, list)]
+    blocks = [x for node in ast.walk(function) for _, x in ast.iter_fields(node) if is_list(x)]
     for block in blocks:
         for index, statement in enumerate(block):
             match statement:

@@ -29,7 +29,7 @@ def validate(value: T) -> T:
     if not is_record(kind := class_of(value)):
         raise WorkflowError(RECORDS_ONLY)
     try:
-        built: T = from_value(to_value(value, kind), kind)
+        built = cast(object, from_value(to_value(value, kind), kind))
     except ValueConversionError as error:
         raise ValueError(str(error)) from None
     return cast(T, task_for(kind).function(built))

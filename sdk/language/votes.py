@@ -3,6 +3,7 @@
 It has no annotations, because the compiler would let them replace the types of the caller's arguments.
 """
 # mypy: disable-error-code="no-untyped-def, no-untyped-call, arg-type, return-value"
+# pyright: basic, reportArgumentType=false
 
 from uuid import uuid4
 

@@ -69,5 +69,6 @@ async def find_runs(client: "Caller", text: str, wf_spec: str, limit: int) -> Fo
 
 
 def _found(match: RunMatch) -> FoundRun:
-    run, matched = match.run, (_SOURCES[match.source], match.field, match.value)
-    return FoundRun(wf_run_id_text(run.id), run.wf_spec_id.name, run.status, run.start_time.ToDatetime(UTC), *matched)
+    run, source = match.run, _SOURCES[match.source]
+    started = run.start_time.ToDatetime(UTC)
+    return FoundRun(wf_run_id_text(run.id), run.wf_spec_id.name, run.status, started, source, match.field, match.value)

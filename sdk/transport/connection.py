@@ -397,24 +397,24 @@ class _Route(NamedTuple):
 
 def own_channel(connection: Connection, address: str, options: Iterable[tuple[str, object]]) -> grpc.aio.Channel:
     """Opens a channel with the connection's credentials. The caller closes it."""
-    given = connection._credentials
+    given = connection._credentials  # pyright: ignore[reportPrivateUsage]
     return open_channel(address, given.current() if isinstance(given, FileCredentials) else given, options)
 
 
 def latest_cluster_time_s(connection: Connection) -> float:
     """Returns an upper bound of the cluster time. It does not depend on how the local clock is set."""
-    known = connection._cluster_time
+    known = connection._cluster_time  # pyright: ignore[reportPrivateUsage]
     return math.inf if known is None else int(known.time_ms) / 1000 + known.age_s(connection.clock)
 
 
 def discovery_of(connection: Connection) -> Discovery:
     """For the SDK's streams, which do not go through `call`."""
-    return connection._discovery
+    return connection._discovery  # pyright: ignore[reportPrivateUsage]
 
 
 def certificate_problem(connection: Connection) -> str | None:
     """Names a certificate in the client's files that is not valid now, or returns None."""
-    credentials = connection._credentials
+    credentials = connection._credentials  # pyright: ignore[reportPrivateUsage]
     return credentials.problem() if isinstance(credentials, FileCredentials) else None
 
 

@@ -178,9 +178,9 @@ def _constraints(metadata: Iterable[Any]) -> dict[str, Any]:
 
 
 def _forbids_extra(kind: Any) -> bool:
-    options = getattr(kind, "model_config", None) or getattr(kind, "__pydantic_config__", None) or {}
+    options: Any = getattr(kind, "model_config", None) or getattr(kind, "__pydantic_config__", None) or {}
     is_forbidden = getattr(getattr(kind, "__struct_config__", None), "forbid_unknown_fields", False)
-    return bool(is_forbidden) or (isinstance(options, Mapping) and options.get("extra") == "forbid")
+    return bool(is_forbidden) or (hasattr(options, "get") and options.get("extra") == "forbid")
 
 
 def _look_alike(one: type, other: type) -> bool:

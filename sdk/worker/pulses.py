@@ -14,7 +14,10 @@ from konik.sdk.transport.connection import Connection, own_channel
 PEER = "konik-peer"
 """The response header of a Work stream that has the address of the node's peer, such as `ipv4:10.0.0.7:51234`."""
 
-_HEALTH_CHECKING = {"loadBalancingConfig": [{"round_robin": {}}], "healthCheckConfig": {"serviceName": ""}}
+_HEALTH_CHECKING: dict[str, object] = {
+    "loadBalancingConfig": [{"round_robin": {}}],
+    "healthCheckConfig": {"serviceName": ""},
+}
 _OPTIONS = (
     ("grpc.service_config", json.dumps(_HEALTH_CHECKING)),
     ("grpc.service_config_disable_resolution", 1),

@@ -104,6 +104,10 @@ def _beside_eq(setting: Setting) -> bool:
     return bool(setting.value) and record_of(setting.kind).has_eq
 
 
+def _is_zero(setting: Setting) -> bool:
+    return bool(setting.value == 0)
+
+
 def _decodes_bytes(setting: Setting) -> bool:
     return setting.value != "utf8" and bytes in _inside(setting.kind)
 
@@ -147,7 +151,7 @@ OPTIONS: dict[str, dict[str, Rule]] = {
             from_attributes validate_assignment validate_default coerce_numbers_to_str str_to_lower str_to_upper
             str_strip_whitespace str_min_length ser_json_inf_nan polymorphic_serialization
         """),
-        "str_max_length": Rule(Operation.CONSTRUCTION, lambda setting: setting.value == 0),
+        "str_max_length": Rule(Operation.CONSTRUCTION, _is_zero),
         "allow_inf_nan": Rule(Operation.CONSTRUCTION, _with_field_of(Decimal)),
         "use_enum_values": Rule(Operation.CONSTRUCTION, _with_field_of(enum.Flag)),
         "val_json_bytes": Rule(Operation.CONSTRUCTION, _decodes_bytes),

@@ -20,7 +20,7 @@ from contextlib import suppress
 from functools import partial
 from hashlib import blake2b
 from types import FunctionType
-from typing import cast
+from typing import Any, cast
 
 from konik.sdk.compiler.translation.module import Module
 from konik.sdk.resources.machine_version import FACTORIES, FACTORY_SYNTAX
@@ -55,7 +55,7 @@ def factory_digests(module: Module) -> dict[str, dict[str, str]]:
 def _digested_parts(factory: object, read_code: Callable[[FunctionType], object]) -> Iterator[object]:
     """Walks from the factory to all that it uses. Yields a scalar's value, a function's code, or else only a name."""
     factory_module = getattr(factory.func if isinstance(factory, partial) else factory, "__module__", None)
-    parts = [factory]
+    parts: list[Any] = [factory]
     for part in parts:  # The list grows during the loop.
         used: list[object] = []
         yield part if type(part) in (str, bytes, int, float, bool) else _name(part)

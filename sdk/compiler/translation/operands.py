@@ -90,5 +90,5 @@ class Closure:
 
     tree: Definition
     scope: Scope
-    defaults: Mapping[ast.expr, ast.expr] = field(default_factory=dict, compare=False)
+    defaults: Mapping[ast.expr, ast.expr] = field(default_factory=dict[ast.expr, ast.expr], compare=False)
     """A stand-in for each default that the run has computed at the definition."""

@@ -202,7 +202,7 @@ def _call(called: Any, node: ast.Call, to: Translator) -> Operand:
         rest = ast.copy_location(ast.Call(node.func, node.args[1:], node.keywords), node)
         return built_ins.call_method(expression(node.args[0], to), called.__name__, rest, to)
     if isinstance(function, types.FunctionType) and functions.is_users(function, to):
-        arguments = arguments_for(signature_of(called), node, to)
+        arguments = arguments_for(signature_of(typing.cast(Any, called)), node, to)
         # A bound method passes its object as the first argument.
         arguments.positional[:0] = [] if function is called else [Known(receiver)]
         return functions.call_function(function, arguments, node, to)
