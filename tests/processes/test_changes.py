@@ -12,7 +12,7 @@ from konik.api.pb.enums_pb2 import COMPLETED, RUNNING, TASK_SUCCESS
 from konik.sdk import Client, SyncClient, Worker, task, workflow
 from konik.sdk.admin.partitions import follow_split, start_split
 from konik.sdk.cli.main import app
-from tests.processes.client_clusters import client_cluster
+from tests.processes.client_clusters import PARTITIONS, client_cluster
 from tests.processes.partitioned import PartitionedCluster
 
 SECONDS_MAX = 180
@@ -52,7 +52,8 @@ def test_an_operator_creates_a_subscription_sees_its_backlog_and_deletes_it(tmp_
             change = next(changes := client.changes("runs"))
             change.ack()
         del changes
-        assert change.root_id == ids[0] and "runs wf_run, deleted 2 " in konik("list")
+        assert change.root_id in (ids if PARTITIONS > 1 else ids[:1])  # Only one partition's changes have an order.
+        assert "runs wf_run, deleted 2 " in konik("list")
         assert "'run' is not a kind of change" in konik("set", "runs", "--kind", "run", exit_code=2)
         assert "--max-bytes" in konik("set", "runs", "--max-bytes", "much", exit_code=2)
         konik("set", "runs", "--workflow", "ends", "--status", "failed")
