@@ -100,7 +100,7 @@ async def _serve(config: Config, stop: asyncio.Event) -> None:
         else:
             running.push_async_callback(hosted.close)
             await hosted.start()
-        running.callback(router.tasks.close)
+        running.callback(router.tasks.standby.close)  # `drain` does this only for a gateway.
         running.callback(keep_running(partial(removal.stop_when_removed, config, stop), "removal").cancel)
         follow_share = partial(memory.follow_share, config, lambda: partitions.routing, router.limit_memory)
         running.callback(keep_running(follow_share, "memory share").cancel)
