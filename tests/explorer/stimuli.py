@@ -5,6 +5,7 @@ import copy
 from contextlib import suppress
 from dataclasses import astuple, dataclass
 from functools import cache
+from threading import get_ident
 from unittest.mock import patch
 
 from google.protobuf.empty_pb2 import Empty
@@ -481,7 +482,7 @@ class CallBackAgain(Stimulus):
 def deferring_report(attempt, sink=None):
     """Runs an attempt of `library.deferred` with the SDK's own code."""
     scheduled = ScheduledTask.FromString(attempt.scheduled)
-    report = _loop().run_until_complete(attempts.run(library.deferred, scheduled, sink=sink))
+    report = _loop(get_ident()).run_until_complete(attempts.run(library.deferred, scheduled, sink=sink))
     report.ClearField("time")
     return report
 
@@ -533,14 +534,14 @@ def _with_checkpoints(scheduled, cluster, succeeds, parts):
     task = copy.copy(library.retried)
     task.function, task.is_async = function, True
     with patch.object(attempts.log, "disabled", True):
-        report = _loop().run_until_complete(attempts.run(task, scheduled, _Checkpoints(cluster)))
+        report = _loop(get_ident()).run_until_complete(attempts.run(task, scheduled, _Checkpoints(cluster)))
     report.ClearField("time")
     report.ClearField("log_output")
     return report
 
 
 @cache
-def _loop():
+def _loop(thread):
     return asyncio.new_event_loop()
 
 
