@@ -2,7 +2,7 @@
 
 import json
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from typing import Annotated
 
@@ -34,6 +34,7 @@ from konik.sdk import (
 )
 from konik.sdk.admin import roles
 from konik.statemachine.security.identity import CallerIdentity
+from konik.sdk.values.conversion import from_value, to_value
 from konik.testing import Cluster
 from tests.workflows.json_routes.harness import Gateway
 
@@ -619,3 +620,13 @@ def test_a_workflow_that_asks_for_no_comments_has_the_answer_of_earlier_releases
 
     assert "Comment" not in str(plain.compiled.request)
     assert "answer" in json.loads(plain.compiled.request.module)["locals"]
+
+
+def test_a_users_own_subclass_of_answer_keeps_its_class():
+    @dataclass(frozen=True)
+    class Noted(Answer[str]):
+        comments: list[str]
+
+    sent = Noted("yes", "ada", "ada", datetime(2030, 1, 1, tzinfo=UTC), ["why"])
+    received = from_value(to_value(sent, Answer[str]), Answer[str])
+    assert (type(received), received.comments) == (Noted, ["why"])

@@ -201,9 +201,6 @@ class RecordShape(Shape):
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_dict(document):
             return self.read_other(document, exact)
-        for added in self.added.values():
-            if added.slots.keys() <= document.keys():
-                return added.read(document, exact)
         if CLASS_KEY in document:
             document = dict(document)
             subclass = self.subclasses().get(str(document.pop(CLASS_KEY)))
@@ -213,6 +210,10 @@ class RecordShape(Shape):
                 raise self.misfit(document)
             message = f"a subclass of {self.name} that this process has not imported arrives as {self.name}"
             warnings.warn(message, stacklevel=1)
+        else:
+            for added in self.added.values():
+                if added.slots.keys() <= document.keys():
+                    return added.read(document, exact)
         if FINAL_KEY in document:
             return self._read_final({key: item for key, item in document.items() if key != FINAL_KEY}, exact)
         is_other_class = self.tag and any(as_set(document.get(key, value)) != value for key, value in self.tag.items())
