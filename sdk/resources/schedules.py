@@ -320,10 +320,14 @@ async def put_schedule(
         with suppress(PermissionDenied):
             schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)
     is_derived = request.HasField("options") and not request.HasField("id")
-    earlier = await _derived_ids(client, request.wf_spec_name) if is_derived else []
+    earlier = await _derived_schedules(client, request.wf_spec_name) if is_derived else {}
     stored = await client.call("ScheduleWf", request, ScheduledWfRun)
     if request.options.calendar.HasField("end_ms") and not stored.state.HasField("next_time"):
         log.warning("The schedule %s has no time left before its end", stored.id.id)
+    if (before := earlier.get(stored.id.id)) is not None and _are_disjoint(before, stored):
+        log.warning(
+            "The schedule %s had another period, which this one replaces. To keep both, give each an id", stored.id.id
+        )
     if earlier and stored.id.id not in earlier:
         log.warning(
             "The schedule %s is new, and those with other times or inputs keep firing: %s. Delete any that it "
@@ -334,14 +338,19 @@ async def put_schedule(
     return stored
 
 
-async def _derived_ids(client: "ApiClient", workflow: str) -> list[str]:
+def _are_disjoint(*schedules: ScheduledWfRun) -> bool:
+    calendars = [each.options.calendar for each in schedules]
+    return any(one.HasField("end_ms") and one.end_ms < other.start_ms for one in calendars for other in calendars)
+
+
+async def _derived_schedules(client: "ApiClient", workflow: str) -> dict[str, ScheduledWfRun]:
     found: list[ScheduledWfRun] = []
     with suppress(PermissionDenied):
         async for page in pages(client, "ListSchedules", ListSchedulesRequest(wf_spec_name=workflow), ScheduleList):
             found += (each.schedule for each in page.results)
             if len(found) > SIBLINGS_MAX:
-                return []
-    return [each.id.id for each in found if schedule_ids.is_derived(each)]
+                return {}
+    return {each.id.id: each for each in found if schedule_ids.is_derived(each)}
 
 
 async def warn_of_other_workflow(client: "ApiClient", id: str, workflow: TypedWorkflow) -> None:

@@ -60,6 +60,13 @@ def test_only_the_phase_changes_the_derived_id_and_an_ended_schedule_can_be_star
     assert times(schedule) == ["26 12:15", "26 13:15"]
 
 
+@pytest.mark.parametrize(("start", "end", "warns"), [(60, 70, True), (2, 5, True), (15, 70, False), (10, 20, False)])
+def test_replacing_a_whole_period_without_an_id_gets_a_warning(start, end, warns, caplog):
+    cluster, _ = begin("@daily", start=NOW + 10 * DAY, end=NOW + 20 * DAY)
+    cluster.start(bill.every("@daily", start=NOW + start * DAY, end=NOW + end * DAY), SCHEDULED_TIME)
+    assert ("To keep both" in caplog.text) == warns
+
+
 @pytest.mark.parametrize("jitter", [30 * MINUTE, DAY])
 def test_a_jitter_delays_each_time_and_no_update_loses_or_repeats_one(jitter):
     cluster, schedule = begin("@hourly", jitter=jitter, catch_up=timedelta())
