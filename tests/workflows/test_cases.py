@@ -33,8 +33,8 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.admin import roles
-from konik.statemachine.security.identity import CallerIdentity
 from konik.sdk.values.conversion import from_value, to_value
+from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster
 from tests.workflows.json_routes.harness import Gateway
 
