@@ -10,10 +10,10 @@ from pathlib import Path
 from google.protobuf.descriptor import Descriptor, EnumDescriptor, FieldDescriptor, ServiceDescriptor
 from google.protobuf.json_format import MessageToDict
 
-from konik.api.http.connect import SERVED
 from konik.api.pb.schemas_pb2 import WrongField
 from konik.api.programs.walker import closure
 from konik.sdk.admin.roles import ROLES
+from konik.server.http.connect import SERVED
 
 FILE = Path(__file__).parents[1] / "console" / "src" / "contract.ts"
 

@@ -29,8 +29,8 @@ SUITES = {
     ),
     ("server", "testing", "kafka", "webhook"): (
         "tests/unit/cluster/config/test_config.py",
-        "tests/unit/api/grpc/test_acceptor.py",
-        "tests/unit/api/telemetry/test_logs.py",
+        "tests/unit/server/grpc/test_acceptor.py",
+        "tests/unit/server/telemetry/test_logs.py",
         "tests/unit/sdk/cli/test_errors.py",
         "tests/processes/test_typed_values.py",
         "tests/releases/test_client_tls.py",

@@ -9,6 +9,11 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
+from konik.objectstore.errors import KonikError as KonikError
+from konik.objectstore.errors import SettingError as SettingError
+from konik.objectstore.errors import ValueAccessError as ValueAccessError
+from konik.objectstore.errors import ValueConversionError as ValueConversionError
+
 if TYPE_CHECKING:
     import grpc
 
@@ -30,10 +35,6 @@ def abridged(message: str) -> str:
     return "\n".join(cut(line, _MESSAGE_LINE_CHARACTERS_MAX) for line in message.split("\n"))
 
 
-class KonikError(Exception):
-    """The base class of the SDK's exceptions."""
-
-
 def _blank(kind: type[KonikError]) -> KonikError:
     """Creates an exception for pickle to fill in. By default, pickle would pass only the text to the constructor."""
     return kind.__new__(kind)
@@ -41,10 +42,6 @@ def _blank(kind: type[KonikError]) -> KonikError:
 
 class AddressError(KonikError, ValueError):
     """No server is given, or its address is not HOST:PORT."""
-
-
-class SettingError(KonikError, ValueError):
-    """A setting or an environment variable is invalid, or conflicts with another one."""
 
 
 class TokenError(KonikError):
@@ -72,17 +69,6 @@ class TaskSignatureError(KonikError):
 
 class WorkerError(KonikError):
     """A worker is misconfigured or misused, or a task continues after its attempt is over."""
-
-
-class ValueConversionError(KonikError):
-    """A Python value cannot be converted to a VariableValue, or a VariableValue to the requested type."""
-
-
-class ValueAccessError(KonikError):
-    """A `Stored` or `Sealed` value cannot be read or written.
-
-    Its key or its object is missing, it was changed, or the object store has failed. A task that meets it is retried.
-    """
 
 
 class TaskException(KonikError):

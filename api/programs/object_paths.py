@@ -1,4 +1,4 @@
-"""The parts of an object's path that both the SDK and the cluster need. `sdk/values/object_names.py` has the rest."""
+"""The parts of an object's path that both the SDK and the cluster need. `objectstore/names.py` has the rest."""
 
 import re
 from typing import Final

@@ -21,10 +21,10 @@ from math import ceil
 from pathlib import Path
 from typing import Any, BinaryIO, Protocol, TypeVar, cast
 
+from konik.objectstore.buckets import client_options, first_line, local_path
 from konik.sdk.admin.backup import OnProgress, atomic_file, no_progress
 from konik.sdk.admin.outages import Outages
 from konik.sdk.errors import KonikError, SettingError
-from konik.sdk.transport.buckets import client_options, first_line, local_path
 
 T = TypeVar("T")
 

@@ -10,11 +10,11 @@ import grpc.aio
 
 from konik.api.pb.cluster_pb2 import BackupRequest
 from konik.api.pb.continuous_backup_pb2 import BackupReport
+from konik.objectstore.buckets import local_path
 from konik.sdk.admin.status import node_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
 from konik.sdk.resources.machine_version import BACKUP_REPORTS
-from konik.sdk.transport.buckets import local_path
 
 BACKUP: Final = "/konik.v1.Cluster/Backup"
 REPORT_BACKUP: Final = "/konik.v1.Cluster/ReportBackup"

@@ -8,6 +8,7 @@ from konik.api.inputs.numbers import parse_with_digits, with_floats
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
+from konik.objectstore.names import Owner
 from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.client.async_client import Client
 from konik.sdk.resources.input_types import Enclosed
@@ -20,7 +21,6 @@ from konik.sdk.values.codec.shape import Document
 from konik.sdk.values.envelopes import envelopes_in, with_parts
 from konik.sdk.values.markers import MARKINGS, Marking
 from konik.sdk.values.narrowing import is_plain_dict
-from konik.sdk.values.object_names import Owner
 
 
 def sending_to(client: Client, run: WfRunId) -> AbstractContextManager[None]:

@@ -29,6 +29,17 @@ from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.objectstore import names as object_names
+from konik.objectstore.names import (
+    CLOCK_SKEW_S_MAX,
+    FOLDERS,
+    HOUR_S,
+    ObjectName,
+    Owner,
+    hour_start_s,
+    objects_in,
+    segment,
+)
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Change
 from konik.sdk.client.feed_acks import OUTAGES
@@ -41,20 +52,11 @@ from konik.sdk.logs import logger
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.schedule_ids import is_hidden
 from konik.sdk.resources.searches import every_page
-from konik.sdk.values import object_names, settings
+from konik.sdk.values import settings
 from konik.sdk.values.codec.enclosure import can_nest, content_of
 from konik.sdk.values.codec.messages import message_of
-from konik.sdk.values.envelopes import envelopes_in, objects_in
+from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.markers import Marking
-from konik.sdk.values.object_names import (
-    CLOCK_SKEW_S_MAX,
-    FOLDERS,
-    HOUR_S,
-    ObjectName,
-    Owner,
-    hour_start_s,
-    segment,
-)
 
 log = logger(__name__)
 

@@ -15,15 +15,15 @@ from uuid import uuid4
 from google.protobuf.message import Message
 
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.objectstore import names as object_names
+from konik.objectstore.names import CLOCK_SKEW_S_MAX, FOLDERS, HOUR_S, Owner, segment
+from konik.objectstore.stores import ObjectStore
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Kind, SubscriptionStatus
 from konik.sdk.client.object_owners import record_of, values_of
 from konik.sdk.client.object_records import Records
 from konik.sdk.errors import SettingError
 from konik.sdk.resources.owners import tenant_of
-from konik.sdk.values import object_names
-from konik.sdk.values.object_names import CLOCK_SKEW_S_MAX, FOLDERS, HOUR_S, Owner, segment
-from konik.sdk.values.object_stores import ObjectStore
 
 _FIRST_KINDS: Final[list[Kind]] = ["wf_run", "external_event", "deleted"]
 """The kinds of change to which release 0.3.0 subscribed."""

@@ -20,6 +20,7 @@ from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.security_pb2 import Tenant
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.objectstore.names import Owner
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.ids import PARENT_SEPARATOR
@@ -27,7 +28,6 @@ from konik.sdk.registration.contracts import Contract
 from konik.sdk.registration.specs import nodes_of
 from konik.sdk.resources.searches import pages
 from konik.sdk.values.markers import Marking
-from konik.sdk.values.object_names import Owner
 from konik.sdk.values.type_tree import UNKNOWN, DictOf, Marked, Type, Unrecognized
 
 

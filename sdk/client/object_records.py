@@ -18,9 +18,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final, Literal, NamedTuple
 
+from konik.objectstore.names import HOUR_S, ObjectName, Owner, hour_start_s, hour_text, segment, text_of
+from konik.objectstore.stores import ObjectStore
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.values.object_names import HOUR_S, ObjectName, Owner, hour_start_s, hour_text, segment, text_of
-from konik.sdk.values.object_stores import ObjectStore
 
 _NOTE: Final = re.compile(r".*/(?P<hour>\d{10})-(?P<kind>run|key|gone|free)-(?P<subject>[^/.]+)")
 

@@ -29,6 +29,7 @@ from konik.api.pb.user_task_pb2 import (
     UserTaskRun,
 )
 from konik.api.pb.values_pb2 import VariableValue
+from konik.objectstore.names import Owner
 from konik.sdk.client import form_values
 from konik.sdk.errors import (
     FailedPrecondition,
@@ -50,7 +51,6 @@ from konik.sdk.values import transfers
 from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.narrowing import is_dict
-from konik.sdk.values.object_names import Owner
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient

@@ -38,6 +38,7 @@ from konik.api.pb.ids_pb2 import CheckpointId
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.api.pb.values_pb2 import VariableValue
+from konik.objectstore.names import DEFAULT_TENANT, Owner
 from konik.sdk.errors import ValueConversionError, WorkerError
 from konik.sdk.language import pieces, sealed_checkpoints
 from konik.sdk.logs import logger
@@ -46,7 +47,6 @@ from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.codec.secrecy import is_unreadable, may_hide_sealed, return_annotation
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.narrowing import class_of, is_subclass
-from konik.sdk.values.object_names import DEFAULT_TENANT, Owner
 from konik.sdk.values.records import is_record, record_of
 from konik.sdk.values.schema import holds_envelope
 from konik.sdk.values.sealing import has_secret

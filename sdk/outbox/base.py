@@ -4,13 +4,13 @@ import os
 from collections.abc import Iterable
 from datetime import timedelta
 
+from konik.objectstore.names import DEFAULT_TENANT
 from konik.sdk.client.async_client import Client
 from konik.sdk.clock import seconds
 from konik.sdk.errors import SettingError
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.outbox.relay import Relay
 from konik.sdk.outbox.rows import Store
-from konik.sdk.values.object_names import DEFAULT_TENANT
 
 POLL_S = 0.2
 

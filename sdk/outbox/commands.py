@@ -22,6 +22,7 @@ from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.api.pb.run_requests_pb2 import IF_EXISTS_USE, RunWfRequest
 from konik.api.pb.values_pb2 import Header, VariableValue
+from konik.objectstore.names import Owner
 from konik.sdk import tracing
 from konik.sdk.arguments import require_event, require_workflow
 from konik.sdk.client import standalone
@@ -37,7 +38,6 @@ from konik.sdk.resources.starts import WithOptions
 from konik.sdk.transport.sizes import RECEIVED_BYTES_MAX, too_large
 from konik.sdk.values import losses, transfers
 from konik.sdk.values.conversion import require_readable, to_value
-from konik.sdk.values.object_names import Owner
 from konik.sdk.workflow_function import WorkflowFunction
 
 VALUE_BYTES_MAX: Final = 1_040_000

@@ -30,6 +30,7 @@ from konik.api.pb.limits_pb2 import LimitDef, LimitSettings, PutLimitRequest
 from konik.api.pb.run_requests_pb2 import IF_EXISTS_FAIL, IF_EXISTS_USE, RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.objectstore.names import objects_in
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import (
     AlreadyExists,
@@ -55,7 +56,6 @@ from konik.sdk.outbox.rows import LIMIT_PREFIX, Change, Row, Store
 from konik.sdk.resources.dropped_events import demand_receiver
 from konik.sdk.resources.machine_version import HEADERS, STANDALONE_TASKS, require_version
 from konik.sdk.resources.starts import require_timing, serving_id
-from konik.sdk.values.envelopes import objects_in
 
 log = logger("konik.sdk.outbox")
 

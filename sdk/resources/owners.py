@@ -10,10 +10,11 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.changes_pb2 import SubscriptionList
 from konik.api.pb.ids_pb2 import WfRunId
+from konik.objectstore import names as object_names
+from konik.objectstore.names import Owner
 from konik.sdk.errors import KonikError, NotFound, PermissionDenied
 from konik.sdk.ids import PARENT_SEPARATOR, wf_run_id, wf_run_id_text
-from konik.sdk.values import object_names, settings, transfers
-from konik.sdk.values.object_names import Owner
+from konik.sdk.values import settings, transfers
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient

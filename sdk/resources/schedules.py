@@ -20,6 +20,7 @@ from konik.api.pb.run_requests_pb2 import DeleteScheduledWfRunRequest, RunWfRequ
 from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest, RefreshTimeZoneRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ScheduleOptions, ScheduleState, TimeZone
+from konik.objectstore.names import Owner
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.calendars import CalendarOptions
@@ -32,7 +33,6 @@ from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.envelopes import envelopes_in
-from konik.sdk.values.object_names import Owner
 from konik.sdk.values.transfers import owned_by
 
 if TYPE_CHECKING:

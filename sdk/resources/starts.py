@@ -18,6 +18,7 @@ from konik.api.pb.run_requests_pb2 import (
 )
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.objectstore.names import Owner
 from konik.sdk import tracing
 from konik.sdk.arguments import NO_CONTENT, content_for, require_event
 from konik.sdk.errors import WorkflowError, abridged
@@ -29,7 +30,6 @@ from konik.sdk.resources.machine_version import HEADERS, JOB_OPTIONS, MATCHED_TI
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.values import losses
 from konik.sdk.values.codec.times import require_aware
-from konik.sdk.values.object_names import Owner
 from konik.sdk.values.transfers import NeedsTransfer, without_transfers
 
 if TYPE_CHECKING:

@@ -14,12 +14,12 @@ from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.objectstore import names as object_names
 from konik.sdk.errors import FailedPrecondition, PermissionDenied, ValueAccessError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.logs import logger
 from konik.sdk.resources import owners
 from konik.sdk.resources.searches import pages
-from konik.sdk.values import object_names
 from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.codec.shape import Document
 from konik.sdk.values.codec.substitution import with_envelopes

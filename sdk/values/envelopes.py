@@ -3,13 +3,11 @@
 from collections.abc import Callable, Iterator
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk.values import object_names
 from konik.sdk.values.codec.enclosure import content_of, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.codec.shape import Document
 from konik.sdk.values.markers import Marking
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
-from konik.sdk.values.object_names import ObjectName
 
 
 def envelopes_in(value: VariableValue) -> Iterator[tuple[Marking, str]]:
@@ -23,12 +21,6 @@ def envelopes_in(value: VariableValue) -> Iterator[tuple[Marking, str]]:
             pending += document.values()
         elif is_plain_list(document):
             pending += document
-
-
-def objects_in(value: VariableValue) -> list[ObjectName]:
-    """The objects to which a value refers, apart from those that only the content of an envelope names."""
-    paths = (text.rpartition(":")[2] for marking, text in envelopes_in(value) if Marking.STORED in marking)
-    return list(filter(None, map(object_names.parse, paths)))
 
 
 def has_sealed(value: VariableValue) -> bool:

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, Final
 
+from konik.objectstore.stores import ObjectStore, object_store
 from konik.sdk.errors import ValueAccessError
-from konik.sdk.values.object_stores import ObjectStore, object_store
 from konik.sdk.values.sealing import KEYS, Keyring
 
 OBJECTS: Final = "KONIK_OBJECTS"

@@ -13,9 +13,9 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.api.pb.values_pb2 import VariableValue
+from konik.objectstore.names import Owner
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.values.object_names import Owner
 
 T = TypeVar("T")
 

@@ -1,4 +1,4 @@
-"""Shows a node that the worker is alive, if a proxy answers the pings in its place. See `api/grpc/pulses.py`."""
+"""Shows a node that the worker is alive, if a proxy answers the pings in its place. See `server/grpc/pulses.py`."""
 
 import _socket
 import ipaddress

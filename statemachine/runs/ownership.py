@@ -1,6 +1,6 @@
 """Keeps a `Stored` value from entering a run, a key or a schedule for which its object was not written.
 
-An object's path names its owner (`sdk/values/object_names.py`), and the SDK's collector removes it with that owner. The
+An object's path names its owner (`objectstore/names.py`), and the SDK's collector removes it with that owner. The
 SDK copies an object for its new owner. Other callers cannot, so they are refused. What a workflow sends is not checked,
 because the collector follows events in the change feed.
 """

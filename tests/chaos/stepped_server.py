@@ -16,7 +16,7 @@ from unittest.mock import patch
 from konik.cluster.clock import SystemClock
 
 SECONDS = struct.Struct("d")
-CHILD = "konik.api.supervisor.partition"
+CHILD = "konik.server.supervisor.partition"
 
 
 class ClockStep:
@@ -48,8 +48,8 @@ if __name__ == "__main__":
     if sys.argv[1] == CHILD:
         runpy.run_module(sys.argv.pop(1), run_name="__main__")
     else:
-        from konik.api.supervisor import supervisor
         from konik.sdk.cli.main import main
+        from konik.server.supervisor import supervisor
 
         patch.object(supervisor, "Child", partial(supervisor.Child, command=(*command(file), CHILD))).start()
         sys.argv.insert(1, "server")

@@ -10,7 +10,7 @@ WORKFLOW = ("tests/unit/sdk/builder/test_published_sdk.py",)
 STATIC = ("tests/unit/statemachine/values/static/test_inference.py",)
 TYPES = ("tests/unit/statemachine/values/test_types.py",)
 ACCESS = ("tests/unit/statemachine/security/test_access.py",)
-LISTENERS = ("tests/unit/api/test_listeners.py",)
+LISTENERS = ("tests/unit/server/test_listeners.py",)
 LHCTL = ("tests/processes/test_lhctl_and_dashboard.py",)
 PRINCIPALS = ("tests/engine/test_principals.py",)
 PERMISSIONS = ("tests/unit/statemachine/test_permissions.py",)
@@ -37,7 +37,7 @@ ELSEWHERE: dict[str, tuple[str, ...]] = {
     "metadata 8.7": ("tests/unit/statemachine/plan/test_threads.py",),
     "metadata 12": ("tests/unit/statemachine/commands/definitions/test_wf_specs.py",),
     "tasks-and-events 1.2": ("tests/engine/test_task_worker_groups.py",),
-    "tasks-and-events 2.1": ("tests/unit/api/grpc/test_poll_stream.py",),
+    "tasks-and-events 2.1": ("tests/unit/server/grpc/test_poll_stream.py",),
     "tasks-and-events 4.3": ("tests/engine/test_tasks.py",),
     "tasks-and-events 15.2": ("tests/engine/test_schedules.py",),
     "tasks-and-events 16": ("tests/engine/test_sleep.py", "tests/engine/test_user_tasks.py"),
@@ -54,11 +54,11 @@ ELSEWHERE: dict[str, tuple[str, ...]] = {
     "queries-and-admin 1.4": ("tests/unit/statemachine/queries/shared/test_pagination.py",),
     "queries-and-admin 3.1.2": ("tests/unit/statemachine/queries/test_search_wf_run.py",),
     "queries-and-admin 3.5": ("tests/unit/statemachine/queries/test_reading.py",),
-    "queries-and-admin 8.1": ("tests/unit/api/grpc/test_unary.py",),
+    "queries-and-admin 8.1": ("tests/unit/server/grpc/test_unary.py",),
     "queries-and-admin 8.2": ACCESS,
     "queries-and-admin 8.3": ACCESS,
     "queries-and-admin 8.4": ACCESS,
-    "queries-and-admin 8.5": ("tests/unit/api/grpc/test_unary.py",),
+    "queries-and-admin 8.5": ("tests/unit/server/grpc/test_unary.py",),
     "queries-and-admin 9.3": PRINCIPALS,
     "queries-and-admin 9.4": PRINCIPALS,
     "queries-and-admin 9.5": PRINCIPALS,
@@ -78,17 +78,17 @@ ELSEWHERE: dict[str, tuple[str, ...]] = {
     "queries-and-admin 15.5": METRICS,
     "queries-and-admin 17": ("tests/integrations/export/test_kafka.py",),
     "queries-and-admin 18": ("tests/unit/statemachine/queries/test_reading.py",),
-    "queries-and-admin 19": ("tests/unit/api/http/test_server.py",),
-    "queries-and-admin 20": ("tests/unit/api/telemetry/test_metrics.py",),
+    "queries-and-admin 19": ("tests/unit/server/http/test_server.py",),
+    "queries-and-admin 20": ("tests/unit/server/telemetry/test_metrics.py",),
     "queries-and-admin 21": ("tests/unit/cluster/config/test_config.py",),
     "queries-and-admin 22": ("tests/processes/test_bad_input.py",),
     "clients 1.1": ("tests/unit/sdk/client/test_environment.py", "tests/processes/test_other_languages.py"),
     "clients 1.2": (*CLIENT, "tests/processes/test_client_troubles.py"),
-    "clients 1.3": ("tests/unit/api/test_keepalive.py",),
+    "clients 1.3": ("tests/unit/server/test_keepalive.py",),
     "clients 1.4": ("tests/processes/test_fail_over.py",),
     "clients 1.5": (*CLIENT, "tests/processes/test_quotas.py"),
     "clients 1.6": ("tests/unit/sdk/test_ids.py",),
-    "clients 1.7": ("tests/contract/test_contract.py", "tests/unit/api/grpc/test_unary.py"),
+    "clients 1.7": ("tests/contract/test_contract.py", "tests/unit/server/grpc/test_unary.py"),
     "clients 2.1": WORKER,
     "clients 2.3": WORKER,
     "clients 2.6": WORKER,

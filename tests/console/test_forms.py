@@ -14,8 +14,8 @@ from zoneinfo import ZoneInfo
 import pytest
 from playwright.sync_api import expect
 
-from konik.api.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
 from konik.sdk import Event, File, Masked, SyncClient, Total, Var, ask, workflow
+from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
 from tests.console.browsing import answer
 from tests.console.documents import SEEN
 from tests.console.forms import DESKTOP, button, expect_error, field, fill, look_at_both_widths

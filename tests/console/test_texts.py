@@ -15,8 +15,8 @@ import pytest
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from playwright.sync_api import Page, Route, expect
 
-from konik.api.http.connect import EVENTS, JSON, SERVED
 from konik.sdk import SyncClient
+from konik.server.http.connect import EVENTS, JSON, SERVED
 from tests.console.browsing import PATHS, open_run
 from tests.console.sample import SECRET, Approval, bill, refund
 from tests.console.test_limits import sync

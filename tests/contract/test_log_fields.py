@@ -9,7 +9,7 @@ ROOT = Path(__file__).parents[2]
 def test_no_log_line_puts_another_node_into_the_field_node():
     found = {
         ast.unparse(keyword.value)
-        for package in ("api", "cluster")
+        for package in ("server", "cluster")
         for path in (ROOT / package).rglob("*.py")
         if "log." in (source := path.read_text())
         for call in ast.walk(ast.parse(source))

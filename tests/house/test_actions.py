@@ -67,7 +67,9 @@ def test_no_message_or_page_uses_an_earlier_name():
     names = (re.escape(name.removesuffix(")")) + r"\b" * name.startswith("konik") for name in EARLIER)
     buttons = r"\*(Retry|Retry now|Retry compensations|Run again|Let it fail)\*"
     earlier = re.compile(rf"(?<![\w.])({'|'.join(names)})|{buttons}")
-    code = [path for folder in ("sdk", "api", "statemachine", "testing") for path in sources(folder, "py", "txt")]
+    code = [
+        path for folder in ("sdk", "api", "server", "statemachine", "testing") for path in sources(folder, "py", "txt")
+    ]
     pages = [ROOT / "README.md", *sources("docs", "md"), *sources("console/src", "ts", "tsx")]
     lines = ((path, line) for path in (*code, *pages) for line in path.read_text().splitlines() if path != PAGE)
     found = [f"{path.relative_to(ROOT)}: {line}" for path, line in lines if earlier.search(line)]

@@ -18,7 +18,7 @@ from tests.house.test_wheel import wheel as wheel
 from tests.ports import free_ports
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-PACKAGES = [f"konik.{name}" for name in ("api", "statemachine", "cluster", "sdk", "bench", "testing")]
+PACKAGES = [f"konik.{name}" for name in "api objectstore statemachine cluster sdk server bench testing".split()]
 
 SERVES = {"": ["konik.sdk"], "metrics": ["konik.sdk.worker"], "testing": ["konik.testing"], "server": PACKAGES[:-1]}
 """The packages that each extra makes usable. The empty name is the plain installation."""

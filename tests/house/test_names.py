@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-SERVER = ("api", "statemachine", "cluster")
+SERVER = ("api", "server", "statemachine", "cluster")
 
 
 def classes() -> Iterator[tuple[str, str]]:

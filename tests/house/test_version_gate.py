@@ -9,7 +9,7 @@ from konik.statemachine import version
 ROOT = Path(__file__).parents[2]
 SOURCES = {
     path.relative_to(ROOT).as_posix(): path.read_text(encoding="utf-8")
-    for package in ("statemachine", "cluster", "api")
+    for package in ("statemachine", "cluster", "api", "server")
     for path in (ROOT / package).rglob("*.py")
 }
 CHANGES = {name: value for name, value in vars(version).items() if isinstance(value, version.Change)}

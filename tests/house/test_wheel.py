@@ -23,14 +23,15 @@ import sys
 from importlib.metadata import entry_points, version
 from importlib.resources import files
 import konik.api.pb.service_pb2 as contract
-import konik.statemachine.machine, konik.cluster.replica.replica, konik.api.grpc.server, konik.sdk, konik.bench.commands
+import konik.statemachine.machine, konik.cluster.replica.replica, konik.server.grpc.server
+import konik.sdk, konik.bench.commands
 assert len(contract.DESCRIPTOR.services_by_name["LittleHorse"].methods) == 108
 commands = {point.name for point in entry_points(group="konik.commands")}
 assert {"server", "dev", "bench"} <= commands, commands
 for point in entry_points(group="konik.commands"):
     point.load()
 assert (files("konik.api") / "proto/konik/v1/service.proto").is_file()
-assert (files("konik.api") / "assets/index.html").is_file()
+assert (files("konik.server") / "assets/index.html").is_file()
 assert (files("konik.sdk") / "py.typed").is_file()
 assert konik.statemachine.machine.__file__.startswith(sys.prefix), konik.statemachine.machine.__file__
 print("the wheel works")

@@ -11,9 +11,9 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from konik.api.process import GRACE_SECONDS
 from konik.cluster.config import Config
 from konik.cluster.replica.replica import DRAIN_SECONDS_MAX, TRANSFER_SECONDS_MAX
+from konik.server.process import GRACE_SECONDS
 from tests import programs
 
 CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"

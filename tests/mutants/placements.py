@@ -2,7 +2,7 @@
 
 from tests.mutants.mutant import Mutant
 
-DIRECTORIES = "unit/api/supervisor/test_directories.py::"
+DIRECTORIES = "unit/server/supervisor/test_directories.py::"
 MOVES = "unit/cluster/partitions/test_moves.py::"
 REMOVED = "unit/cluster/maintenance/test_removed_members.py::"
 STEPS = MOVES + "test_a_replica_serves_until_its_successor_votes_and_is_kept_until_it_has_left_the_group"
@@ -10,14 +10,14 @@ STEPS = MOVES + "test_a_replica_serves_until_its_successor_votes_and_is_kept_unt
 MUTANTS = (
     Mutant(
         "a node that has lost its disk never founds a partition again",
-        "konik.api.supervisor.directories",
+        "konik.server.supervisor.directories",
         "if routing.table.placements[number].founding else",
         "if True else",
         DIRECTORIES + "test_a_replica_founds_its_partition_only_while_the_table_says_so",
     ),
     Mutant(
         "a partition that the table does not list yet is not deleted",
-        "konik.api.supervisor.directories",
+        "konik.server.supervisor.directories",
         ".intersection(routing.partitions)",
         "",
         DIRECTORIES + "test_a_partition_that_has_just_split_off_is_kept",

@@ -2,10 +2,10 @@
 
 import pytest
 
-from konik.api.pki import ca
 from konik.sdk import SyncClient
 from konik.sdk.client.environment import from_environment
 from konik.sdk.errors import RequestError
+from konik.server.pki import ca
 from tests.operations.machines import Machines, blocks
 from tests.operations.test_health_runbooks import addresses, page
 from tests.polling import eventually

@@ -7,9 +7,9 @@ from pathlib import Path
 import yaml
 
 from konik.api.pb.cluster_pb2 import Problem
-from konik.api.telemetry.metrics import FIGURES
 from konik.cluster.operations.health.kinds import KINDS, LOST_NODE_RUNBOOK, PARTITION_RUNBOOK
 from konik.sdk.admin.health import CLUSTER_UNREACHABLE
+from konik.server.telemetry.metrics import FIGURES
 
 ROOT = Path(__file__).parents[2]
 PAGES = ROOT / "docs"

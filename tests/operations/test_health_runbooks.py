@@ -17,8 +17,8 @@ import pytest
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 from grpc_health.v1.health_pb2_grpc import HealthStub
 
-from konik.api.pki import ca
 from konik.cluster.replica.metrics import LAST_BACKUP
+from konik.server.pki import ca
 from tests.chaos import stepped_server
 from tests.chaos.network import Network
 from tests.chaos.privileges import permitted_or_skipped

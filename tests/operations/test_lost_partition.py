@@ -15,10 +15,10 @@ import pytest
 from google.protobuf.empty_pb2 import Empty
 from littlehorse.model import RunWfRequest, WfRunId
 
-from konik.api.auth.callers import RUN_ID
 from konik.api.pb import ids_pb2
 from konik.sdk import Client, FailedPrecondition
 from konik.sdk.admin.recovery import plan_recovery, start_recovery
+from konik.server.auth.callers import RUN_ID
 from konik.statemachine.topology import routing, slots
 from tests.operations.machines import Machines, blocks
 from tests.polling import eventually

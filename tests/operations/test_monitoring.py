@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 import yaml
 
-from konik.api.telemetry.metrics import FIGURES
 from konik.sdk import Limit, SyncClient, ask, sleep, workflow
+from konik.server.telemetry.metrics import FIGURES
 from tests import programs
 from tests.polling import eventually
 from tests.ports import free_ports

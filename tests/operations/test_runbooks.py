@@ -9,9 +9,9 @@ import pytest
 from littlehorse.model import GetLatestWfSpecRequest, LHStatus, RunWfRequest
 
 from konik.api.pb.cluster_pb2 import NodeStatus
-from konik.api.pki import ca
 from konik.sdk import SyncClient, task
 from konik.sdk.client.environment import from_environment
+from konik.server.pki import ca
 from tests.operations.machines import Machines, blocks
 from tests.polling import eventually
 from tests.processes import defective_server

@@ -80,7 +80,10 @@ def test_a_backup_is_taken_from_macos_to_windows(dev_on_macos, tmp_path):
 @pytest.mark.fuzz
 @pytest.mark.parametrize(
     ("system", "packages"),
-    [("win32", ("sdk", "testing", "statemachine")), ("darwin", ("sdk", "testing", "statemachine", "cluster", "api"))],
+    [
+        ("win32", ("sdk", "objectstore", "testing", "statemachine")),
+        ("darwin", ("sdk", "testing", "statemachine", "cluster", "api", "server")),
+    ],
 )
 def test_the_code_uses_only_names_that_the_system_has(system, packages):
     folders = [f".mypy/konik/{name}" for name in packages]

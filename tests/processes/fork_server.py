@@ -175,7 +175,7 @@ def _import_for(command: list[str]) -> None:
     import_module("konik.sdk.cli.main")
     if command[1:3] != list(KONIK[1:]) or not load(command[3]):
         for module in ("cli.commands", "cli.init", "supervisor.child", "supervisor.replica"):
-            import_module(f"konik.api.{module}")
+            import_module(f"konik.server.{module}")
     gc.freeze()
     gc.enable()
 
@@ -191,7 +191,7 @@ def _run(command: list[str], server: socket.socket) -> None:
     def start_child(arguments: list[str], stdin: int, env: dict[str, str]) -> ForkedProcess:
         return ForkedProcess(server, [*prefix, *arguments], (stdin, sys.stdout.fileno(), sys.stderr.fileno()), env)
 
-    if supervision := sys.modules.get("konik.api.supervisor.child"):
+    if supervision := sys.modules.get("konik.server.supervisor.child"):
         supervision.subprocess = SimpleNamespace(Popen=start_child)
     match command[len(prefix) + 1 :]:
         case ("-m", *arguments) | ("-P", "-m", *arguments):

@@ -105,7 +105,7 @@ def children_of(node: Node) -> dict[int, psutil.Process]:
     with suppress(psutil.NoSuchProcess):
         for child in psutil.Process(node.pid).children():
             with suppress(psutil.NoSuchProcess):
-                if "konik.api.supervisor.partition" in (arguments := child.cmdline()):
+                if "konik.server.supervisor.partition" in (arguments := child.cmdline()):
                     found[int(arguments[-1])] = child
     return found
 

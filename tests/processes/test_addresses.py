@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 from littlehorse.model import LHStatus
 
-from konik.api.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
 from konik.api.pb.cluster_pb2 import LEADER
 from konik.cluster.config.address import Address
+from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
 from tests.polling import eventually
 from tests.ports import free_ports
 from tests.processes.published_client import PublishedClient

@@ -15,8 +15,6 @@ from hypothesis import strategies as st
 from littlehorse.model import LHErrorType
 from littlehorse.workflow import Workflow, WorkflowThread
 
-from konik.api.grpc.methods import RPCS, Rpc
-from konik.api.grpc.work_stream import PATH as WORK
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.api.pb.ids_pb2 import WfRunId
@@ -25,6 +23,8 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.worker_pb2 import WorkRequest
+from konik.server.grpc.methods import RPCS, Rpc
+from konik.server.grpc.work_stream import PATH as WORK
 from tests.contract.garbage import Garbage
 from tests.processes.client_clusters import client_cluster
 

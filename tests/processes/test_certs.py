@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from littlehorse.model import LHStatus
 
-from konik.api.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
+from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
 from tests.operations.machines import Machines
 from tests.ports import free_ports
 from tests.processes.published_client import PublishedClient

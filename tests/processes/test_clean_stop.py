@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from konik.api import process
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
@@ -15,6 +14,7 @@ from konik.cluster.data_directory import BootstrapMode
 from konik.cluster.partitions.placement import founding
 from konik.sdk import Client
 from konik.sdk.transport.connection import SERVICE
+from konik.server import process
 from tests.polling import eventually
 from tests.ports import free_ports
 from tests.processes.published_client import PublishedClient

@@ -17,7 +17,7 @@ from littlehorse import model as lh
 from littlehorse.worker import WorkerContext
 from littlehorse.workflow import Workflow, WorkflowThread
 
-from konik.api.grpc.methods import RPCS, WIRE_SERVICE
+from konik.server.grpc.methods import RPCS, WIRE_SERVICE
 from tests.processes.client_clusters import client_cluster
 from tests.processes.published_client import PublishedClient, value
 

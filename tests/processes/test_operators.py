@@ -9,7 +9,7 @@ from pathlib import Path
 import grpc
 import pytest
 
-from konik.api.pki.ca import issue_for_client, issue_for_node
+from konik.server.pki.ca import issue_for_client, issue_for_node
 from tests.ports import free_ports
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster

@@ -9,7 +9,6 @@ import grpc
 import pytest
 from google.protobuf.message import Message
 
-from konik.api.grpc.methods import RPCS
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BulkJob, GetBulkJobRequest
 from konik.api.pb.ids_pb2 import TenantId, WfRunId, WfSpecId
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest, ResolveIncidentRequest
@@ -17,6 +16,7 @@ from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutTaskDefRe
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest
 from konik.api.pb.security_pb2 import PutQuotaRequest, PutTenantRequest
 from konik.cluster.callers.quotas import WINDOW_SECONDS
+from konik.server.grpc.methods import RPCS
 from konik.statemachine.topology import routing, slots
 from tests.engine.workshop import compiled, works
 from tests.polling import eventually

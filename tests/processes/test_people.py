@@ -18,10 +18,10 @@ import pytest
 from google.protobuf.json_format import MessageToJson, Parse
 from typer.testing import CliRunner
 
-from konik.api.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
-from konik.api.grpc.methods import RPCS
 from konik.sdk import Client, SyncClient, Worker, task, workflow
 from konik.sdk.cli.main import app
+from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
+from konik.server.grpc.methods import RPCS
 from konik.statemachine.rejection import Code
 from konik.statemachine.security.identity import CallerIdentity
 from tests.polling import eventually

@@ -16,10 +16,10 @@ import pytest
 from typer.main import get_command
 from typer.testing import CliRunner
 
-from konik.api.cli.commands import dev
-from konik.api.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
 from konik.sdk import Client, ThreadBuilder, Workflow
 from konik.sdk.cli.main import app
+from konik.server.cli.commands import dev
+from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
 from tests.ports import free_ports
 from tests.processes.server_processes import STOP_SECONDS_MAX
 from tests.unit.sdk.cli.test_errors import commands as commands_of

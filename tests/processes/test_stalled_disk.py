@@ -8,8 +8,8 @@ from pathlib import Path
 import grpc
 import pytest
 
-from konik.api.grpc.admin import AUDIT_PATH, STATUS_PATH
 from konik.cluster.store.scrubber import SCRUB_SECONDS
+from konik.server.grpc.admin import AUDIT_PATH, STATUS_PATH
 from tests.chaos.disks import Disk
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster

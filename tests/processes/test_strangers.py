@@ -13,10 +13,10 @@ import pytest
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 from grpc_health.v1.health_pb2_grpc import HealthStub
 
-from konik.api.grpc.admin import BACKUP_PATH
-from konik.api.grpc.methods import RPCS
-from konik.api.grpc.work_stream import PATH as WORK_PATH
 from konik.cluster.config.address import Address
+from konik.server.grpc.admin import BACKUP_PATH
+from konik.server.grpc.methods import RPCS
+from konik.server.grpc.work_stream import PATH as WORK_PATH
 from tests.polling import eventually
 from tests.processes.http2 import DATA, END_HEADERS, HEADERS, PREFACE, SETTINGS, frame, headers
 from tests.processes.ports import PLAIN, TOKENS, WEB, Ports

@@ -10,9 +10,9 @@ import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric.rsa import generate_private_key
 
-from konik.api.auth import provider, tokens
-from konik.api.auth.tokens import Tokens
 from konik.cluster.config import OAuth
+from konik.server.auth import provider, tokens
+from konik.server.auth.tokens import Tokens
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.security.identity import CallerIdentity
 from tests.processes.identity_provider import AUDIENCE, CLIENT, USER, IdentityProvider

@@ -6,7 +6,7 @@ import queue
 import grpc
 from google.protobuf import json_format, message_factory
 
-from konik.api.grpc.methods import SERVICES
+from konik.server.grpc.methods import SERVICES
 
 SECONDS_MAX = 30
 METHODS = {

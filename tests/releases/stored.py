@@ -11,7 +11,6 @@ from functools import cache
 from pathlib import Path
 from unittest.mock import patch
 
-from konik.api.listeners import Server
 from konik.cluster.clock import SystemClock
 from konik.cluster.config import load
 from konik.cluster.format0.directory import migrate_directory
@@ -21,6 +20,7 @@ from konik.cluster.operations import replica as operations
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.replica.replica import Replica
 from konik.cluster.streams.buffer import Buffer
+from konik.server.listeners import Server
 from konik.statemachine.version import KNOWN
 from tests.polling import eventually
 from tests.processes.server_processes import Cluster

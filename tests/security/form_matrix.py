@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from google.protobuf.message_factory import GetMessageClass
 
-from konik.api.grpc.methods import SERVICES
 from konik.api.pb.security_pb2 import ServerACLs
 from konik.sdk import ask, workflow
 from konik.sdk.admin.roles import ROLES
+from konik.server.grpc.methods import SERVICES
 from konik.statemachine.rejection import Code
 from konik.statemachine.security.identity import CallerIdentity
 

@@ -11,11 +11,11 @@ from unittest.mock import AsyncMock
 import pytest
 import pytest_asyncio
 
-from konik.api.http import endpoints, server
-from konik.api.http.server import Http
-from konik.api.telemetry.metrics import NodeCollector, registry
 from konik.cluster.config.address import Address
 from konik.cluster.replica.metrics import Measurements
+from konik.server.http import endpoints, server
+from konik.server.http.server import Http
+from konik.server.telemetry.metrics import NodeCollector, registry
 
 pytestmark = pytest.mark.asyncio
 

@@ -8,12 +8,12 @@ from types import SimpleNamespace
 import uvloop
 from starlette.applications import Starlette
 
-from konik.api.auth.callers import by_certificate
-from konik.api.auth.certificates import Certificates
-from konik.api.http.connect import Connect
-from konik.api.http.server import Http
 from konik.api.pb.security_pb2 import Principal
 from konik.cluster.config import ListenerConfig
+from konik.server.auth.callers import by_certificate
+from konik.server.auth.certificates import Certificates
+from konik.server.http.connect import Connect
+from konik.server.http.server import Http
 from tests.security.forgery import Certificate
 
 WHOAMI = "/littlehorse.LittleHorse/Whoami"

@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from konik.api.auth import visitors
-from konik.api.auth.tokens import identity_of
 from konik.cluster.config import OAuth
+from konik.server.auth import visitors
+from konik.server.auth.tokens import identity_of
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.security.identity import CallerIdentity, unpack
 

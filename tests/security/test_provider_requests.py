@@ -6,12 +6,12 @@ from types import SimpleNamespace
 import grpc
 import pytest
 
-from konik.api.auth import tokens as node_tokens
-from konik.api.auth.login import Login
-from konik.api.auth.tokens import Tokens
 from konik.sdk import TokenError, from_environment
 from konik.sdk.transport import tokens as sdk_tokens
 from konik.sdk.transport.tokens import ClientCredentials
+from konik.server.auth import tokens as node_tokens
+from konik.server.auth.login import Login
+from konik.server.auth.tokens import Tokens
 from konik.statemachine.rejection import Code, Rejection
 from tests.processes.authority import Authority
 from tests.security.provider import JWK, call_with, mock_provider, mock_proxy, resolve_only_loopback

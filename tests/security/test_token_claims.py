@@ -2,7 +2,7 @@
 
 import pytest
 
-from konik.api.auth.tokens import Tokens
+from konik.server.auth.tokens import Tokens
 from konik.statemachine.limits.names import require_principal_id
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.security.identity import name_in

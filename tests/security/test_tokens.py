@@ -19,9 +19,9 @@ from cryptography.hazmat.primitives.asymmetric.ec import generate_private_key as
 from cryptography.hazmat.primitives.asymmetric.rsa import generate_private_key
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from konik.api.auth import provider
-from konik.api.auth.tokens import Tokens
 from konik.cluster.config import OAuth
+from konik.server.auth import provider
+from konik.server.auth.tokens import Tokens
 from konik.statemachine.rejection import Code, Rejection
 
 pytestmark = pytest.mark.asyncio

@@ -19,6 +19,7 @@ from rich.text import Text
 
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.continuous_backup_pb2 import BackupReport
+from konik.objectstore.buckets import looks_like_url
 from konik.sdk.admin import backup_locations
 from konik.sdk.admin.backup import NotBackedUp, OnProgress, take_backup
 from konik.sdk.admin.backup_reports import backup_report, destination_name, send_report
@@ -38,7 +39,6 @@ from konik.sdk.cli.output import Format, Output, print_all, print_note, printabl
 from konik.sdk.client import environment
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
-from konik.sdk.transport.buckets import looks_like_url
 
 app = typer.Typer(
     no_args_is_help=True,

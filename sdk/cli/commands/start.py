@@ -17,6 +17,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.event_keys import case_advice
+from konik.objectstore.names import Owner
 from konik.sdk.cli.commands.control import Id, existing
 from konik.sdk.cli.commands.outcomes import Timeout, ended, print_result
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
@@ -36,7 +37,6 @@ from konik.sdk.resources import dropped_events
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.starts import set_delay, set_id, start_run
 from konik.sdk.values.conversion import to_value
-from konik.sdk.values.object_names import Owner
 from konik.sdk.values.transfers import owned_by
 
 Name = Annotated[

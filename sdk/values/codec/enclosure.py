@@ -17,8 +17,9 @@ from typing import Final
 from google.protobuf.message import DecodeError
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.objectstore import names as object_names
 from konik.sdk.errors import SettingError, ValueAccessError, ValueConversionError
-from konik.sdk.values import object_names, settings, transfers
+from konik.sdk.values import settings, transfers
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.shape import Document
 from konik.sdk.values.codec.substitution import may_have_envelopes, with_envelopes

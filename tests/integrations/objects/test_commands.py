@@ -10,9 +10,9 @@ from typing import Annotated
 import pytest
 from typer.testing import CliRunner
 
+from konik.objectstore import names as object_names
 from konik.sdk import Event, Request, Sealed, SyncClient, ask, interrupt, workflow
 from konik.sdk.cli.main import app
-from konik.sdk.values import object_names
 from tests.workflows.envelopes.clinic import KEY, SECRET, Notes, Patient, Scan, Secret, echo, files
 
 pytestmark = pytest.mark.slow

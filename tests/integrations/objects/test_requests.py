@@ -74,7 +74,7 @@ FORKS = """
 import os, signal, sys
 from obstore.store import S3Store
 from konik.sdk import ValueAccessError
-from konik.sdk.values.object_stores import object_store
+from konik.objectstore.stores import object_store
 
 own = S3Store("bucket", prefix="prefix")
 store = object_store("s3://bucket/prefix" if sys.argv[1] == "Konik" else own)

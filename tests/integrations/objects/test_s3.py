@@ -11,6 +11,7 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
+from konik.objectstore import names as object_names
 from konik.sdk import (
     Client,
     Sealed,
@@ -22,7 +23,6 @@ from konik.sdk import (
     task,
     workflow,
 )
-from konik.sdk.values import object_names
 from tests.s3_server import CREDENTIALS, s3_server, use_s3
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio]

@@ -8,7 +8,6 @@ from types import SimpleNamespace
 
 import grpc
 
-from konik.api.grpc.start_batches import run_batch
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.overview_pb2 import MachineVersion
@@ -17,6 +16,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.cluster.replica.frontend import Call
 from konik.sdk import DeadlineExceeded, StartsFailed, workflow
 from konik.sdk.client.start_batches import start_many
+from konik.server.grpc.start_batches import run_batch
 from konik.statemachine.entry import ClientId
 from konik.statemachine.version import KNOWN
 from tests.sim.guarantees import found, query

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from konik.api import runtime
 from konik.cluster import background
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.store.errors import CorruptState
+from konik.server import runtime
 
 pytestmark = pytest.mark.asyncio
 

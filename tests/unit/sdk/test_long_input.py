@@ -3,11 +3,11 @@
 import pytest
 from google.protobuf.message_factory import GetMessageClass
 
-from konik.api.grpc.server import RECEIVE_BYTES_MAX
 from konik.sdk import InvalidArgument, KonikError, ResourceExhausted, task, workflow
 from konik.sdk.builder import Workflow
 from konik.sdk.cli.errors import UsageError, in_one_line
 from konik.sdk.transport import sizes
+from konik.server.grpc.server import RECEIVE_BYTES_MAX
 from konik.statemachine import limits
 from konik.statemachine.limits import admission
 from konik.statemachine.rejection import Rejection

@@ -18,6 +18,7 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, WfRunId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.objectstore import names as object_names
 from konik.sdk import (
     AlreadyExists,
     Event,
@@ -39,7 +40,6 @@ from konik.sdk import (
     wf_run_id_text,
     workflow,
 )
-from konik.sdk.values import object_names
 from konik.sdk.values.envelopes import opened
 from konik.sdk.values.sealing import Key
 from konik.statemachine.storage import keys

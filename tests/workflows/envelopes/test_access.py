@@ -6,6 +6,7 @@ from datetime import timedelta
 
 import pytest
 
+from konik.objectstore import names as object_names
 from konik.sdk import (
     RunFailed,
     SettingError,
@@ -16,7 +17,6 @@ from konik.sdk import (
     to_value,
     workflow,
 )
-from konik.sdk.values import object_names
 from konik.sdk.values.codec import enclosure
 from konik.testing import Cluster
 from tests.workflows.envelopes.clinic import (

@@ -4,8 +4,8 @@ from datetime import timedelta
 
 import pytest
 
+from konik.objectstore import names as object_names
 from konik.sdk import FailedPrecondition, InvalidArgument, configure_values, task, task_context, workflow
-from konik.sdk.values import object_names
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.workflows.envelopes.clinic import KEY, OTHER_KEY, SECRET, Notes, Patient, go, state_of

@@ -9,6 +9,7 @@ import pytest
 
 from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
 from konik.api.pb.task_requests_pb2 import ScheduledTask
+from konik.objectstore.stores import Directory
 from konik.sdk import (
     CompleteLater,
     Failure,
@@ -21,7 +22,6 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.language import attempts
-from konik.sdk.values.object_stores import Directory
 from konik.testing import Cluster
 from tests.workflows.envelopes.clinic import (
     SECRET,

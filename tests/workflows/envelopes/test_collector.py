@@ -10,6 +10,8 @@ import pytest
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
+from konik.objectstore import names as object_names
+from konik.objectstore.stores import Directory
 from konik.sdk import (
     Event,
     NotFound,
@@ -25,8 +27,6 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.client import collector
-from konik.sdk.values import object_names
-from konik.sdk.values.object_stores import Directory
 from konik.testing import Cluster
 from tests.workflows.envelopes.clinic import Patient, Scan, files, go, size
 

@@ -5,6 +5,7 @@ from typing import Annotated
 
 import pytest
 
+from konik.objectstore import names as object_names
 from konik.sdk import (
     CompleteLater,
     FailedPrecondition,
@@ -16,7 +17,6 @@ from konik.sdk import (
     task_context,
     workflow,
 )
-from konik.sdk.values import object_names
 from konik.testing import Cluster
 from tests.workflows.envelopes.clinic import KEY, OTHER_KEY, SECRET, Notes, Patient, Secret, assert_hidden, size
 

@@ -15,8 +15,8 @@ from konik.api.pb.task_requests_pb2 import PutCheckpointRequest
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.api.pb.values_pb2 import VariableValue
+from konik.objectstore import names as object_names
 from konik.sdk import SettingError, Stored, Var, collect_objects, configure_values, to_value, workflow
-from konik.sdk.values import object_names
 from konik.sdk.values.conversion import within_struct
 from konik.sdk.values.envelopes import opened
 from konik.testing import Cluster

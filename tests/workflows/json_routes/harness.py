@@ -7,10 +7,10 @@ from urllib.parse import unquote
 
 from starlette.applications import Starlette
 
-from konik.api.auth.callers import Listener
-from konik.api.http.origins import SAME_ORIGIN
-from konik.api.http.plain.dispatch import PlainRoutes
-from konik.api.http.plain.file_store import FileStore
+from konik.server.auth.callers import Listener
+from konik.server.http.origins import SAME_ORIGIN
+from konik.server.http.plain.dispatch import PlainRoutes
+from konik.server.http.plain.file_store import FileStore
 from konik.statemachine.entry import rejected
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Rejection

@@ -5,10 +5,10 @@ from datetime import timedelta
 import pytest
 from pydantic import TypeAdapter, ValidationError
 
-from konik.api.http.origins import Origins
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.cluster.config import types
 from konik.sdk import workflow
+from konik.server.http.origins import Origins
 from konik.statemachine.entry import refused
 from konik.statemachine.rejection import Code
 from konik.statemachine.security.identity import CallerIdentity

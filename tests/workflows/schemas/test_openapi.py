@@ -9,8 +9,6 @@ from itertools import product
 
 import pytest
 
-from konik.api.auth.callers import Caller
-from konik.api.http import openapi as endpoint
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest
 from konik.api.pb.schemas_pb2 import ListSchemasRequest, SchemaList
@@ -20,6 +18,8 @@ from konik.api.programs.durations import duration_text
 from konik.sdk import Event, task, workflow
 from konik.sdk.client.standalone import register
 from konik.sdk.registration import job_types, standalone
+from konik.server.auth.callers import Caller
+from konik.server.http import openapi as endpoint
 from konik.statemachine import limits
 from konik.testing import Cluster
 from konik.testing.engine import Refused

@@ -9,6 +9,7 @@ import pydantic
 import pytest
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.objectstore.names import Owner
 from konik.sdk import (
     Event,
     Sealed,
@@ -22,7 +23,6 @@ from konik.sdk import (
 )
 from konik.sdk.values import transfers
 from konik.sdk.values.conversion import from_value, to_value
-from konik.sdk.values.object_names import Owner
 from konik.testing import Cluster
 from tests.workflows.envelopes.clinic import Secret, files
 from tests.workflows.sealing.marker import MARKER, has_marker, sentry_of_the_guide, watching

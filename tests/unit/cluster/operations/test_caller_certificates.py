@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from konik.api.auth.certificate_uses import CertificateUses
 from konik.api.pb.health_pb2 import CertificateUse
 from konik.cluster.operations.health import callers
+from konik.server.auth.certificate_uses import CertificateUses
 from tests.security.forgery import Certificate
 from tests.unit.cluster.operations.surveys import DAY_MS, NOW_MS
 

@@ -3,9 +3,9 @@
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from konik.api.pki.ca import YEAR, issue_for_node
 from konik.cluster.config import Config, load
 from konik.cluster.operations.certificates import Expiry
+from konik.server.pki.ca import YEAR, issue_for_node
 
 
 def node_with_certificates(directory: Path) -> Config:

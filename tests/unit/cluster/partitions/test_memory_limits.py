@@ -4,14 +4,14 @@ import json
 
 import pytest
 
-from konik.api.supervisor import memory
-from konik.api.supervisor.child import encode_settings
 from konik.cluster.config import load
 from konik.cluster.config.resources import MINIMUM_BYTES
 from konik.cluster.data_directory import BootstrapMode
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement import founding, planner
+from konik.server.supervisor import memory
+from konik.server.supervisor.child import encode_settings
 from konik.statemachine.topology import routing
 
 MEMBERS = {

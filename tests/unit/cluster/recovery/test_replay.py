@@ -10,7 +10,6 @@ from types import SimpleNamespace
 import grpc
 import pytest
 
-from konik.api.cli.restores import restore_node
 from konik.api.pb.continuous_backup_pb2 import (
     ForgetContinuousBackupRequest,
     ReadSegmentRequest,
@@ -30,6 +29,7 @@ from konik.sdk.admin.continuous_backup.segment_file import SegmentFile, SegmentW
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.transport.failover import Servers
 from konik.sdk.transport.statuses import from_status
+from konik.server.cli.restores import restore_node
 from konik.statemachine.partitions import backups, restores
 from konik.statemachine.rejection import Code, Rejection
 from tests.polling import until

@@ -7,12 +7,12 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from konik.api.cli.restores import restore_node
 from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.sdk.admin.continuous_backup.catalogue import shown
 from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
 from konik.sdk.admin.encryption import MissingKey
 from konik.sdk.cli import backup_verification
+from konik.server.cli.restores import restore_node
 from tests.unit.cluster.recovery.test_replay import catalogue
 from tests.unit.cluster.recovery.test_replay import folder as folder
 from tests.unit.cluster.recovery.test_replay import new as new

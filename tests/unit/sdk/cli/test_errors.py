@@ -9,9 +9,9 @@ import pytest
 from typer.main import get_command
 from typer.testing import CliRunner
 
-from konik.api import process
 from konik.sdk import Client
 from konik.sdk.cli.main import app
+from konik.server import process
 from tests.samples import sample
 
 CONFIGURATION = """

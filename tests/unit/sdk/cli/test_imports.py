@@ -11,7 +11,7 @@ from konik.sdk.cli.overview import EVERYDAY
 
 PROGRAM = """
 import atexit, gc, sys
-from konik.api.cli.launcher import main
+from konik.sdk.cli.launcher import main
 atexit.register(lambda: print("imported:", gc.isenabled(), *sys.modules))
 main()
 """
@@ -22,7 +22,7 @@ async def call(self, name, request, answer, **options):
 Connection.call = call
 """
 
-SERVER = ("konik.cluster", "konik.statemachine", "konik.bench", "konik.api.cli.commands")
+SERVER = ("konik.cluster", "konik.statemachine", "konik.bench", "konik.server.cli.commands")
 WORKFLOWS = tuple(f"konik.sdk.{name}" for name in ("language", "compiler", "registration", "worker", "admin"))
 COMMANDS = "konik.sdk.cli.commands."
 

@@ -10,10 +10,10 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.starts_pb2 import AwaitWfRunsResponse, RunWfsRequest, RunWfsResponse
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.api.responses import shortened
 from konik.sdk import AlreadyExists, Client, NotFound
 from konik.sdk.errors import ClientClosed
 from konik.sdk.transport import shared_calls
+from konik.server.responses import shortened
 from konik.statemachine.rejection import Code
 
 pytestmark = pytest.mark.asyncio

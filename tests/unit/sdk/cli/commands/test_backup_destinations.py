@@ -11,7 +11,6 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from typer.testing import CliRunner
 
-from konik.api.cli.restores import restore_node
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.continuous_backup_pb2 import Cut
 from konik.cluster.recovery import backup_file
@@ -21,6 +20,7 @@ from konik.sdk.admin.continuous_backup.catalogue import Span, shown
 from konik.sdk.cli.commands import backup
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.main import app
+from konik.server.cli.restores import restore_node
 from tests.unit.sdk.admin.test_continuous_backup import log, write
 
 SERVER = "--server", "127.0.0.1:1"

@@ -1,0 +1,165 @@
+"""Finds a request's route, authenticates its caller, checks its parameters and reads its body."""
+
+import asyncio
+import re
+from collections.abc import Awaitable, Callable
+from http import HTTPStatus
+from pathlib import Path
+from typing import Final, cast
+from urllib.parse import parse_qsl, unquote
+
+import structlog
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import Response
+from starlette.routing import BaseRoute, Match
+from starlette.types import Receive, Scope, Send
+
+from konik.api.programs import http_routes
+from konik.api.programs.http_routes import JSON, JsonRoute
+from konik.api.programs.json_schema import Schema
+from konik.cluster.gateway.router import Router
+from konik.server.auth.callers import Listener, caller
+from konik.server.http import calls, openapi
+from konik.server.http.json_messages import ENCODING
+from konik.server.http.origins import Origins
+from konik.server.http.plain import files, forms, runs, tasks
+from konik.server.http.plain.exchange import HttpExchange, body_of
+from konik.server.http.plain.file_store import FileStore
+from konik.server.http.plain.responses import Problem
+from konik.server.responses import INTERNAL, RpcContext
+from konik.statemachine.entry import rejected
+from konik.statemachine.rejection import Code, Rejection, invalid, not_found
+
+Handler = Callable[[HttpExchange], Awaitable[Response]]
+
+_DOCUMENT: Final = JsonRoute("GET", "/openapi.json", (200,), {"prefix": {"type": "string"}})
+
+log = structlog.get_logger()
+
+
+async def _document(exchange: HttpExchange) -> Response:
+    result = await openapi.document(exchange.serving, exchange.by, exchange.query.get("prefix", ""))
+    return Response(body_of(result), headers=calls.HEADERS, media_type=JSON)
+
+
+_HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (
+    (http_routes.START_WORKFLOW, runs.start),
+    (http_routes.START_JOB, runs.start),
+    (http_routes.GET_WORKFLOW_RUN, runs.get_run),
+    (http_routes.GET_JOB, runs.get_run),
+    (http_routes.GET_RUN, runs.get_run),
+    (http_routes.ABORT_RUN, runs.abort),
+    (http_routes.SEND_EVENT, runs.send_event),
+    (http_routes.SEND_KEYED_EVENT, runs.send_keyed_event),
+    (http_routes.SEND_REQUEST, runs.send_request),
+    (http_routes.GET_REPLY, runs.get_reply),
+    (http_routes.LIST_FORMS, forms.list_forms),
+    (http_routes.GET_FORM, forms.get_form),
+    (http_routes.ANSWER_FORM, forms.answer_form),
+    (http_routes.CLAIM_CALL, tasks.claim),
+    (http_routes.SEND_HEARTBEAT, tasks.heartbeat),
+    (http_routes.REPORT_RESULT, tasks.report),
+    (http_routes.REPORT_ERROR, tasks.report_error),
+    (http_routes.REPORT_FAILURE, tasks.report),
+    (http_routes.UPLOAD_FOR_START, files.upload_for_start),
+    (http_routes.UPLOAD_FOR_FORM, files.upload_for_form),
+    (http_routes.GET_RUN_FILE, files.get_of_run),
+    (http_routes.GET_FORM_FILE, files.get_of_form),
+    (_DOCUMENT, _document),
+)
+_PATTERNS: Final = {each.path: re.compile(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", each.path)) for each, _ in _HANDLERS}
+
+
+class PlainRoutes(BaseRoute):
+    """All plain routes of one listener. Starlette's own would decode a path first, but an id can contain a slash."""
+
+    def __init__(self, serving: Router, listener: Listener, origins: Origins, files: FileStore | None = None) -> None:
+        self._serving, self._listener, self._origins = serving, listener, origins
+        self._files = files or FileStore(None, 0, Path())
+
+    def matches(self, scope: Scope) -> tuple[Match, Scope]:
+        is_own = scope["path"].startswith(http_routes.PREFIX) or scope["path"] == _DOCUMENT.path
+        return Match.FULL if is_own else Match.NONE, {}
+
+    async def handle(self, scope: Scope, receive: Receive, send: Send) -> None:
+        try:
+            response = await self._answer(Request(scope, receive))
+        except ClientDisconnect:
+            return
+        except Problem as problem:
+            response = problem.response()
+        except Rejection as rejection:
+            response = Problem(rejected(rejection)).response()
+        except calls.CallRefused as refused:
+            code = Code[refused.code.name]
+            status = HTTPStatus.REQUEST_ENTITY_TOO_LARGE if code is Code.RESOURCE_EXHAUSTED else None
+            response = Problem.of(code, refused.message, status).response()
+        except Exception as error:
+            log.error("unexpected error in a JSON route", exc_info=error)
+            response = Problem.of(Code.INTERNAL, INTERNAL).response()
+        await response(scope, receive, send)
+
+    async def _answer(self, request: Request) -> Response:
+        """The body is read last, so that an unauthenticated caller cannot fill the node's memory."""
+        if refusal := self._origins.refusal(request.headers):
+            raise Rejection(Code.PERMISSION_DENIED, refusal)
+        by = await caller(cast(RpcContext, calls.HttpContext(request)), self._listener)
+        try:
+            route, handler, path = _route(request)
+            exchange = HttpExchange(self._serving, request, by, route, path, _query(request, route), self._files)
+            if route.method == "POST" and route not in http_routes.UPLOADS:
+                exchange.idempotency_key, exchange.body = _idempotency_key(request), await _body(request)
+        except UnicodeDecodeError:
+            raise invalid("the request's address or body is not valid UTF-8") from None
+        return await handler(exchange)
+
+
+def _route(request: Request) -> tuple[JsonRoute, Handler, dict[str, str]]:
+    path, others = request.scope["raw_path"].decode(), list[str]()
+    for route, handler in _HANDLERS:
+        if found := _PATTERNS[route.path].fullmatch(path):
+            if route.method == ("GET" if request.method == "HEAD" else request.method):
+                return route, handler, {x: unquote(each, errors="strict") for x, each in found.groupdict().items()}
+            others.append(route.method)
+    if not others:
+        raise not_found(f"there is no such route; {_DOCUMENT.path} lists them. Write a slash in an id as %2F")
+    message = f"this route takes {' or '.join(others)}"
+    raise Problem.of(Code.UNIMPLEMENTED, message, HTTPStatus.METHOD_NOT_ALLOWED, allow=", ".join(others))
+
+
+def _query(request: Request, route: JsonRoute) -> dict[str, str]:
+    found: dict[str, str] = {}
+    for name, value in parse_qsl(request.scope["query_string"].decode(), keep_blank_values=True, errors="strict"):
+        if name not in route.query:
+            raise invalid(f"there is no parameter {name[:100]!r}; this route takes {', '.join(route.query) or 'none'}")
+        if name in found:
+            raise invalid(f"the parameter {name} is given twice")
+        found[name] = _checked(f"the parameter {name}", value, route.query[name])
+    return found
+
+
+def _idempotency_key(request: Request) -> str:
+    if len(given := request.headers.getlist("idempotency-key")) > 1:
+        raise invalid("the header Idempotency-Key is given twice")
+    return _checked("the header Idempotency-Key", given[0], http_routes.IDEMPOTENCY_KEY) if given else ""
+
+
+def _checked(what: str, value: str, schema: Schema) -> str:
+    match schema:
+        case {"minimum": low, "maximum": high} if not (re.fullmatch("[0-9]{1,9}", value) and low <= int(value) <= high):
+            raise invalid(f"{what} must be a whole number from {low} to {high}")
+        case {"type": "boolean"} if value.lower() not in ("true", "false"):
+            raise invalid(f"{what} must be true or false")
+        case {"enum": choices} if value not in choices:
+            raise invalid(f"{what} must be one of {', '.join(choices)}")
+        case {"pattern": pattern} if not re.fullmatch(pattern, value):
+            raise invalid(f"{what} must match {pattern}")
+    return value
+
+
+async def _body(request: Request) -> str:
+    body, encoding = await calls.read_body(request), request.headers.get("content-encoding", calls.IDENTITY).lower()
+    if body and (calls.content_type(request) != JSON or encoding not in (calls.IDENTITY, calls.GZIP)):
+        message = f"send the body with Content-Type: {JSON}, and with no encoding other than {calls.GZIP}"
+        raise Problem.of(Code.INVALID_ARGUMENT, message, HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
+    return (await asyncio.to_thread(calls.decompressed, body) if encoding == calls.GZIP else body).decode(ENCODING)

@@ -1,0 +1,151 @@
+"""A node's API server: its listeners, each with gRPC or HTTP and its own way to authenticate callers."""
+
+import asyncio
+from collections.abc import Mapping
+from functools import partial
+
+import structlog
+from starlette.applications import Starlette
+from starlette.routing import BaseRoute, Route
+
+from konik.cluster.config import FILE_BYTES_MAX, Config, ListenerConfig
+from konik.cluster.config.address import Address
+from konik.cluster.gateway.router import Router
+from konik.cluster.operations.administration import Administration
+from konik.cluster.operations.health.presence import announce_callers
+from konik.server.auth import visitors
+from konik.server.auth.callers import Identify, Listener, as_anonymous, by_certificate
+from konik.server.auth.certificate_uses import Authorities, CertificateUses
+from konik.server.auth.certificates import KEY_ADVICE, Certificates, key_problem
+from konik.server.auth.token_gate import TokenInterceptor
+from konik.server.grpc.admin import AdminService
+from konik.server.grpc.announcements import announcement
+from konik.server.grpc.methods import RPCS
+from konik.server.grpc.pulses import PulseHandler
+from konik.server.grpc.server import Handlers, Port, handlers
+from konik.server.grpc.unary import Unary
+from konik.server.http import console
+from konik.server.http.connect import Connect, Follow
+from konik.server.http.event_source import EventSources
+from konik.server.http.origins import Origins
+from konik.server.http.plain.dispatch import PlainRoutes
+from konik.server.http.plain.file_store import FileStore
+from konik.server.http.server import CALLERS_MAX, Http
+from konik.server.runtime import client_budget
+from konik.statemachine.registry import MethodKind
+
+CLIENTS = "clients"
+
+ANSWER_SECONDS_MAX = 60.0
+"""How long an HTTP client may take to read a response. It allows for slow networks."""
+
+log = structlog.get_logger()
+
+
+def followed(serving: Router, admin: AdminService, listener: Listener) -> Mapping[str, Follow]:
+    """Returns the methods that support live updates: every query, the status and the health."""
+    queries = [rpc for rpc in RPCS.values() if rpc.kind is MethodKind.QUERY]
+    return {rpc.path: Unary(rpc, serving, listener).follow for rpc in queries} | admin.follows
+
+
+class Server:
+    """All client listeners of one node, and the API routes of its HTTP port."""
+
+    def __init__(self, router: Router, config: Config) -> None:
+        """Raises OSError if a certificate or key cannot be used."""
+        self._serving, self._administration = router, Administration(router.partitions, config)
+        self._data_dir = config.data_dir
+        self.health = self._administration.health
+        announced, pulses = partial(announcement, router.partitions), PulseHandler(router.partitions)
+        self._grpc_port = partial(Port, announcement=announced, pulses=pulses)
+        self.certificate_uses = CertificateUses(partial(announce_callers, router.partitions, config.node))
+        plain = config.plain_listener
+        self._connections_max = client_budget() // (len(config.listeners) + (plain is not None))
+        self._ports: list[Port | Http] = []
+        unverified = visitors.identify if visitors.are_allowed else as_anonymous
+        if plain is not None:
+            served = self._handlers(Listener(unverified, _own_address(config, plain), config.leader_rank))
+            self._ports.append(self._grpc_port(plain, None, served, self._connections_max))
+        for settings in config.listeners.values():
+            listener = Listener(
+                _identify(settings, self.certificate_uses), _own_address(config, settings.listen), config.leader_rank
+            )
+            self._ports.append(self._port(settings, listener))
+        self.local_routes: list[BaseRoute] = []
+        """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
+        # These routes authenticate nobody, so they must give local callers no more than plaintext gRPC already does.
+        if config.http is not None and config.http.is_loopback and plain is not None:
+            files = FileStore(config.http_files, FILE_BYTES_MAX, config.data_dir)
+            api = self._api(Listener(unverified, _own_address(config, plain)), Origins(is_local_only=True), files)
+            self.local_routes += [visitors.LOGIN] if visitors.are_allowed else []
+            self.local_routes += [*console.routes(), EventSources(router, CALLERS_MAX // 4).route, *api]
+
+    def _handlers(self, listener: Listener) -> Handlers:
+        return handlers(self._serving, self._admin(listener), listener)
+
+    def _admin(self, listener: Listener) -> AdminService:
+        return AdminService(self._administration, self._serving, listener)
+
+    def _api(self, listener: Listener, origins: Origins, files: FileStore) -> list[BaseRoute]:
+        follows = followed(self._serving, self._admin(listener), listener)
+        connect = Connect(self._handlers(listener), follows, listener.identify, origins)
+        return origins.shared([PlainRoutes(self._serving, listener, origins, files), connect.route])
+
+    def _port(self, settings: ListenerConfig, listener: Listener) -> "Port | Http":
+        certificates = Certificates(settings)
+        if (problem := key_problem(settings)) is not None:
+            log.error("some clients cannot connect", listen=str(settings.listen), reason=f"{problem}; {KEY_ADVICE}")
+        if settings.protocol == "grpc":
+            served = self._handlers(listener)
+            interceptors = [] if settings.oauth is None else [TokenInterceptor(listener.identify)]
+            credentials = certificates.credentials()
+            return self._grpc_port(settings.listen, credentials, served, self._connections_max, interceptors)
+        sources = EventSources(self._serving, self._connections_max // 2)
+        files = FileStore(settings.files, settings.file_bytes_max, self._data_dir)
+        api = self._api(listener, Origins(settings.allowed_origins), files)
+        application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, *api])
+        limits = self._connections_max, ANSWER_SECONDS_MAX
+        return Http(settings.listen, application, CLIENTS, certificates.context(), *limits)
+
+    async def start(self) -> None:
+        """Opens the ports for clients.
+
+        Raises:
+            OSError: an address cannot be used.
+        """
+        for port in self._ports:
+            port.address.require_free(CLIENTS)
+        for port in self._ports:
+            await port.start()
+
+    async def stop(self, grace_s: float) -> None:
+        """Stops accepting calls, and gives running ones `grace_s` to finish."""
+        await asyncio.gather(*(port.stop(grace_s) for port in self._ports))
+
+
+def _identify(settings: ListenerConfig, uses: CertificateUses) -> Identify:
+    """Chooses how a listener authenticates. With OAuth the token names the principal, even with mutual TLS."""
+    if settings.oauth is not None:
+        from konik.server.auth.tokens import Tokens  # its dependencies take 0.3 s to import
+
+        return Tokens(settings.oauth).identify
+    if settings.client_ca is None:
+        return as_anonymous
+    return partial(by_certificate, on_use=partial(uses.on_use, authorities=Authorities(settings.client_ca)))
+
+
+def _login(settings: ListenerConfig) -> list[Route]:
+    if settings.oauth is None or settings.oauth.login_client is None:
+        return []
+    from konik.server.auth.login import Login
+
+    return Login(settings.oauth).routes()
+
+
+def _own_address(config: Config, address: Address) -> Address | None:
+    """Returns a listener's address, or None if clients reach it at the member's client address.
+
+    That holds for the listener with the member's port, and for a node's only listener, even behind a proxy.
+    """
+    listeners = len(config.listeners) + (config.plain_listener is not None)
+    return None if listeners == 1 or address.port == (config.client_target_port or config.me.client.port) else address
