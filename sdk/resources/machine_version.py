@@ -108,10 +108,10 @@ CALENDARS: Final = 7
 CASES: Final = 7
 """The first version of the state machine that has stages, `Masked`, `Fixed()`, `Words` and the role `lead`."""
 
-LANGUAGE: Final = 7
+LANGUAGE: Final = 8
 """The newest language version. A language version has the number of the state machine that introduced it."""
 
-_RELEASES: Final = {2: "0.2.0", 3: "0.3.0", 4: "0.4.0", 5: "0.5.0", 6: "0.6.0", 7: "0.7.0"}
+_RELEASES: Final = {2: "0.2.0", 3: "0.3.0", 4: "0.4.0", 5: "0.5.0", 6: "0.6.0", 7: "0.7.0", 8: "0.8.0"}
 
 LANGUAGE_FUNCTION, _STATEMENT = "%language", "language version (needs Konik 0.3.0)"
 """How a module states its language version. `statemachine/programs/language.py` has the reasons."""
