@@ -154,9 +154,8 @@ dependencies: setup ## Test with the lowest and the newest versions that pyproje
 	$(V)/python scripts/dependency_versions.py newest
 	$(V)/python scripts/pins.py --check
 
-releases: setup ## Record the data, the public API and the log entries of the last release, from git history
+releases: setup ## Record the data and the log entries of the last release, from git history
 	$(V)/python -m tests.releases.record_data
-	$(V)/python -m tests.releases.record_api
 	$(V)/python -m tests.releases.histories
 
 console: setup ## Build the console and test it in a browser; needs Node

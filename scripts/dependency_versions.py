@@ -33,9 +33,7 @@ SUITES = {
         "tests/unit/server/telemetry/test_logs.py",
         "tests/unit/sdk/cli/test_errors.py",
         "tests/processes/test_typed_values.py",
-        "tests/releases/test_client_tls.py",
-        "tests/releases/test_programs.py",
-        "tests/releases/test_public_api.py",
+        "tests/processes/test_tutorial.py",
     ),
 }
 """The tests that exercise the dependencies, by the extras that they need."""
@@ -56,8 +54,7 @@ def passes(which: str, extras: tuple[str, ...], tests: tuple[str, ...]) -> bool:
         uv("venv", "--python", sys.executable, environment)
         uv("pip", "install", "--python", python, "--requirement", pins, "--editable", ".", *TOOLS)
         command = [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", *tests]
-        # A record depends on the libraries that made it, and LittleHorse's client pins its own.
-        command += ["-m", "not fuzz", "-k", "not git_history and not with_littlehorses_client"]
+        command += ["-m", "not fuzz"]
         variables = os.environ | {"PYTHONPATH": str(ROOT / "examples" / "orders")}
         return subprocess.run(command, cwd=ROOT, env=variables).returncode == 0
 

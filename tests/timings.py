@@ -9,7 +9,7 @@ import pytest
 
 # From the table that CI prints. Each of these takes a minute or more.
 LONGEST = [
-    "tests/releases/suites/test_suites.py",
+    "tests/releases/test_documented_programs.py",
     "tests/chaos/bad_day/test_busy_workers.py",
     "tests/processes/test_services_example.py",
     "tests/operations/test_health_runbooks.py",

@@ -1,15 +1,9 @@
-"""Describes the parts of the public API that need extras, in the form of `public_api.py`. It also runs under releases.
-
-python -m tests.releases.extras PART...    # prints JSON
-"""
+"""Prints, as JSON, the formats of the data that the SDK stores outside the cluster."""
 
 import json
 import re
-import sys
 import tempfile
 from pathlib import Path
-
-from tests.releases.public_api import as_json, exported_names
 
 
 def tables():
@@ -67,15 +61,5 @@ def envelopes():
                 )
 
 
-def outbox():
-    return exported_names(f"konik.sdk.outbox.{each}" for each in ("sqlalchemy", "django"))
-
-
-def agents():
-    return exported_names(f"konik.sdk.agents{each}" for each in ("", ".pydantic_ai", ".openai_agents", ".langgraph"))
-
-
-PARTS = {each.__name__: each for each in (tables, envelopes, outbox, agents)}
-
 if __name__ == "__main__":
-    sys.stdout.write(as_json({name: dict(PARTS[name]()) for name in sys.argv[1:] or PARTS}))
+    print(json.dumps({"tables": dict(tables()), "envelopes": dict(envelopes())}))

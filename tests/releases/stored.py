@@ -3,6 +3,7 @@
 import asyncio
 import json
 import lzma
+import subprocess
 import tarfile
 import threading
 import time
@@ -25,7 +26,7 @@ from konik.statemachine.version import KNOWN
 from tests.polling import eventually
 from tests.processes.server_processes import Cluster
 from tests.releases.api import METHODS, SECONDS_MAX, Api
-from tests.releases.history import FORMAT_0, FORMAT_1
+from tests.releases.history import FORMAT_0, FORMAT_1, release
 from tests.releases.recording.questions import stored_part
 
 HERE = Path(__file__).parent
@@ -110,11 +111,7 @@ def _loop_in_thread():
 def _released_fields(commit):
     """The field names of each message of a release, by the message's full name."""
     commit = FORMAT_1 if commit == FORMAT_0 else commit  # The data is migrated to that format.
-    messages = json.loads((HERE / commit / "api.json").read_text())["messages"]
-    return {
-        f"konik.v1.{name.partition('.')[2]}": {field.split()[-3] for field in fields}
-        for name, fields in messages.items()
-    }
+    return json.loads(subprocess.check_output([release(commit).python, "-P", HERE / "recording" / "fields.py"]))
 
 
 def _without_new_fields(commit, method, answer):

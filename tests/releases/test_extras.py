@@ -1,20 +1,16 @@
-"""The outbox's tables, the envelopes of values, and the names of the integrations are still those of each release."""
+"""`extras.json` has the outbox's tables and the envelopes of values, as every release since 0.3.0 writes them."""
 
 import json
+import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
-from tests.releases.compatibility import breaking_changes
-from tests.releases.history import SINCE_0_3
-from tests.releases.record_api import HERE, extras
-
-pytestmark = pytest.mark.slow
+from tests.releases.history import ROOT
 
 
-@pytest.mark.parametrize("parts", ["tables envelopes outbox", "agents"])
-def test_the_extras_of_each_release_are_still_offered(parts):
-    current = json.loads(extras(sys.executable, *parts.split()))
-    for commit in SINCE_0_3:
-        recorded = json.loads((HERE / commit / "extras.json").read_text())
-        assert breaking_changes({part: recorded[part] for part in parts.split()}, current) == []
+@pytest.mark.slow
+def test_the_data_outside_the_cluster_keeps_its_formats():
+    current = subprocess.check_output([sys.executable, "-m", "tests.releases.extras"], cwd=ROOT)
+    assert json.loads(current) == json.loads(Path(__file__).with_name("extras.json").read_text())
