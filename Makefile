@@ -218,9 +218,6 @@ benchmark: setup ## Compare speed with the last release: WRITE=--write updates d
 	$(V)/python -m scripts.benchmark $(if $(LITTLEHORSE),--littlehorse "$(LITTLEHORSE)") $(if $(PIDS),--pids "$(PIDS)") \
 		$(OPTIONS) $(WRITE)
 
-bars: ## The former name of `benchmark WRITE=--write`
-	@$(MAKE) --no-print-directory benchmark WRITE=--write
-
 sim: setup ## Simulate whole nodes: SEED=1 SEEDS=200 STEPS=20000
 	$(V)/python -m tests.sim.run_nodes $(or $(SEED),1) $(or $(SEEDS),200) inf $(or $(STEPS),20000)
 

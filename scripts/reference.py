@@ -312,9 +312,9 @@ def _commands(command: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, 
 def settings() -> str:
     """What a node's configuration may hold, and where clients find a cluster."""
     text = f"{HEAD}# Settings\n\n## Of a node\n\n"
-    text += (
-        "In its TOML file, or as a variable: `KONIK_CHECKPOINT_SECONDS=30`.\n\n| setting | default | |\n|---|---|---|\n"
-    )
+    text += "In its TOML file, or as a variable: `KONIK_CHECKPOINT_SECONDS=30`. In a variable, a list is `a,b` or"
+    text += ' `["a", "b"]`, and a table is JSON. `KONIK_LISTENERS__WEB__KEY` sets only `listeners.web.key`.\n'
+    text += "\n| setting | default | |\n|---|---|---|\n"
     text += "".join(_settings(Config))
     environment = inspect.getdoc(konik.sdk.client.environment) or ""
     return f"{text}\n## Of clients, workers and the command line\n\n{environment}\n"

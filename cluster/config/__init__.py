@@ -31,7 +31,7 @@ from pydantic_settings import (
 
 from konik.api.inputs.documents import read_text
 from konik.cluster.config.address import Address
-from konik.cluster.config.errors import explained, misspelt_variables, refuse_misspelt_hold
+from konik.cluster.config.errors import explained, misspelt_variables, refuse_misspelt_hold, removed_settings
 from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES, replicas_within
 from konik.cluster.config.types import (
     ANY_CASE,
@@ -145,7 +145,7 @@ class OAuth(_Settings):
         description="the claim with the caller's groups, such as `groups` or `realm_access.roles`; "
         "with it, no caller falls back to `anonymous`",
     )
-    ignore_case: bool = Field(
+    ignore_case: Flag = Field(
         False, description="a user's name counts in lower case, and forms reach the user under any spelling of it"
     )
     client_claim: str | None = Field(
@@ -192,7 +192,7 @@ class ListenerConfig(_Settings):
         min_length=1,
         description="the workers' `KONIK_OBJECTS`; with it, this HTTP listener serves and takes files",
     )
-    file_bytes_max: int = Field(
+    file_bytes_max: Bytes = Field(
         default=FILE_BYTES_MAX, gt=0, le=1 << 30, description="the size limit of an uploaded file"
     )
 
@@ -208,14 +208,6 @@ class ListenerConfig(_Settings):
     def knows_callers(self) -> bool:
         """Whether every caller must authenticate."""
         return self.client_ca is not None or self.oauth is not None
-
-
-class ClientTls(_Settings):
-    """Deprecated. TLS for the node's only client port, which is now an entry of `listeners`."""
-
-    certificate: ExistingFile = Field(description="deprecated: use `listeners.NAME.certificate`")
-    key: ExistingFile = Field(description="deprecated: use `listeners.NAME.key`")
-    ca: ExistingFile | None = Field(None, description="deprecated: use `listeners.NAME.client_ca`")
 
 
 class Config(BaseSettings):
@@ -268,7 +260,6 @@ class Config(BaseSettings):
         description="an OpenTelemetry collector that also receives the metrics, by OTLP over HTTP",
     )
     tls: Tls | None = Field(None, description="mutual TLS between nodes; optional only on loopback addresses")
-    client_tls: ClientTls | None = Field(None, description="deprecated: use `listeners`")
     admit_nodes: Flag = Field(
         False, description="add nodes that ask to join without `konik member add`, including those that lost their disk"
     )
@@ -414,7 +405,6 @@ class Config(BaseSettings):
             raise ValueError(
                 f"random_run_ids has no effect while max_machine_version is {held}: set it when you end the hold"
             )
-        self._convert_client_tls()
         peers = [str(member.peer) for member in self.members.values()]
         if shared := {peer for peer in peers if peers.count(peer) > 1}:
             raise ValueError(f"two members have the same peer address, {min(shared)}: each needs its own")
@@ -440,26 +430,10 @@ class Config(BaseSettings):
             raise ValueError("heartbeat_s < min_election_timeout_s <= max_election_timeout_s must hold")
         return self
 
-    def _convert_client_tls(self) -> None:
-        """Turns `[client_tls]` into a listener on the client address. No plain listener remains."""
-        if (tls := self.client_tls) is None:
-            return
-        if self.listeners:
-            raise ValueError("[client_tls] cannot be combined with [listeners]: move it to [listeners.NAME]")
-        address = self.listen or self.me.client
-        listener = ListenerConfig(
-            listen=address, protocol="grpc", certificate=tls.certificate, key=tls.key, client_ca=tls.ca, oauth=None
-        )
-        vars(self).update(listen=None, listeners={"client_tls": listener})  # The model is frozen.
-
     @property
     def warnings(self) -> list[str]:
-        """A line for each deprecated setting that is in use, and for each variable that looks misspelt."""
-        found = list(misspelt_variables(Config))
-        if self.client_tls is not None:
-            listen = f'listen = "{self.listeners["client_tls"].listen}"'
-            found.append(f"[client_tls] is deprecated; use [listeners.NAME] with {listen}, and `client_ca` for `ca`")
-        return found
+        """A line for each variable that looks misspelt."""
+        return list(misspelt_variables(Config))
 
     @property
     def plain_listener(self) -> Address | None:
@@ -520,7 +494,10 @@ def load(file: Path | None = None, **flags: Any) -> Config:
     Raises:
         ConfigurationError: with one line for each invalid setting.
     """
-    namespace = {"_from_file": {} if file is None else _read(file), "__module__": __name__, "__doc__": Config.__doc__}
+    from_file = {} if file is None else _read(file)
+    if removed := list(removed_settings(from_file)):
+        raise ConfigurationError("\n".join(removed))
+    namespace = {"_from_file": from_file, "__module__": __name__, "__doc__": Config.__doc__}
     source = type("Config", (Config,), namespace)
     try:
         config: Config = source(**{name: value for name, value in flags.items() if value is not None})

@@ -1,16 +1,32 @@
-"""Explains what is wrong with a configuration: missing, misspelt and misplaced settings, and invalid values."""
+"""Explains what is wrong with a configuration: missing, misspelt, misplaced or removed settings, and invalid values."""
 
 import inspect
 import os
 import re
 import typing
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from difflib import get_close_matches
 from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
 PREFIX = "KONIK_"
+
+REMOVED = {
+    "client_tls": "use [listeners.NAME] instead, with the client address as its `listen`, `client_ca` for `ca`, and no "
+    "`listen` outside that table",
+}
+"""The settings that no longer exist, each with its successor."""
+
+
+def removed_settings(from_file: Container[str]) -> Iterator[str]:
+    """Yields an error for each removed setting in the file or the variables. An unknown variable would be ignored."""
+    for name, advice in REMOVED.items():
+        if name in from_file:
+            yield f"the setting {name} was removed; {advice}"
+        for variable, value in sorted(os.environ.items()):
+            if value and variable.upper().partition("__")[0] == PREFIX + name.upper():
+                yield f"{variable} sets {name}, which was removed; {advice}"
 
 
 def explained(error: ValidationError, model: type[BaseModel]) -> Iterator[str]:

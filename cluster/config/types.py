@@ -2,6 +2,7 @@
 
 import os
 import re
+import tomllib
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -69,11 +70,18 @@ def _origin(given: str) -> str:
     return found[0].removesuffix({"http": ":80", "https": ":443"}.get(found[1], ""))
 
 
-Names = Annotated[
-    tuple[Annotated[str, AfterValidator(str.strip)], ...], _parsed(lambda text: [*filter(str.strip, text.split(","))])
-]
-Origins = Annotated[tuple[Annotated[str, AfterValidator(_origin)], ...], _parsed(lambda text: text.split(","))]
-"""A list, or a string with commas, as in an environment variable."""
+def _items(text: str) -> object:
+    """Parses a list that is written with commas, or as an array of TOML or JSON."""
+    if not text.lstrip().startswith("["):
+        return [item for item in text.split(",") if item.strip()]
+    try:
+        return tomllib.loads(f"items = {text.strip()}")["items"]
+    except tomllib.TOMLDecodeError:
+        raise ValueError(f'{text!r} is not a list; write a,b or ["a", "b"]') from None
+
+
+Names = Annotated[tuple[Annotated[str, AfterValidator(str.strip)], ...], NoDecode, _parsed(_items)]
+Origins = Annotated[tuple[Annotated[str, AfterValidator(_origin)], ...], NoDecode, _parsed(_items)]
 
 
 def _expanded(path: Path) -> Path:

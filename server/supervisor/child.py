@@ -119,9 +119,7 @@ def exit_reason(code: int) -> str:
 
 def encode_settings(config: Config) -> bytes:
     """Returns the settings as one line of JSON. A child must not read the file again, which may have been edited."""
-    excluded = {"client_tls"}  # It has become one of the listeners.
-    if config.replicas_max is None:
-        excluded.add("memory_bytes")  # It is a limit only if it is set.
+    excluded = {"memory_bytes"} if config.replicas_max is None else None  # It is a limit only if it is set.
     return config.model_dump_json(exclude=excluded).encode() + b"\n"
 
 

@@ -105,14 +105,6 @@ FIGURES: Final[dict[str, str]] = {
 }
 """The help text of each node metric, which is exported as `konik_<name>`. Names with `_total` are counters."""
 
-DEPRECATED: Final[dict[str, tuple[tuple[str, str], ...]]] = {
-    "apply_seconds": (("apply_seconds_total", "sum"),),
-    "commit_seconds": (("commit_seconds_total", "sum"),),
-    "entry_commands": (("proposals_total", "count"), ("proposed_commands_total", "sum")),
-    "sync_seconds": (("syncs_total", "count"),),
-}
-"""For a histogram, the released counters that it replaced, and which of its series each one equals."""
-
 UNDESCRIBED: Final = "Not described."
 """The help text of a metric that FIGURES lacks. A missing text must not break the export."""
 
@@ -184,12 +176,6 @@ def _families(measurements: Measurements, labels: Mapping[str, str]) -> Iterator
             histogram = HistogramMetricFamily(f"konik_{name}", FIGURES.get(name, UNDESCRIBED), labels=names)
             histogram.add_metric(values, list(value.cumulative()), value.total)
             yield histogram
-            for old, series in DEPRECATED.get(name, ()):
-                counter = CounterMetricFamily(
-                    f"konik_{old}", f"Deprecated: use konik_{name}_{series} instead.", labels=names
-                )
-                counter.add_metric(values, value.total if series == "sum" else value.count)
-                yield counter
         else:
             family = _family(name, names)
             family.add_metric(values, value)

@@ -1,11 +1,19 @@
 """Configuration: sources, precedence, and messages that say what to do."""
 
+import json
+from copy import deepcopy
+from functools import reduce
+from operator import getitem
 from pathlib import Path
 
 import pytest
+from pydantic import ValidationError
+from typer.testing import CliRunner
 
-from konik.cluster.config import ConfigurationError, OAuth, load
+from konik.cluster.config import Config, ConfigurationError, OAuth, load
 from konik.cluster.config.address import Address
+from konik.sdk.cli.main import app
+from tests.samples import sample
 
 FILE = """
 cluster_id = "test"
@@ -215,7 +223,6 @@ def test_a_file_may_start_with_a_byte_order_mark(file: Path, encoding: str) -> N
         ('htpp = "127.0.0.1:1"', "members.b.htpp is not a setting"),
         ('clinet = "127.0.0.1:1"', "did you mean `client`"),
         ('[tls]\nlog_level = "debug"', r"below \[tls\]"),
-        ('[client_tls]\nclient_ca = "ca.pem"', "client_tls.client_ca is not a setting"),
         ('[listeners.x.oauth]\naudiance = "a"', "did you mean `audience`"),
         ('[members.c.example]\npeer = "127.0.0.1:1"', r'\[members."c.example"\]'),
     ],
@@ -236,6 +243,7 @@ def test_an_unknown_key_is_refused_in_every_table(file: Path, lines: str, messag
         ("checkpoint_commands", "1e4", 10_000),
         ("admit_nodes", "Yes ", True),
         ("log_level", "DEBUG", "debug"),
+        ("preferred_leaders", " ['a', 'b'] ", ("a", "b")),
         ("http", " 127.0.0.1:80", Address("127.0.0.1", 80)),
         ("data_dir", "~/x", Path("/home/ada/x")),
         ("data_dir", "$HOME/x", Path("/home/ada/x")),
@@ -251,6 +259,46 @@ def test_the_file_and_the_variables_take_the_same_spellings(
     others = [line for line in file.read_text().splitlines() if not line.startswith(name)]
     file.write_text("\n".join([f'{name} = "{text}"', *others]))
     assert getattr(load(file), name) == value
+
+
+def leaves(table, path=()):
+    """Yields the path of each setting in a dumped configuration."""
+    for name, value in table.items():
+        yield from leaves(value, (*path, name)) if isinstance(value, dict) else [(*path, name)]
+
+
+@pytest.mark.parametrize(
+    "value",
+    sample(["a,b", "1", 7, 0.5, True, "null", '"a"', "[::1]:9", ["a", "b"], ["http://a"], "http://a,http://b"], 4),
+)
+def test_every_variable_takes_what_the_file_takes(value, file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    pem = str(file)
+    oauth = {"issuer": "https://a", "audience": "a", "login_parameters": {"max_age": "1"}}
+    web = {"listen": "localhost:1", "protocol": "http", "certificate": pem, "key": pem, "oauth": oauth}
+    config = load(file, listeners={"web": web}, tls={"ca": pem, "certificate": pem, "key": pem})
+    settings, compared = config.model_dump(mode="json", exclude_unset=True), 0
+    monkeypatch.setattr("konik.cluster.config._read", lambda file: settings)
+    for *tables, name in leaves(config.model_dump()):
+        changed = deepcopy(settings)
+        reduce(getitem, tables, changed)[name] = value
+        try:
+            expected = Config(**changed)
+        except ValidationError:
+            continue
+        with monkeypatch.context() as patch:
+            variable = "KONIK_" + "__".join([*tables, name]).upper()
+            patch.setenv(variable, value if isinstance(value, str) else json.dumps(value))
+            assert dict(load(file)) == dict(expected), variable
+        compared += 1
+    assert compared
+
+
+@pytest.mark.parametrize("command", sample(["check", "server"], 2))
+@pytest.mark.parametrize("variable", [None, "KONIK_CLIENT_TLS", "KONIK_CLIENT_TLS__KEY", "konik_client_tls__ca"])
+def test_a_removed_setting_is_an_error_that_names_its_successor(command, variable, file: Path) -> None:
+    file.write_text(file.read_text() + ("" if variable else '[client_tls]\nkey = "server.key"\n'))
+    done = CliRunner().invoke(app, [command, "--config", str(file)], env={variable: "{}"} if variable else {})
+    assert done.exit_code == 2 and "was removed; use [listeners.NAME]" in done.output
 
 
 def test_every_numeric_setting_refuses_a_boolean(file: Path) -> None:

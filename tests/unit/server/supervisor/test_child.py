@@ -21,9 +21,9 @@ sys.exit(99 if "KONIK_PARTITIONS" in os.environ else json.loads(sys.stdin.readli
 
 def test_a_child_gets_the_settings_of_its_supervisor(tmp_path):
     (file := tmp_path / "any.pem").touch()
-    tls = {"certificate": file, "key": file}
-    config = load(cluster_id="c", node="a", data_dir=tmp_path, members=MEMBERS, client_tls=tls, heartbeat_s="50ms")
-    assert dict(load(**json.loads(encode_settings(config)))) == dict(config) | {"client_tls": None}
+    listeners = {"web": {"listen": "localhost:2000", "certificate": file, "key": file}}
+    config = load(cluster_id="c", node="a", data_dir=tmp_path, members=MEMBERS, listeners=listeners, heartbeat_s="50ms")
+    assert dict(load(**json.loads(encode_settings(config)))) == dict(config)
 
 
 def test_the_restart_delay_doubles_until_a_process_has_run_for_a_while():

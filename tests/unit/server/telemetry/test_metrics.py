@@ -110,14 +110,3 @@ def test_calls_are_counted_by_status_and_timed_in_cumulative_buckets():
     assert counts == {"OK": 2, "NOT_FOUND": 1}
     buckets = {s.labels["le"]: s.value for s in families["konik_rpc_seconds"].samples if s.name.endswith("_bucket")}
     assert (buckets["0.0005"], buckets["0.005"], buckets["15.0"], buckets["+Inf"]) == (1, 2, 2, 3)
-
-
-def test_the_counters_that_histograms_replaced_keep_their_values():
-    spread = Histogram((1.0,))
-    for value in (2.0, 5.0):
-        spread.add(value)
-    figures = dict.fromkeys(("apply_seconds", "commit_seconds", "entry_commands", "sync_seconds"), spread)
-    text = generate_latest(registry(collector(figures))).decode()
-    expected = {"apply_seconds": 7, "commit_seconds": 7, "proposed_commands": 7, "proposals": 2, "syncs": 2}
-    assert {name: samples(text)[f"konik_{name}_total", (("node", "n1"),)] for name in expected} == expected
-    assert "# HELP konik_syncs_total Deprecated: use konik_sync_seconds_count instead." in text
