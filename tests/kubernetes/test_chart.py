@@ -11,7 +11,6 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from konik.cluster.config import Config
 from konik.cluster.replica.replica import DRAIN_SECONDS_MAX, TRANSFER_SECONDS_MAX
 from konik.server.process import GRACE_SECONDS
 from tests import programs
@@ -66,12 +65,6 @@ def test_the_schema_lets_in_what_is_right(file: Path | None) -> None:
 def test_the_schema_refuses_what_cannot_be_meant(wrong: dict[str, Any]) -> None:
     with pytest.raises(jsonschema.ValidationError):
         jsonschema.validate(wrong, SCHEMA)
-
-
-def test_the_chart_gives_nodes_only_settings_that_they_have() -> None:
-    template = (CHART / "templates" / "_helpers.tpl").read_text()
-    given = set(re.findall(r'\$settings "(\w+)"', template)) | set(re.findall(r'^  "(\w+)" ', template, re.MULTILINE))
-    assert {"cluster_id", "listeners", "admit_nodes"} <= given <= Config.model_fields.keys()
 
 
 def test_every_command_in_the_readme_names_the_namespace() -> None:

@@ -13,7 +13,7 @@ import pytest
 from konik.cluster.data_directory import has_data_directory
 from konik.cluster.peers import removal
 from tests.processes.server_processes import Cluster
-from tests.releases.history import RELEASES, release
+from tests.releases.history import release
 from tests.unit.cluster.recovery.backup_making import backup_of, state
 
 FILES = Path(__file__).parents[2] / "deploy" / "helm" / "konik" / "files"
@@ -21,7 +21,7 @@ BACKUP, OTHER = "konik-20260101T000000000000Z.backup", "konik-20260102T000000000
 NOBODY = "127.0.0.1:1"
 
 
-def restore(volume, name=BACKUP, **variables):
+def restore(volume, name=BACKUP):
     settings = {
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
         "KONIK_NODE": "n1",
@@ -30,7 +30,7 @@ def restore(volume, name=BACKUP, **variables):
         "KONIK_MEMBERS": '{"n1": {"peer": "127.0.0.1:1", "client": "127.0.0.1:2"}}',
     }
     command = ["sh", "-ec", (FILES / "restore.sh").read_text(), "restore", str(volume.parent), name]
-    return subprocess.run(command, env=settings | variables, capture_output=True, text=True)
+    return subprocess.run(command, env=settings, capture_output=True, text=True)
 
 
 @pytest.fixture
@@ -71,11 +71,6 @@ def test_a_restore_over_other_data_fails_and_changes_nothing(volume):
     assert [path.name for path in volume.rglob("*")] == ["data", "log.lmdb"]
 
 
-def test_a_volume_that_the_first_chart_restored_is_accepted_from_then_on(volume):
-    (volume / "data" / "log.lmdb").touch()
-    assert restore(volume, RESTORED_WITHOUT_RECORD="true").returncode == restore(volume).returncode == 0
-
-
 @pytest.mark.slow
 def test_an_interrupted_restore_is_repeated_and_a_finished_one_is_not(volume):
     backup = backup_of(state(volume.parent), volume.parent / BACKUP)
@@ -111,10 +106,9 @@ def test_no_pods_are_fine_unless_no_name_resolves_at_all(script):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("commit", RELEASES[1:])
-def test_the_scale_down_job_loads_in_the_image_of_a_release(commit, tmp_path):
+def test_the_scale_down_job_loads_in_the_image_of_the_previous_release(tmp_path):
     load = f"import runpy; runpy.run_path({str(FILES / 'scale_down.py')!r})"
-    subprocess.run([release(commit).python, "-c", load], cwd=tmp_path, check=True)
+    subprocess.run([release().python, "-c", load], cwd=tmp_path, check=True)
 
 
 @pytest.mark.slow

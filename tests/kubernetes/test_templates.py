@@ -64,9 +64,10 @@ def pods(objects):
         ({"clients": {"advertisedAddresses": ["no-port"]}}, "advertisedAddresses"),
         ({"settings": {"listeners": {"web": {"listen": "0.0.0.0:1822"}}}}, "Choose another port"),
         ({"partitions": 3, "settings": {"listeners": {"web": {"listen": "0.0.0.0:2031"}}}}, "a partition needs"),
-        ({"partitions": 5, "replicaCount": 5, "partitionReplicas": 5}, "6 processes of 384Mi"),
-        ({"partitions": 5}, "6 processes of 384Mi. Set it to at least 2304Mi"),
-        ({"partitions": 8, "replicaCount": 5}, "7 processes"),
+        ({"partitions": 5, "replicaCount": 5, "partitionReplicas": 5}, "6 × 384Mi"),
+        ({"partitions": 5}, "at least 2304Mi"),
+        ({"partitions": 8, "replicaCount": 5}, "7 × 384Mi"),
+        ({"resources": {"limits": {"memory": "256Mi"}}}, "at least 384Mi"),
         ({"partitions": 65}, "partitions"),
     ],
     ids=str,
@@ -74,20 +75,6 @@ def pods(objects):
 def test_values_that_would_install_and_then_fail_are_refused(values, advice):
     done = template(values)
     assert done.returncode == 1 and advice in done.stderr
-
-
-def test_partitions_and_zones_are_settings_only_where_they_are_asked_for():
-    assert "KONIK_PARTITIONS" not in (plain := template({}).stdout) and "KONIK_ZONE" not in plain
-    objects = render(partitions=4, zoneLabel="example.org/rack")
-    assert objects["ConfigMap", "konik-members"]["data"]["KONIK_PARTITIONS"] == "4"
-    [container] = pod(objects["StatefulSet", "konik"])["spec"]["containers"]
-    [zone] = [each for each in container["env"] if each["name"] == "KONIK_ZONE"]
-    assert zone["valueFrom"] == {"fieldRef": {"fieldPath": "metadata.labels['example.org/rack']"}}
-
-
-def test_the_number_of_replicas_is_a_setting_only_if_it_is_not_the_default():
-    assert "KONIK_REPLICAS" not in template({}).stdout
-    assert render(replicaCount=5, partitionReplicas=5)["ConfigMap", "konik-members"]["data"]["KONIK_REPLICAS"] == "5"
 
 
 def test_nodes_reach_the_port_of_every_partition_that_a_split_can_add():

@@ -2,9 +2,6 @@
 # The directory gets its final name in one step, with a file in it that names the backup.
 data=$KONIK_DATA_DIR
 if [ -n "$(ls -A "$data" 2>/dev/null)" ]; then
-  if [ ! -e "$data/restored-from" ] && [ -n "$RESTORED_WITHOUT_RECORD" ]; then
-    echo "$2" > "$data/restored-from"
-  fi
   if [ "$(cat "$data/restored-from" 2>/dev/null)" = "$2" ]; then
     exit 0
   fi

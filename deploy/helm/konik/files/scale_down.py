@@ -3,7 +3,7 @@
 Members whose pods are gone still count towards the majority: three of five would stop at the next eviction.
 
 Arguments: the number of nodes that stay, then NODE=HOST:PORT for every pod that the chart can have, in order. This is
-part of the chart and not of the image, because the chart also runs the images of earlier releases.
+part of the chart and not of the image, because the chart also runs the image of the previous release.
 """
 
 import asyncio
@@ -15,15 +15,9 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from konik.sdk import Client, KonikError, from_environment
-
-try:
-    from konik.sdk.admin.membership import remove_member
-    from konik.sdk.admin.status import cluster_status
-    from konik.sdk.transport.channels import host_and_port
-except ImportError:  # the image of release 0.1.0
-    from konik.sdk.addresses import host_and_port
-    from konik.sdk.membership import remove_member
-    from konik.sdk.status import cluster_status
+from konik.sdk.admin.membership import remove_member
+from konik.sdk.admin.status import cluster_status
+from konik.sdk.transport.channels import host_and_port
 
 HTTP_PORT = 1822
 ALWAYS_RESOLVES = "kubernetes.default:443"

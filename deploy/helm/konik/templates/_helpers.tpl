@@ -241,8 +241,10 @@ tolerations: {{- toYaml . | nindent 2 }}
 }}
 {{- end }}
 {{- range $name, $value := mergeOverwrite $settings .Values.settings }}
+{{- if not (kindIs "invalid" $value) }}
 - name: KONIK_{{ upper $name }}
   value: {{ (kindIs "string" $value | ternary $value (toJson $value)) | quote }}
+{{- end }}
 {{- end }}
 {{- end }}
 

@@ -85,7 +85,7 @@ spec:
 {{- if .Values.backup.requireEncryption }}{{ $encryption = append $encryption "--require-encryption" }}{{ end }}
 
 {{- with .Values.backup.schedule }}
-{{- $flags := prepend $encryption (printf "--keep=%v" $.Values.backup.keep) }}
+{{- $flags := prepend $encryption (printf "--keep=%d" (int $.Values.backup.keep)) }}
 {{ include "konik.backupCronJob" (dict "context" $ "name" "backup" "schedule" . "command" (list "konik" "backups" "take") "flags" $flags) }}
 {{- end }}
 

@@ -5,13 +5,8 @@ metadata:
   name: {{ include "konik.fullname" . }}-members
   labels: {{- include "konik.labels" . | nindent 4 }}
 data:
-  {{- /* Images of earlier releases do not know these settings. */}}
-  {{- if gt (int .Values.partitions) 1 }}
-  KONIK_PARTITIONS: {{ .Values.partitions | quote }}
-  {{- end }}
-  {{- if gt (int .Values.partitionReplicas) 3 }}
-  KONIK_REPLICAS: {{ .Values.partitionReplicas | quote }}
-  {{- end }}
+  KONIK_PARTITIONS: {{ .Values.partitions | default 1 | quote }}
+  KONIK_REPLICAS: {{ .Values.partitionReplicas | default 3 | quote }}
   KONIK_MEMBERS: |-
     {{- $members := dict }}
     {{- $advertised := include "konik.advertised" . | fromJsonArray }}

@@ -84,11 +84,6 @@ spec:
                 name: {{ include "konik.fullname" . }}-members
           env:
             {{- include "konik.settings" . | nindent 12 }}
-            {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "konik.fullname" .) }}
-            {{- if and (eq (dig "metadata" "labels" "helm.sh/chart" "" $live) "konik-0.1.0") (eq (include "konik.liveRestore" .) .Values.restore.name) }}
-            # Chart 0.1.0 did not record which backup a volume was restored from.
-            - {name: RESTORED_WITHOUT_RECORD, value: "true"}
-            {{- end }}
             {{- if .Values.backup.keySecret }}
             - {name: KONIK_BACKUP_KEY_FILE, value: /etc/konik/backup-key/backup.key}
             {{- end }}

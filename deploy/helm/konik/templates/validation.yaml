@@ -58,14 +58,15 @@
 {{- fail (printf "settings.listeners uses port %d, which a partition needs: they use 2011, 2021, 2031 and so on. Choose another port" (int .)) }}
 {{- end }}
 {{- end }}
+{{- end }}
 
-{{- /* The gateway, partition 0, and the node's share of the other partitions' replicas. */}}
+{{- /* With several partitions: the gateway, partition 0, and the node's share of the other partitions' replicas. */}}
 {{- $nodes := int .Values.replicaCount }}
 {{- $processes := divf (mul (sub $partitions 1) (min (.Values.partitionReplicas | default 3) $nodes)) $nodes | ceil | add 2 }}
+{{- if le $partitions 1 }}{{ $processes = 1 }}{{ end }}
 {{- $limit := dig "limits" "memory" "" (.Values.resources | default dict) | toString }}
 {{- if regexMatch "^[0-9.]+[MG]i$" $limit }}
 {{- if lt (mulf (regexFind "[0-9.]+" $limit) (hasSuffix "Gi" $limit | ternary 1024 1)) (mulf $processes 384) }}
-{{- fail (printf "resources.limits.memory is %s, but with %d partitions a node runs %d processes of 384Mi. Set it to at least %dMi" $limit $partitions $processes (mul $processes 384)) }}
-{{- end }}
+{{- fail (printf "resources.limits.memory is %s, but with partitions=%d a node needs %d × 384Mi, once for each of its processes. Set it to at least %dMi" $limit (max $partitions 1) $processes (mul $processes 384)) }}
 {{- end }}
 {{- end }}
