@@ -74,6 +74,24 @@ def is_library(module: str) -> bool:
     return module.partition(".")[0] in sys.stdlib_module_names or file.startswith(_LIBRARY_FOLDERS)
 
 
+def users_line(error: BaseException) -> str | None:
+    """Returns the innermost FILE:LINE of the user's code that an error has passed through, if there is one.
+
+    If all the code is installed, the user's code is the first module that was being imported.
+    """
+    places = [
+        (frame.f_code.co_filename, line, frame.f_code.co_name)
+        for frame, line in traceback.walk_tb(error.__traceback__)
+        if not str(frame.f_globals.get("__name__")).startswith("konik.")
+    ]
+    if isinstance(error, SyntaxError) and error.filename and error.lineno:
+        places.append((error.filename, error.lineno, "<module>"))
+    places = [place for place in places if not place[0].startswith("<")]
+    own = [(file, line) for file, line, _ in reversed(places) if not file.startswith(_LIBRARY_FOLDERS)]
+    imported = [(file, line) for file, line, name in places if name == "<module>"]
+    return next((f"{file}:{line}" for file, line in own + imported), None)
+
+
 def is_stub(function: object) -> bool:
     """Whether the function only declares a task or a workflow that another program implements."""
     with suppress(SourceLost):

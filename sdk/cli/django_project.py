@@ -9,6 +9,7 @@ from typing import Any
 
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.language.tasks import Task
+from konik.sdk.source_files import users_line
 
 SETTINGS = "DJANGO_SETTINGS_MODULE"
 _BACKEND = "konik.sdk.django"
@@ -44,7 +45,7 @@ def set_up(folder: Path) -> None:
         django.setup()
     except Exception as error:
         raise UsageError(
-            f"the Django project with the settings {named} cannot be loaded: {type(error).__name__}: {error}. "
+            f"the Django project with the settings {named} cannot be loaded: {_described(error)}. "
             f"Set {SETTINGS} to other settings, or to an empty string if your module does not need Django"
         ) from error
 
@@ -69,7 +70,11 @@ def framework_tasks(queues: list[str] | None) -> list[Task[Any]]:
         autodiscover_modules("tasks")
         return served_tasks(queues)
     except Exception as error:
-        raise UsageError(f"the Django project's tasks cannot be loaded: {type(error).__name__}: {error}") from error
+        raise UsageError(f"the Django project's tasks cannot be loaded: {_described(error)}") from error
+
+
+def _described(error: Exception) -> str:
+    return ": ".join(filter(None, [users_line(error), type(error).__name__, str(error)]))
 
 
 def _default_settings(script: Path) -> str | None:

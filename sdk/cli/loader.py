@@ -4,7 +4,6 @@ import importlib
 import importlib.util
 import os
 import sys
-import traceback
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from importlib.machinery import SourceFileLoader
@@ -16,7 +15,7 @@ from konik.sdk.cli import django_project, sources
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration import tasks as task_registration
-from konik.sdk.source_files import is_stub
+from konik.sdk.source_files import is_stub, users_line
 from konik.sdk.workflow_function import WorkflowFunction
 
 
@@ -135,7 +134,7 @@ def _import(location: str) -> ModuleType:
         if isinstance(error, ModuleNotFoundError) and f"{location}.".startswith(f"{error.name}."):
             raise UsageError(f"there is no module {error.name!r} here") from error
         reason = f"{type(error).__name__}: {getattr(error, 'msg', error)}"
-        raise UsageError(f"{_place(error, file)}: {reason}{_advice(error, file)}") from error
+        raise UsageError(f"{users_line(error) or file}: {reason}{_advice(error, file)}") from error
 
 
 def _advice(error: BaseException, file: Path) -> str:
@@ -188,13 +187,3 @@ def _is_free_package(name: str, root: Path) -> bool:
     if name in sys.modules:
         return str(root / name) in getattr(sys.modules[name], "__path__", ())
     return (spec := importlib.util.find_spec(name)) is None or spec.origin is None
-
-
-def _place(error: BaseException, file: Path) -> str:
-    """Returns where an import failed."""
-    if isinstance(error, SyntaxError) and error.filename:
-        return f"{error.filename}:{error.lineno}"
-    frames = [each for each in traceback.extract_tb(error.__traceback__) if not each.filename.startswith("<frozen")]
-    if frames[-1].filename in (__file__, importlib.__file__):
-        return str(file)
-    return f"{frames[-1].filename}:{frames[-1].lineno}"

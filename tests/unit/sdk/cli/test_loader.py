@@ -1,11 +1,14 @@
 """Which modules a command imports for a file, a package or a folder, and what `konik worker` takes from them."""
 
+import os
+import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
 
+from konik.sdk import source_files
 from konik.sdk.cli import django_project
 from konik.sdk.cli.commands import worker
 from konik.sdk.cli.errors import UsageError
@@ -134,6 +137,39 @@ def test_an_error_names_its_cause(write, files, where, message):
     write(files)
     with pytest.raises(UsageError, match=message):
         workflows_in(where)
+
+
+@pytest.mark.parametrize("command", ["deploy", "worker", "graph", "schema"])
+@pytest.mark.parametrize(
+    ("line", "place"),
+    [
+        ("from konik.sdk import Event; Event('payable', int, queue=10000)", "store.py:2"),
+        ("import json; json.loads('{')", "store.py:2"),
+        ("import pydantic; pydantic.TypeAdapter(int).validate_python('x')", "store.py:2"),
+        ("import typing; typing.ForwardRef('list[')", "store.py:2"),
+        ("eval('1 +')", "store.py:2"),
+        ("exec('1 / 0')", "store.py:2"),
+        ("import steps; steps.read()", "steps.py:3"),
+    ],
+)
+def test_an_error_inside_a_library_names_the_users_line(write, command, line, place):
+    write({"store.py": f"\n{line}", "steps.py": "import json\ndef read():\n    json.loads('')"})
+    assert f"{place}: " in CliRunner().invoke(app, [command, "store.py"]).output
+
+
+def test_an_error_in_an_installed_application_names_its_line(write, tmp_path, monkeypatch):
+    monkeypatch.setattr(source_files, "_LIBRARY_FOLDERS", (*source_files._LIBRARY_FOLDERS, str(tmp_path)))
+    write({"store.py": "import json\njson.loads('')"})
+    with pytest.raises(UsageError, match="store.py:2: JSONDecodeError"):
+        workflows_in("store")
+
+
+@pytest.mark.slow
+def test_an_error_in_djangos_settings_names_its_line(write):
+    write({"steps.py": "import os\nos.environ['ABSENT']", "store.py": ""})
+    command = [sys.executable, "-m", "konik", "deploy", "store.py"]
+    done = subprocess.run(command, env=os.environ | {"DJANGO_SETTINGS_MODULE": "steps"}, capture_output=True, text=True)
+    assert "steps.py:2: KeyError" in done.stderr
 
 
 def test_a_reload_watches_the_current_folder_the_files_and_their_django_project(write, tmp_path, monkeypatch):
