@@ -4,15 +4,16 @@ Methods and fields come from the protobuf descriptors, so a new RPC needs no cod
 """
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 from difflib import get_close_matches
+from functools import reduce
 from itertools import dropwhile
-from typing import Any
+from typing import Any, NamedTuple
 
 import typer
 from google.protobuf.descriptor import EnumDescriptor, FieldDescriptor, MethodDescriptor
-from google.protobuf.json_format import ParseDict, ParseError
+from google.protobuf.json_format import Parse, ParseDict, ParseError
 from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
@@ -41,6 +42,8 @@ PAGING = ("bookmark", "limit")
 PERIOD_ENDS = ("latest_start", "end", "window_end")
 PER_SECOND = {"seconds": 1, "ms": 1000}
 """A field with one of these words in its name also takes a duration: `ttl_seconds=1h`."""
+MAY_BE_EMPTY = ("konik.v1.LimitId.key", "konik.v1.GetLimitKeyRequest.permit")
+"""The parts of ids that are optional without being declared so."""
 
 
 def kinds(verb: str) -> dict[str, str]:
@@ -169,47 +172,55 @@ def _names(fields: Sequence[FieldDescriptor]) -> str:
 def id_of(method: MethodDescriptor, words: Sequence[str]) -> Message:
     """Builds the id that a method takes. Its parts are separate arguments, or joined by `/`. Raises UsageError."""
     id = empty(method)
-    left = _fill(id, _split(id.DESCRIPTOR, words))
-    if left is None or left:
-        raise UsageError(
-            f"{method.name} takes {' '.join(_parts(id.DESCRIPTOR))}, but got {' '.join(words) or 'nothing'}"
-        )
+    if any(len(oneof.fields) > 1 for oneof in id.DESCRIPTOR.oneofs):
+        with as_usage_error(ValueError, ParseError, about=f"{method.name} takes its id as one JSON object"):
+            return Parse(" ".join(words), id)
+    if not _fill(id, words):
+        raise UsageError(f"{method.name} takes {_usage(id.DESCRIPTOR)}, but got {' '.join(words) or 'nothing'}")
     return id
 
 
-def _split(of: Any, words: Sequence[str]) -> list[str]:
-    """Splits the words at `/`. A run's id comes first in an id, and keeps the slashes that the other parts leave."""
-    parts, names = [part for word in words for part in word.split("/")], _parts(of)
-    if not words or (of.name != "WfRunId" and names[:1] != ["WF_RUN_ID"]):
-        return parts
-    own = words[0].count("/") + 1
-    if of.name != "WfRunId":
-        own = max(1, min(own, len(parts) - len(names) + 1))
-    return ["/".join(parts[:own]), *parts[own:]]
+class _Part(NamedTuple):
+    """A field of an id that takes one word."""
+
+    parents: tuple[str, ...]
+    field: FieldDescriptor
+    is_optional: bool
+    """Whether the id may end before it."""
 
 
-def _fill(message: Message, parts: list[str]) -> list[str] | None:
-    """Sets the fields of an id in order. Returns the unused parts, or None if there are too few."""
-    for field in _fields(message.DESCRIPTOR):
-        if not parts:
-            return [] if field.has_presence else None
+def _parts(of: Any, parents: tuple[str, ...] = ()) -> Iterator[_Part]:
+    for field in _fields(of):
         if _has_parts(field):
-            left = _fill(getattr(message, field.name), parts)
-            if left is None:
-                return None
-            parts = left
+            first, *others = _parts(field.message_type, (*parents, field.name))
+            yield first._replace(is_optional=field.containing_oneof is not None)
+            yield from others
         else:
-            put(message, field, parts[0])
-            parts = parts[1:]
-    return parts
+            yield _Part(parents, field, field.has_presence or field.full_name in MAY_BE_EMPTY)
 
 
-def _parts(of: Any) -> list[str]:
-    return [
-        part
-        for field in _fields(of)
-        for part in (_parts(field.message_type) if _has_parts(field) else [field.name.upper()])
-    ]
+def _usage(of: Any) -> str:
+    return " ".join(part.field.name.upper() for part in _parts(of)) or "nothing"
+
+
+def _fill(id: Message, words: Sequence[str]) -> bool:
+    """Sets the parts of an id in order. Returns False if there are too few words, or too many.
+
+    A word is split at `/` only to fill further parts. A run's id or a key keeps the slashes that the other parts
+    leave, and otherwise the last part does.
+    """
+    parts = list(_parts(id.DESCRIPTOR))
+    pattern = ""
+    for part in reversed(parts):
+        is_greedy = part.field.full_name == "konik.v1.WfRunId.id" or part.field.name in ("wf_run_id", "key")
+        pattern = f"(?:[/\0]([^\0]{'*' if is_greedy else '+?'}){pattern}){'?' if part.is_optional else ''}"
+    # No argument of a command can contain NUL.
+    if (found := re.fullmatch(pattern, "".join(f"\0{word}" for word in words))) is None:
+        return False
+    for part, text in zip(parts, found.groups(), strict=True):
+        if text is not None:
+            put(reduce(getattr, part.parents, id), part.field, text)
+    return True
 
 
 def _has_parts(field: FieldDescriptor) -> bool:
@@ -271,8 +282,8 @@ def _put_message(message: Message, field: FieldDescriptor, text: str) -> None:
         target.CopyFrom(to_value(_json_or_text(text)))
     elif text.lstrip()[:1] in ("{", "["):
         ParseDict({field.name: parse_json(text)}, message)
-    elif _fill(target, _split(field.message_type, [text])) != []:
-        raise ValueError(f"write {' '.join(_parts(field.message_type))} joined by `/`, or a JSON object")
+    elif not _fill(target, [text]):
+        raise ValueError(f"write {_usage(field.message_type)} joined by `/`, or a JSON object")
 
 
 def _time(message: Message, field: FieldDescriptor, text: str) -> datetime:

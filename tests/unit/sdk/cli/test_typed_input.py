@@ -19,7 +19,7 @@ from konik.sdk.cli.commands import new
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.loader import workflows_in
 from konik.sdk.cli.main import app
-from konik.sdk.cli.requests import METHODS, request_of
+from konik.sdk.cli.requests import METHODS, id_of, request_of
 from konik.sdk.cli.values import in_full
 from konik.sdk.client.recordings import Recording
 from konik.sdk.transport.connection import Connection
@@ -47,6 +47,7 @@ def refusal(*arguments: str, **variables: str) -> str:
             'variables={"x":{"int":1}} major-version=1e1',
             {"variables": {"x": {"int": "1"}}, "major_version": 10},
         ),
+        ("PutQuota", "acme principal=/a/b", {"tenant": {"id": "acme"}, "principal": {"id": "/a/b"}}),
         ("RescueThreadRun", "skip_current_node=Yes", {"skip_current_node": True}),
         ("SearchWfRun", "earliest_start=1701011200000", {"earliest_start": "2023-11-26T15:06:40Z"}),
         (
@@ -58,6 +59,39 @@ def refusal(*arguments: str, **variables: str) -> str:
 )
 def test_fields_of_a_call_are_understood(method: str, words: str, expected: dict[str, Any]) -> None:
     assert MessageToDict(request_of(METHODS[method], words.split()), preserving_proto_field_name=True) == expected
+
+
+@pytest.mark.parametrize(
+    ("method", "parts"),
+    [
+        ("GetPrincipal", "/sales/emea"),
+        ("DeletePrincipal", "/sales"),
+        ("GetQuota", "acme"),
+        ("DeleteQuota", "acme /sales"),
+        ("GetWfRun", "/a=b/"),
+        ("GetNodeRun", "a/1 2 3"),
+        ("GetCheckpoint", "a/b guid 1"),
+        ("DeleteCorrelatedEvent", "https://shop/7/ paid"),
+        ("GetScheduledWfRun", "reports/daily"),
+        ("DeleteScheduledWfRun", "reports/daily"),
+        ("GetLimitKey", "mail"),
+        ("GetLimitKey", "mail eu/1"),
+        ("DeleteWfSpec", "task:mail 1 2"),
+    ],
+)
+def test_the_parts_of_an_id_keep_their_slashes_also_when_they_are_joined(method: str, parts: str) -> None:
+    for words in (parts.split(), [parts.replace(" ", "/")]):
+        assert values_in(id_of(METHODS[method], words)) == parts.split()
+
+
+def values_in(message: Any) -> list[str]:
+    values = [value for _, value in message.ListFields()]
+    return [text for value in values for text in (values_in(value) if hasattr(value, "ListFields") else [str(value)])]
+
+
+def test_ids_that_cannot_be_joined_are_separate_words_or_json() -> None:
+    assert values_in(id_of(METHODS["GetExternalEvent"], ["a/b", "paid", "c/d"])) == ["a/b", "paid", "c/d"]
+    assert values_in(id_of(METHODS["GetMetricWindow"], ['{"task_def_id": {"name": "mail"}}'])) == ["mail"]
 
 
 @pytest.mark.parametrize(
