@@ -178,17 +178,27 @@ def _described(name: str, found: Any) -> str:
         assert explained is not None, name
         said = explained[1].replace("\n", " ")
         return f"\n### {name}\n\n{said[0].upper()}{said[1:]}\n"
+    if not (inspect.isclass(found) or inspect.isroutine(found)):
+        return f"\n### {name}\n\n{_of_constant(name)}\n"
     text = f"\n### {name}\n\n{_signature(name, found)}{_markdown(found)}\n"
     if inspect.isclass(found) and not _is_error(found):
         text += _members(found)
     return text
 
 
+def _of_constant(name: str) -> str:
+    """The docstring below a constant or a type alias. `inspect` would give that of its class."""
+    source = inspect.getsource(import_module(f"konik.sdk.{konik.sdk._MODULES[name]}"))
+    found = re.search(rf'^{name}\b[^\n]*\n"""(.*?)\s*"""', source, re.MULTILINE | re.DOTALL)
+    assert found is not None, name
+    return found[1]
+
+
 def _members(cls: type) -> str:
     """Describes the public members of a class, with those that it inherits from Konik's classes.
 
-    A blocking class such as `SyncRun` only names those that its asynchronous twin describes. A class of the test kit
-    does so for the methods that it derives from its twin, and describes those that differ.
+    A blocking class such as `SyncRun` only names the methods that its asynchronous twin describes. A class of the test
+    kit does so for the methods that it derives from its twin. Both describe their other members.
     """
     bases = [base for base in reversed(cls.__mro__) if base.__module__.startswith("konik.")]
     names = dict.fromkeys(name for base in bases for name in vars(base) if not name.startswith("_"))
@@ -199,26 +209,37 @@ def _members(cls: type) -> str:
     elif cls in KIT_TWINS:
         twin, prefix = KIT_TWINS[cls], "konik.sdk."
         shared = [name for name in names if getattr(getattr(cls, name), "__module__", None) == twin.__module__]
+    shared = [name for name in shared if not _is_property(getattr(cls, name))]
     elsewhere = LITTLEHORSE_METHODS if cls is konik.sdk.Client else shared
     text = "".join(_member(cls, name) for name in names if name not in elsewhere)
-    listed = ", ".join(f"`{name}`" for name in shared if _member(twin, name))
+    listed = ", ".join(f"`{name}()`" for name in shared if _member(twin, name))
     return f"{text}\nAs in `{prefix}{twin.__name__}`, but without `await`: {listed}.\n" if twin and listed else text
 
 
 def _member(cls: Any, name: str) -> str:
     """Describes a method or a property. Other attributes and aliases give an empty string."""
     found = getattr(cls, name)
-    is_read = isinstance(found, property | functools.cached_property)
-    if not (is_read or inspect.isroutine(found)) or _markdown(found).startswith(ALIASES):
+    if not (_is_property(found) or inspect.isroutine(found)) or _markdown(found).startswith(ALIASES):
         return ""
-    written = name if is_read else f"{name}{_arguments(found)}"
-    return f"\n* `{written}`: {textwrap.indent(_markdown(found), '  ').lstrip()}\n"
+    written = f"`{name}` (property)" if _is_property(found) else f"`{_call(name, found)}`"
+    if isinstance(inspect.getattr_static(cls, name), classmethod | staticmethod):
+        written += " (class method)"
+    return f"\n* {written}: {textwrap.indent(_markdown(found), '  ').lstrip()}\n"
+
+
+def _is_property(member: object) -> bool:
+    return isinstance(member, property | functools.cached_property)
+
+
+def _call(name: str, found: Any) -> str:
+    is_async = inspect.iscoroutinefunction(found) or inspect.isasyncgenfunction(found)
+    return f"{'async ' if is_async else ''}{name}{_arguments(found)}"
 
 
 def _signature(name: str, found: Any) -> str:
-    if not callable(found) or _is_error(found):
+    if _is_error(found):
         return ""
-    return f"```python\n{name}{_arguments(found)}\n```\n\n"
+    return f"```python\n{_call(name, found)}\n```\n\n"
 
 
 def _arguments(of: Any) -> str:
