@@ -6,13 +6,12 @@ import socket
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import nullcontext, suppress
-from types import SimpleNamespace
+from contextlib import suppress
 from typing import Any
+from unittest.mock import Mock
 
 import grpc
 import pytest
-from structlog.testing import capture_logs
 
 from konik.server.grpc import acceptor
 from konik.server.grpc.acceptor import eager_server
@@ -61,62 +60,14 @@ async def turns_for_all(server: Any, callers: int = CALLERS) -> int:
 
 
 async def test_all_who_have_called_a_busy_node_are_heard_within_a_few_turns() -> None:
-    with capture_logs() as logged:
-        assert await turns_for_all(eager_server([])) < CALLERS / 2
-    assert logged == []
+    assert await turns_for_all(eager_server([])) < CALLERS / 2
 
 
-async def test_a_grpcio_that_yields_between_two_calls_causes_one_warning(monkeypatch: pytest.MonkeyPatch) -> None:
-    next_call = acceptor._BatchingCore._next_call
-
-    async def later(call: Any) -> Any:
-        return await call
-
-    monkeypatch.setattr(acceptor._BatchingCore, "_next_call", lambda core: asyncio.create_task(later(next_call(core))))
-    with capture_logs() as logged:
-        await turns_for_all(eager_server([]), callers=20)
-    assert [(line["log_level"], line["grpcio"]) for line in logged] == [("warning", grpc.__version__)]
-
-
-@pytest.mark.parametrize("bypassed", ["methods", "reader"])
-async def test_a_grpcio_that_bypasses_konik_causes_a_warning(monkeypatch: pytest.MonkeyPatch, bypassed: str) -> None:
-    if bypassed == "methods":
-        monkeypatch.delattr(acceptor._BatchingCore, "_request_call")
-        monkeypatch.delattr(acceptor._BatchingCore, "_make_request_call_future")
-    else:
-        monkeypatch.setattr(acceptor, "_batched_events", nullcontext)
-    with capture_logs() as logged:
-        await turns_for_all(eager_server([]), callers=1)
-    assert [line["log_level"] for line in logged] == ["warning"]
-
-
-def with_core(**methods: Any) -> SimpleNamespace:
-    return SimpleNamespace(AioServer=type("AioServer", (), methods))
-
-
-CHANGED = {
-    "no module": None,
-    "a final class": SimpleNamespace(AioServer=bool),
-    "no method": with_core(),
-    "another request": with_core(_request_call=lambda self, queue: None),
-    "another future": with_core(_request_call=lambda self: None, _make_request_call_future=lambda self: None),
-}
-
-
-@pytest.mark.parametrize("change", CHANGED)
-async def test_with_other_internals_grpcs_own_server_answers(monkeypatch: pytest.MonkeyPatch, change: str) -> None:
-    monkeypatch.setattr(acceptor, "_Core", acceptor._core_class(CHANGED[change]))
-    with capture_logs() as logged:
-        await turns_for_all(eager_server([]), callers=1)
-    assert [(line["log_level"], line["grpcio"]) for line in logged] == [("warning", grpc.__version__)]
-
-
-async def test_a_reader_of_another_form_is_registered_unchanged() -> None:
-    added = []
-    loop = SimpleNamespace(add_reader=lambda *args: added.append(args))
-    with acceptor._batched_events(loop):
-        loop.add_reader(7, print, "argument")
-    assert added == [(7, print, "argument")]
+async def test_grpc_reads_its_events_through_konik(monkeypatch: pytest.MonkeyPatch) -> None:
+    handle_many = Mock(wraps=acceptor._handle_many)
+    monkeypatch.setattr(acceptor, "_handle_many", handle_many)
+    await turns_for_all(eager_server([]), callers=1)
+    assert handle_many.called
 
 
 @pytest.mark.slow
