@@ -55,7 +55,7 @@ $(SETUP): pyproject.toml $(PINS)/dev.txt $(LH)/.ready
 	$(call install,.venv,dev)
 	$(call link-littlehorse,.venv)
 	mkdir -p .mypy/konik
-	for package in api objectstore statemachine cluster sdk server bench testing; do ln -sfn ../../$$package .mypy/konik/$$package; done
+	for package in api httpclient objectstore statemachine cluster sdk server bench testing; do ln -sfn ../../$$package .mypy/konik/$$package; done
 	touch $@
 
 pins: | $(V)/python ## Pin the newest versions of all packages, for the image and for development

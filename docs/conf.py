@@ -9,7 +9,8 @@ project = "Konik"
 copyright = "the authors of Konik"  # noqa: A001
 root_doc = "docs/index"
 include_patterns = ["*.md", "tests/README.md"] + [
-    f"{folder}/**.md" for folder in ("docs", "deploy", "examples", "cluster", "statemachine", "sdk")
+    f"{folder}/**.md"
+    for folder in ("docs", "deploy", "examples", "cluster", "statemachine", "sdk", "httpclient", "objectstore")
 ]
 exclude_patterns = ["**/.*", "**/node_modules"]
 source_suffix = {".md": "markdown"}

@@ -9,12 +9,14 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass
 from enum import StrEnum
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from threading import Thread
 from typing import Any, TypeVar
 
 import jwt
 import psutil
-from aiohttp import web
 from cryptography.hazmat.primitives.asymmetric import rsa
 from jwt.algorithms import RSAAlgorithm
 
@@ -196,22 +198,21 @@ async def issuer(client_id: str) -> AsyncIterator[Issuer]:
     key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     public = RSAAlgorithm.to_jwk(key.public_key(), as_dict=True) | {"kid": KEY_ID, "alg": ALGORITHM}
 
-    async def on_discovery(_: web.Request) -> web.Response:
-        return web.json_response({"issuer": url, "jwks_uri": f"{url}/keys"})
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            document = {"keys": [public]} if self.path == "/keys" else {"issuer": url, "jwks_uri": f"{url}/keys"}
+            self.send_response_only(HTTPStatus.OK)
+            self.end_headers()
+            self.wfile.write(json.dumps(document).encode())
 
-    async def on_keys(_: web.Request) -> web.Response:
-        return web.json_response({"keys": [public]})
-
-    app = web.Application()
-    app.add_routes([web.get("/.well-known/openid-configuration", on_discovery), web.get("/keys", on_keys)])
-    runner = web.AppRunner(app)
-    await runner.setup()
+    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    url = f"http://127.0.0.1:{server.server_port}"
+    Thread(target=server.serve_forever, daemon=True).start()
     try:
-        await web.TCPSite(runner, "127.0.0.1", 0).start()
-        url = f"http://127.0.0.1:{runner.addresses[0][1]}"
         now = int(time.time())
         claims = {"iss": url, "aud": AUDIENCE, "sub": client_id, "client_id": client_id}
         claims_with_times = {**claims, "iat": now, "exp": now + TOKEN_LIFETIME_S}
         yield Issuer(url, jwt.encode(claims_with_times, key, ALGORITHM, {"kid": KEY_ID, "typ": "at+jwt"}))
     finally:
-        await runner.cleanup()
+        await asyncio.to_thread(server.shutdown)
+        server.server_close()

@@ -13,6 +13,7 @@ from itertools import compress
 import grpc
 import grpc.aio
 
+from konik.api.inputs.hosts import is_loopback
 from konik.api.pb.cluster_pb2 import (
     CANDIDATE,
     FOLLOWER,
@@ -28,7 +29,7 @@ from konik.sdk.admin.answers import is_empty, is_same_cluster, latest, votes_in
 from konik.sdk.admin.node_calls import call_node
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, RequestError, Unavailable
-from konik.sdk.transport.channels import host_and_port, is_loopback
+from konik.sdk.transport.channels import host_and_port
 from konik.sdk.transport.connection import DENIED, certificate_problem
 from konik.sdk.transport.diagnosis import no_answer
 from konik.sdk.transport.discovery import HEALTH_CHECK

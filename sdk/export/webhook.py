@@ -3,23 +3,25 @@
 import asyncio
 import base64
 import random
+import re
+import ssl
 from collections.abc import AsyncGenerator, Collection, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import aclosing, asynccontextmanager, suppress
 from datetime import UTC, datetime
-from email.utils import parsedate_to_datetime
 from functools import partial
 from http import HTTPStatus
+from http.cookiejar import CookieJar, DefaultCookiePolicy
 from typing import Final, NamedTuple
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
 
-import aiohttp
+import httpx2
 from standardwebhooks.webhooks import Webhook as Signer
 
-from konik.api.inputs.urls import as_written
+from konik.httpclient.proxies import proxy_for
+from konik.httpclient.responses import failure_text, retry_after_s
 from konik.sdk.client.changes import Change
 from konik.sdk.clock import Clock, SystemClock
 from konik.sdk.errors import SettingError
-from konik.sdk.export.proxies import proxy_for
 from konik.sdk.export.relay import ExportError, key_of
 from konik.sdk.export.webhook_messages import body_of, type_of
 from konik.sdk.logs import logger
@@ -33,6 +35,9 @@ RESPONSE_BYTES_MAX: Final = 16 << 10
 
 SECRET_BYTES: Final = range(24, 65)
 OVERLOADED: Final = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.BAD_GATEWAY, HTTPStatus.GATEWAY_TIMEOUT)
+
+_LEGAL_IN_TARGET: Final = "!$&'()*+,/:;=?@[]%"
+_LONE_PERCENT: Final = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 
 class Endpoint(NamedTuple):
@@ -68,27 +73,28 @@ def signers_of(secrets: str, source: str) -> list[Signer]:
 
 def origin_of(url: str) -> str:
     """Returns the URL without the parts that may hold credentials. Raises SettingError."""
-    with suppress(ValueError):
+    with suppress(ValueError, httpx2.InvalidURL):
         parts = urlsplit(url)
         # Reading `port` raises ValueError for one that is no number or is out of range.
-        if parts.scheme in ("http", "https") and parts.hostname and parts.port != 0 and as_written(url).host:
+        if parts.scheme in ("http", "https") and parts.hostname and parts.port != 0 and _server_of(url).host:
             return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
     raise SettingError("the webhook's URL is not of the form https://HOST[:PORT]/PATH")
 
 
-def retry_after_s(header: str | None) -> float | None:
-    """Reads a Retry-After header, which has seconds or a date. None if it is missing or malformed."""
-    if header is None:
-        return None
-    try:
-        if header.isdecimal():
-            delay_s = float(header)
-        else:
-            date = parsedate_to_datetime(header)
-            delay_s = (date.replace(tzinfo=date.tzinfo or UTC) - datetime.now(UTC)).total_seconds()
-    except (ValueError, OverflowError):
-        return None
-    return min(max(delay_s, 0.0), RETRY_AFTER_MAX_S)
+def _server_of(url: str) -> httpx2.URL:
+    """Returns the URL without its path and its query."""
+    parts = urlsplit(url)
+    return httpx2.URL(f"{parts.scheme}://{parts.netloc}")
+
+
+def target_of(url: str) -> bytes:
+    """Returns the path and the query as they are written. Only what a request cannot hold is escaped.
+
+    A signature in a URL covers its spelling, which httpx2 would normalise.
+    """
+    parts = urlsplit(url)
+    target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+    return quote(_LONE_PERCENT.sub("%25", target), safe=_LEGAL_IN_TARGET, errors="surrogateescape").encode()
 
 
 class _Failure(NamedTuple):
@@ -101,10 +107,10 @@ class _Failure(NamedTuple):
 class Webhook:
     """A `Destination` that confirms a change when the endpoint has answered it with a 2xx status."""
 
-    def __init__(self, session: aiohttp.ClientSession, endpoint: Endpoint, tenant: str, clock: Clock) -> None:
+    def __init__(self, session: httpx2.AsyncClient, endpoint: Endpoint, tenant: str, clock: Clock) -> None:
         self._session, self._endpoint, self._tenant, self._clock = session, endpoint, tenant, clock
-        self._origin, self._url = origin_of(endpoint.url), as_written(endpoint.url)
-        self._proxy = proxy_for(self._url)
+        self._origin = origin_of(endpoint.url)
+        self._target = target_of(endpoint.url)
         self._slots = asyncio.Semaphore(endpoint.concurrency)
         self._latest: dict[str, asyncio.Task[None]] = {}
         """The last unfinished delivery of each key."""
@@ -155,43 +161,60 @@ class Webhook:
             "webhook-signature": " ".join(signer.sign(id, now, body) for signer in self._endpoint.signers),
         }
         try:
-            async with self._session.post(
-                self._url, data=body.encode(), headers=headers, proxy=self._proxy, allow_redirects=False
-            ) as response:
-                with suppress(aiohttp.ClientError, TimeoutError):  # The status decides. Reading keeps the connection.
-                    await response.content.read(RESPONSE_BYTES_MAX)
+            response = await self._post(body, headers)
         except TimeoutError:
             return _Failure(f"has not answered within {self._endpoint.timeout_s:g} s")
-        except (aiohttp.InvalidURL, UnicodeError):
+        except UnicodeError:
             raise ExportError(f"the URL at {self} is invalid; check its host name") from None
-        except aiohttp.ClientConnectorError as error:
-            return _Failure(f"cannot be reached ({error})")
-        except aiohttp.ClientHttpProxyError as error:  # Its text has the proxy's password.
-            return _Failure(f"cannot be reached (the proxy has answered {error.status})")
-        except aiohttp.ClientError as error:  # Its text may have the whole URL.
-            return _Failure(f"has sent no valid response ({type(error).__name__})")
-        if 200 <= response.status < 300:
+        except (httpx2.ConnectError, httpx2.ProxyError) as error:
+            return _Failure(f"cannot be reached ({failure_text(error)})")
+        except httpx2.RequestError as error:
+            return _Failure(f"has sent no valid response ({failure_text(error)})")
+        if response.is_success:
             return None
-        if response.status == HTTPStatus.GONE:
+        if response.status_code == HTTPStatus.GONE:
             self._gone = ExportError(
                 f"{self} has answered 410 Gone, so it wants no more webhooks; export to another URL, "
                 "or delete the subscription with `konik subscription delete`"
             )
             raise self._gone
-        delay_s = retry_after_s(response.headers.get("Retry-After"))
-        hint = ", and redirects are not followed" if 300 <= response.status < 400 else ""
-        is_overloaded = delay_s is not None or response.status in OVERLOADED
-        return _Failure(f"has answered {response.status}{hint}", is_overloaded, delay_s or 0.0)
+        delay_s = retry_after_s(response.headers.get("Retry-After"), RETRY_AFTER_MAX_S)
+        hint = ", and redirects are not followed" if response.is_redirect else ""
+        is_overloaded = delay_s is not None or response.status_code in OVERLOADED
+        return _Failure(f"has answered {response.status_code}{hint}", is_overloaded, delay_s or 0.0)
+
+    async def _post(self, body: str, headers: dict[str, str]) -> httpx2.Response:
+        """Returns the response without its body. httpx2 logs only the origin, because the target is passed apart."""
+        request = self._session.build_request(
+            "POST", self._origin, content=body, headers=headers, extensions={"target": self._target}
+        )
+        async with asyncio.timeout(self._endpoint.timeout_s) as limit:
+            response = await self._session.send(request, stream=True)
+        async with aclosing(response):
+            with suppress(httpx2.RequestError, TimeoutError):  # The status decides. Reading keeps the connection.
+                async with asyncio.timeout_at(limit.when()), aclosing(response.aiter_raw()) as chunks:
+                    async for _ in chunks:
+                        if response.num_bytes_downloaded > RESPONSE_BYTES_MAX:
+                            break
+        return response
 
 
 @asynccontextmanager
 async def connect(endpoint: Endpoint, tenant: str, clock: Clock | None = None) -> AsyncGenerator[Webhook]:
-    """Opens the pool of connections. It uses the proxy and the CAs that the environment names."""
-    async with aiohttp.ClientSession(
-        connector=aiohttp.TCPConnector(limit=0),  # Waiting for a connection would count towards the timeout.
-        timeout=aiohttp.ClientTimeout(total=endpoint.timeout_s),
+    """Opens the pool of connections. It uses the proxy and the CAs that the environment names. Raises SettingError."""
+    server = _server_of(endpoint.url)
+    try:
+        proxy = proxy_for(server)
+    except ValueError as error:
+        raise SettingError(str(error)) from None
+    async with httpx2.AsyncClient(
+        auth=(server.username, server.password) if server.userinfo else None,
         headers={"user-agent": "konik-export"},
-        cookie_jar=aiohttp.DummyCookieJar(),
-        auto_decompress=False,
+        cookies=CookieJar(DefaultCookiePolicy(allowed_domains=())),
+        proxy=proxy,
+        verify=ssl.create_default_context(),
+        trust_env=False,
+        timeout=None,
+        limits=httpx2.Limits(),  # No limits, because waiting for a connection would count towards the timeout.
     ) as session:
         yield Webhook(session, endpoint, tenant, clock or SystemClock())

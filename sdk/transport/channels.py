@@ -4,7 +4,6 @@ gRPC sends every connection through the proxy that the environment names (`http_
 This module connects directly to the local machine under any of its names. For other hosts, `no_proxy` decides.
 """
 
-import ipaddress
 import os
 import re
 import socket
@@ -70,14 +69,6 @@ def host_and_port(address: str) -> tuple[str, int]:
 def address_of(host: str, port: int | str) -> str:
     """Joins a host, with or without brackets, and a port."""
     return f"[{host}]:{port}" if ":" in host and not host.startswith("[") else f"{host}:{port}"
-
-
-def is_loopback(host: str) -> bool:
-    """Whether the host, without brackets, is written as a loopback address. No name is looked up."""
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
 
 
 def open_channel(

@@ -4,27 +4,28 @@ Requests are cached and limited in number. After a failure they pause briefly, a
 """
 
 import asyncio
-import json
 import ssl
-from base64 import b64encode
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
+from functools import cache, partial
 from http import HTTPStatus
 from pathlib import Path
 from time import monotonic
+from types import SimpleNamespace
 from typing import Any, Final, NamedTuple
-from urllib.parse import quote_plus, urlsplit
-from urllib.request import getproxies, proxy_bypass
+from urllib.parse import urlencode
 
-import aiohttp
+import httpx2
 import structlog
+from authlib.oauth2 import OAuth2Client, OAuth2Error
 from jwt import PyJWK, PyJWTError
 
 from konik.api.inputs.documents import read_text
-from konik.api.inputs.urls import as_written
 from konik.cluster.config import OAuth
-from konik.cluster.config.address import Address
 from konik.cluster.peers.pem import require_peer_certificate
+from konik.httpclient.client_secrets import ClientSecret, rejects_client
+from konik.httpclient.proxies import proxy_for
+from konik.httpclient.responses import error_text, failure_text, json_object
 
 RSA_ALGORITHMS: Final = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512")
 
@@ -47,7 +48,9 @@ KEYS_SECONDS_MAX: Final = 600.0
 """Older keys are fetched again before use, because the provider may have retired one."""
 
 REFUSALS: Final = (HTTPStatus.BAD_REQUEST, HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
-ERROR_CHARACTERS_MAX: Final = 500
+
+PUBLIC_CLIENT: Final = httpx2.Auth()
+"""The console has no secret. It names itself in the form, and this adds nothing to its requests."""
 
 log = structlog.get_logger()
 
@@ -90,9 +93,20 @@ class ProviderFailed(Exception):
 class RequestRefused(ProviderFailed):
     """The provider works, but refuses one request. This starts no pause, because any caller can cause it."""
 
-    def __init__(self, message: str, is_about_client: bool, code: object = None) -> None:
+    def __init__(self, message: str, code: object, is_about_client: bool = False) -> None:
         super().__init__(message)
-        self.is_about_client, self.code = is_about_client, code
+        self.code = code
+        self.is_about_client = is_about_client
+
+
+class _AsyncOAuthClient(OAuth2Client):
+    """Authlib's client over an async function that posts. Its requests are therefore awaitable."""
+
+    def __init__(self, post: Callable[..., Awaitable[httpx2.Response]]) -> None:
+        super().__init__(SimpleNamespace(post=post))
+
+    async def parse_response_token(self, resp: Awaitable[httpx2.Response]) -> Any:  # type: ignore[override]
+        return super().parse_response_token(await resp)
 
 
 class Provider:
@@ -106,7 +120,7 @@ class Provider:
         self._fetching = asyncio.Lock()
         self._questions = asyncio.Semaphore(REQUESTS_MAX)
         self._failure, self._failed_at = "", -PAUSE_SECONDS
-        self._prefers_plain_secret = False
+        self._secret = ClientSecret(settings.client_id or "", "")
 
     async def key(self, id: str | None) -> SigningKey | None:
         """Returns the key with that id, or None. Without an id, returns the provider's only key.
@@ -140,48 +154,51 @@ class Provider:
         """Returns the provider's description of a token (RFC 7662). Raises ProviderFailed."""
         assert self._settings.client_id is not None and self._settings.client_secret_file is not None
         endpoint = await self.endpoint("introspection_endpoint")
-        plain = self._settings.client_id, self._read_secret(self._settings.client_secret_file)
-        # RFC 6749 requires form-encoded credentials, but some providers do not decode them.
-        encoded = quote_plus(plain[0]), quote_plus(plain[1])
-        attempts = list(dict.fromkeys((plain, encoded) if self._prefers_plain_secret else (encoded, plain)))
-        while True:
-            credentials = attempts.pop(0)
-            headers = {"Authorization": f"Basic {b64encode(':'.join(credentials).encode()).decode()}"}
-            try:
-                description = await self._request(endpoint, headers=headers, data={"token": token})
-            except RequestRefused as refusal:
-                if not refusal.is_about_client:
-                    raise
-                if not attempts:
-                    raise self._failed(f"it rejects client_id or the client secret: {refusal}") from None
-            else:
-                self._prefers_plain_secret = credentials != encoded
-                return description
+        self._secret.secret = self._read_secret(self._settings.client_secret_file)
+        try:
+            return self._object_in(await self._oauth().introspect_token(endpoint, token, auth=self._secret))
+        except RequestRefused as refusal:
+            if refusal.is_about_client:
+                raise self._failed(f"it rejects client_id or the client secret: {refusal}") from None
+            raise
 
     async def exchange(self, client: str, code: str, verifier: str, address: str) -> dict[str, Any]:
         """Redeems a public client's authorization code, which was sent to `address`. Raises ProviderFailed."""
-        form = {"grant_type": "authorization_code", "client_id": client, "code": code, "redirect_uri": address}
-        return await self._request(await self.endpoint("token_endpoint"), data=form | {"code_verifier": verifier})
+        return await self._token(client, "authorization_code", code=code, code_verifier=verifier, redirect_uri=address)
 
     async def refresh(self, client: str, refresh_token: str) -> dict[str, Any]:
         """Redeems a public client's refresh token. Raises RequestRefused if the login is over, or ProviderFailed."""
-        form = {"grant_type": "refresh_token", "client_id": client, "refresh_token": refresh_token}
-        endpoint = await self.endpoint("token_endpoint")
+        request = partial(self._token, client, "refresh_token", refresh_token=refresh_token)
         try:
-            return await self._request(endpoint, data=form)
+            return await request()
         except RequestRefused as refusal:
             if refusal.code != "invalid_request":
                 raise
             # Entra ID needs the scope. Other providers refuse one that they have not granted.
-            return await self._request(endpoint, data=form | {"scope": self._settings.login_scope})
+            return await request(scope=self._settings.login_scope)
 
     async def revoke(self, client: str, refresh_token: str) -> None:
         """Revokes a public client's refresh token, if the provider can (RFC 7009). Raises ProviderFailed."""
         if not self._metadata:
             await self._discover()
         if "revocation_endpoint" in self._metadata:
-            form = {"client_id": client, "token": refresh_token, "token_type_hint": "refresh_token"}
-            await self._request(self._endpoint("revocation_endpoint"), data=form, needs_answer=False)
+            endpoint = self._endpoint("revocation_endpoint")
+            form = urlencode({"client_id": client})
+            await self._oauth().revoke_token(endpoint, refresh_token, "refresh_token", form, auth=PUBLIC_CLIENT)
+
+    async def _token(self, client: str, grant: str, **form: str) -> dict[str, Any]:
+        endpoint = await self.endpoint("token_endpoint")
+        form |= {"grant_type": grant, "client_id": client}
+        try:
+            return dict(await self._oauth().fetch_token(endpoint, auth=PUBLIC_CLIENT, **form))
+        except OAuth2Error as error:  # Some providers report errors with status 200.
+            raise RequestRefused(f"{endpoint} gives no token: {error}", error.error) from None
+        except (TypeError, ValueError):
+            raise self._failed(f"{endpoint} does not answer with a token") from None
+
+    def _oauth(self) -> Any:
+        """A client keeps its last token, so each request gets a new one."""
+        return _AsyncOAuthClient(partial(self._request, "POST"))
 
     async def check(self) -> None:
         """Makes the requests that validating a token needs. Raises ProviderFailed if one of them fails."""
@@ -219,7 +236,7 @@ class Provider:
         file = self._settings.discovery_token_file
         headers = {} if file is None else {"Authorization": f"Bearer {self._read_secret(file)}"}
         try:
-            return await self._request(url, headers=headers)
+            return self._object_in(await self._request("GET", url, headers=headers))
         except RequestRefused as refusal:
             raise self._failed(str(refusal)) from None
 
@@ -230,47 +247,31 @@ class Provider:
         except (OSError, ValueError) as error:
             raise self._failed(f"{file} cannot be read: {error}") from None
 
-    async def _request(
-        self,
-        url: str,
-        headers: Mapping[str, str] | None = None,
-        data: Mapping[str, str] | None = None,
-        *,
-        needs_answer: bool = True,
-    ) -> dict[str, Any]:
-        """Sends a GET request, or a POST request if there is `data`, and returns the JSON object in the response."""
-        method = "GET" if data is None else "POST"
+    async def _request(self, method: str, url: str, **options: Any) -> httpx2.Response:
+        """Sends a request with httpx2's options. Raises ProviderFailed unless it succeeds."""
         try:
-            async with self._request_slot(), asyncio.timeout(ANSWER_SECONDS_MAX), aiohttp.ClientSession() as session:
-                async with session.request(
-                    method, as_written(url), headers=headers, data=data, proxy=_proxy_for(url), ssl=self._tls()
-                ) as response:
-                    body = await response.read()
+            async with self._request_slot(), asyncio.timeout(ANSWER_SECONDS_MAX):
+                tls = await asyncio.to_thread(_tls, self._settings.ca)
+                proxy = proxy_for(httpx2.URL(url))
+                async with httpx2.AsyncClient(proxy=proxy, verify=tls, trust_env=False, timeout=None) as session:
+                    response = await session.request(method, url, follow_redirects=True, **options)
         except TimeoutError:
             raise self._failed(f"no answer within {ANSWER_SECONDS_MAX:.0f} s") from None
-        except aiohttp.ClientHttpProxyError as error:  # its text has the proxy's URL, and so its password
-            raise self._failed(f"the proxy answers {error.status} {error.message}") from None
-        except (aiohttp.ClientError, OSError, ValueError) as error:
+        except httpx2.RequestError as error:
+            raise self._failed(f"it cannot be reached: {failure_text(error)}") from None
+        except (httpx2.InvalidURL, OSError, ValueError) as error:
             raise self._failed(str(error)) from None
-        answer = _json_object(body)
-        if not response.ok:
-            reason = f"{url} answers {response.status} {_error_text(answer, body) or response.reason}"
-            if response.status not in REFUSALS:
-                raise self._failed(reason)
-            error_code = (answer or {}).get("error")
-            is_about_client = response.status != HTTPStatus.BAD_REQUEST or error_code == "invalid_client"
-            raise RequestRefused(reason, is_about_client, error_code)
-        if answer is None and needs_answer:
-            raise self._failed(f"{url} does not answer with a JSON object")
-        return answer or {}
+        if response.is_success:
+            return response
+        reason = f"{url} answers {response.status_code} {error_text(response)}"
+        if response.status_code not in REFUSALS:
+            raise self._failed(reason)
+        raise RequestRefused(reason, (json_object(response) or {}).get("error"), rejects_client(response))
 
-    def _tls(self) -> ssl.SSLContext | bool:
-        """The `ssl` argument for aiohttp. True selects the system's CAs."""
-        if self._settings.ca is None:
-            return True
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        require_peer_certificate(context, self._settings.ca)
-        return context
+    def _object_in(self, response: httpx2.Response) -> dict[str, Any]:
+        if (found := json_object(response)) is None:
+            raise self._failed(f"{response.url} does not answer with a JSON object")
+        return found
 
     @asynccontextmanager
     async def _request_slot(self) -> AsyncIterator[None]:
@@ -300,26 +301,13 @@ class Provider:
         return ProviderFailed(self._failure)
 
 
-def _proxy_for(url: str) -> str | None:
-    """The proxy that `https_proxy` and `no_proxy` select. aiohttp's `trust_env` would also send ~/.netrc passwords."""
-    parts = urlsplit(url)
-    proxy = getproxies().get(parts.scheme)
-    # A proxy cannot reach this machine's loopback address.
-    if proxy is None or Address(parts.hostname or "", 0).is_loopback or proxy_bypass(parts.netloc):
-        return None
-    return proxy if "://" in proxy else f"http://{proxy}"
+_system_tls = cache(ssl.create_default_context)
 
 
-def _json_object(body: bytes) -> dict[str, Any] | None:
-    try:
-        parsed = json.loads(body)
-    except ValueError:
-        return None
-    return parsed if isinstance(parsed, dict) else None
-
-
-def _error_text(answer: Mapping[str, Any] | None, body: bytes) -> str:
-    """The provider's explanation of an error response, as one short line."""
-    fields = [str(answer[name]) for name in ("error", "error_description") if answer and name in answer]
-    text = ": ".join(fields) or body.decode(errors="replace")
-    return " ".join(text.split())[:ERROR_CHARACTERS_MAX]
+def _tls(ca: Path | None) -> ssl.SSLContext:
+    """Trusts the CAs in the file, which may be renewed while the node runs, or else those of the system. It blocks."""
+    if ca is None:
+        return _system_tls()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    require_peer_certificate(context, ca)
+    return context

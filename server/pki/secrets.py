@@ -3,7 +3,6 @@
 The layout is cert-manager's: `tls.crt`, `tls.key`, and the CA in `ca.crt`.
 """
 
-import json
 import os
 import ssl
 import tempfile
@@ -12,9 +11,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final, Protocol
-from urllib.error import HTTPError
-from urllib.request import Request, urlopen
 
+import httpx2
+
+from konik.api.inputs.documents import read_text
+from konik.httpclient.proxies import proxy_for
+from konik.httpclient.responses import error_text, failure_text
 from konik.server.pki.ca import issue_for_client, issue_for_nodes
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
@@ -38,18 +40,15 @@ class Secrets(Protocol):
 class InCluster:
     """The Secrets of the pod's own namespace, accessed through the Kubernetes API."""
 
-    def __init__(self, url: str, token: str, trusted: ssl.SSLContext | None) -> None:
+    def __init__(self, url: str, token: str, trusted: ssl.SSLContext) -> None:
         """`url` is that of the namespace's Secrets."""
         self._url, self._token, self._trusted = url, token, trusted
 
     def read(self, name: str) -> Data | None:
-        try:
-            found = self._request("GET", f"/{name}")
-        except HTTPError as error:
-            if error.code == HTTPStatus.NOT_FOUND:
-                return None
-            raise
-        return {key: b64decode(value) for key, value in found.get("data", {}).items()}
+        response = self._request("GET", f"/{name}")
+        if response.status_code == HTTPStatus.NOT_FOUND:
+            return None
+        return {key: b64decode(value) for key, value in response.json().get("data", {}).items()}
 
     def write(self, name: str, data: Data) -> None:
         secret = {
@@ -63,14 +62,19 @@ class InCluster:
         else:
             self._request("PATCH", f"/{name}", secret)
 
-    def _request(self, method: str, path: str, body: object = None) -> dict[str, dict[str, str]]:
+    def _request(self, method: str, path: str, body: object = None) -> httpx2.Response:
+        """Raises OSError unless the request succeeds, or reads a Secret that does not exist."""
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
         headers = {"Authorization": f"Bearer {self._token}", "Content-Type": kind}
-        content = None if body is None else json.dumps(body).encode()
-        request = Request(self._url + path, content, headers, method=method)
-        with urlopen(request, timeout=SECONDS_MAX, context=self._trusted) as answer:
-            found: dict[str, dict[str, str]] = json.load(answer)
-        return found
+        url = httpx2.URL(self._url + path)
+        try:
+            with httpx2.Client(proxy=proxy_for(url), verify=self._trusted, trust_env=False) as session:
+                response = session.request(method, url, json=body, headers=headers, timeout=SECONDS_MAX)
+        except httpx2.RequestError as error:
+            raise OSError(f"the Kubernetes API at {url} cannot be reached: {failure_text(error)}") from None
+        if response.is_success or (method, response.status_code) == ("GET", HTTPStatus.NOT_FOUND):
+            return response
+        raise OSError(f"the Kubernetes API refuses {method} {url}: {response.status_code} {error_text(response)}")
 
 
 def in_cluster() -> InCluster:
@@ -78,18 +82,18 @@ def in_cluster() -> InCluster:
     host, port = os.environ.get("KUBERNETES_SERVICE_HOST"), os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     if host is None or not ACCOUNT.exists():
         raise ValueError("this command must run in a Kubernetes pod that has a service account")
-    namespace = (ACCOUNT / "namespace").read_text()
+    namespace = read_text(ACCOUNT / "namespace")
     written = f"[{host}]" if ":" in host else host
     url = f"https://{written}:{port}/api/v1/namespaces/{namespace}/secrets"
     trusted = ssl.create_default_context(cafile=str(ACCOUNT / "ca.crt"))
-    return InCluster(url, (ACCOUNT / "token").read_text(), trusted)
+    return InCluster(url, read_text(ACCOUNT / "token").strip(), trusted)
 
 
 def renew(secrets: Secrets, name: str, nodes: Sequence[str], hosts: Sequence[str], client: str) -> Iterator[str]:
     """Issues new certificates, and yields the name of each Secret that it writes.
 
     The CAs are in the Secret `NAME-authorities`, which the first call creates. Raises ValueError for an invalid node,
-    host or client name, and URLError if the Kubernetes API refuses or does not answer.
+    host or client name, and OSError if the Kubernetes API refuses or does not answer.
     """
     with tempfile.TemporaryDirectory() as temporary:
         directory = Path(temporary)

@@ -81,6 +81,7 @@ def configure(config: Config, **fields: object) -> None:
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(formatter)
     logging.basicConfig(handlers=[handler], level=level, force=True)
+    logging.getLogger("httpx2").setLevel(logging.WARNING)  # It logs every request.
     logging.captureWarnings(True)
 
 

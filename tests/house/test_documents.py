@@ -72,7 +72,11 @@ def test_a_newcomer_reads_two_short_pages() -> None:
 def test_the_messages_of_troubleshooting_are_those_that_people_see() -> None:
     rows = [line for line in (ROOT / "docs" / "troubleshooting.md").read_text().splitlines() if line.startswith("| `")]
     messages = [message for row in rows for message in re.findall("`(.+?)`", row.split(" | ")[0])]
-    said = {text for room in ("api", "objectstore", "sdk", "server", "statemachine") for text in texts(ROOT / room)}
+    said = {
+        text
+        for room in ("api", "httpclient", "objectstore", "sdk", "server", "statemachine")
+        for text in texts(ROOT / room)
+    }
     assert len(messages) > 15
     assert [message for message in messages if not any(message in text for text in said)] == []
 

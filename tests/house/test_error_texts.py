@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-PACKAGES = ("api", "cluster", "objectstore", "sdk", "server", "statemachine", "testing")
+PACKAGES = ("api", "cluster", "httpclient", "objectstore", "sdk", "server", "statemachine", "testing")
 
 TEXT_ATTRIBUTES = {"message", "error_message", "msg", "details", "strerror"}
 ERROR_VARIABLES = {"error", "refusal", "rejection", "failure"}

@@ -18,7 +18,9 @@ from tests.house.test_wheel import wheel as wheel
 from tests.ports import free_ports
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-PACKAGES = [f"konik.{name}" for name in "api objectstore statemachine cluster sdk server bench testing".split()]
+PACKAGES = [
+    f"konik.{name}" for name in "api httpclient objectstore statemachine cluster sdk server bench testing".split()
+]
 
 SERVES = {"": ["konik.sdk"], "metrics": ["konik.sdk.worker"], "testing": ["konik.testing"], "server": PACKAGES[:-1]}
 """The packages that each extra makes usable. The empty name is the plain installation."""
@@ -32,7 +34,7 @@ INTEGRATIONS = {
     "pydantic-ai": ("konik.sdk.agents.pydantic_ai", ["pydantic_ai", "pydantic", "pydantic_core"]),
     "reload": ("watchfiles", ["watchfiles"]),
     "sqlalchemy": ("konik.sdk.outbox.sqlalchemy", ["sqlalchemy"]),
-    "webhook": ("konik.sdk.export.webhook", ["aiohttp", "standardwebhooks", "yarl"]),
+    "webhook": ("konik.sdk.export.webhook", ["standardwebhooks"]),
 }
 """For each extra that adds one integration: the module that it makes importable, and the packages that it brings."""
 
@@ -100,7 +102,6 @@ INTEGRATED = (
     *(module for module, _ in INTEGRATIONS.values()),
     "konik.sdk.django",
     "konik.sdk.worker.django",
-    "konik.sdk.export.proxies",
 )
 
 CLIENT = f"""{GREETING}

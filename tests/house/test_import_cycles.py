@@ -4,7 +4,7 @@ from graphlib import TopologicalSorter
 
 import grimp
 
-PACKAGES = ("api", "bench", "cluster", "objectstore", "sdk", "server", "statemachine", "testing")
+PACKAGES = ("api", "bench", "cluster", "httpclient", "objectstore", "sdk", "server", "statemachine", "testing")
 
 
 def test_no_module_is_part_of_an_import_cycle():

@@ -7,7 +7,7 @@ from importlib import metadata
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-ROOMS = ("api", "objectstore", "statemachine", "cluster", "sdk", "server", "bench", "testing")
+ROOMS = ("api", "httpclient", "objectstore", "statemachine", "cluster", "sdk", "server", "bench", "testing")
 
 
 def configuration() -> dict[str, object]:

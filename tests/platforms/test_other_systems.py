@@ -81,7 +81,7 @@ def test_a_backup_is_taken_from_macos_to_windows(dev_on_macos, tmp_path):
 @pytest.mark.parametrize(
     ("system", "packages"),
     [
-        ("win32", ("sdk", "objectstore", "testing", "statemachine")),
+        ("win32", ("sdk", "httpclient", "objectstore", "testing", "statemachine")),
         ("darwin", ("sdk", "testing", "statemachine", "cluster", "api", "server")),
     ],
 )

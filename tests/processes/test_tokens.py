@@ -111,9 +111,9 @@ class Provider:
         self.questions: list[str] = []
         ask = provider.Provider._request
 
-        async def counted(this: provider.Provider, url: str, **form: Any) -> dict[str, Any]:
+        async def counted(this: provider.Provider, method: str, url: str, **options: Any) -> Any:
             self.questions.append(url)
-            return await ask(this, url, **form)
+            return await ask(this, method, url, **options)
 
         monkeypatch.setattr(provider.Provider, "_request", counted)
 
@@ -165,7 +165,7 @@ async def test_while_the_provider_is_away_known_callers_go_on_and_others_are_tol
         for _ in range(2):
             code, message = await refusal(fresh, later)
             assert code is Code.UNAVAILABLE
-            assert f"the identity provider {issuer.issuer}: Cannot connect" in message
+            assert f"the identity provider {issuer.issuer}: it cannot be reached" in message
         issuer.start()
         monkeypatch.setattr(provider, "PAUSE_SECONDS", 0.0)
         assert await fresh.identify(call(issuer.clients_token())) == CLIENT

@@ -219,6 +219,33 @@ async def test_a_login_is_renewed_until_the_provider_refuses_and_survives_its_ou
     assert [(await post(finish, refresh_token=each))[0] for each in ("second", "second", 7)] == [401, 503, 400]
 
 
+async def test_no_callers_input_pauses_the_requests_of_others(provider):
+    start, finish, _ = (route.endpoint for route in Login(provider.settings(login_client="console")).routes())
+    await start(None)
+    for odd in ("", "a&b=%zz €#", "\0"):
+        provider.failures = [(400, {"error": "invalid_grant"}, {})] * 2
+        assert (await post(finish, code=odd, verifier=odd, address=odd))[0] == 401
+        assert (await post(finish, refresh_token=odd))[0] == 401
+    assert provider.requests[-1][1]["refresh_token"] == "\0"
+    provider.failures = [(200, {"access_token": "a"}, {})]
+    assert await post(finish, refresh_token="first") == (200, {"token": "a"})
+
+
+async def test_a_redirect_to_another_server_is_followed_without_the_secret(provider, tmp_path):
+    (tmp_path / "token").write_text("of-the-pod")
+    with mock_provider() as other:
+        other.discovery_token = "of-the-pod"
+        provider.failures = [(302, "", {"Location": other.issuer})]
+        tokens = Tokens(provider.settings(discovery_token_file=tmp_path / "token"))
+        assert "system:anonymous" in (await refusal(tokens, provider.sign(SERVICE))).message
+
+
+async def test_a_token_file_that_no_header_can_hold_is_not_quoted(provider, tmp_path):
+    (tmp_path / "token").write_text("hunter2\nhunter2")
+    refused = await refusal(Tokens(provider.settings(discovery_token_file=tmp_path / "token")), provider.sign(SERVICE))
+    assert refused.code is Code.UNAVAILABLE and "hunter2" not in refused.message
+
+
 async def test_a_logout_revokes_the_refresh_token_and_the_console_learns_where_the_session_ends(provider):
     start, _, end = (route.endpoint for route in Login(provider.settings(login_client="console")).routes())
     urls = {f"{name}_endpoint": f"{provider.issuer}/{name}" for name in ("authorization", "revocation", "end_session")}

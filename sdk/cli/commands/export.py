@@ -1,6 +1,7 @@
 """`konik export` copies a subscription of the change feed to Kafka or to a webhook."""
 
 import asyncio
+import logging
 import os
 from collections.abc import Generator
 from contextlib import AbstractAsyncContextManager, contextmanager, suppress
@@ -154,6 +155,7 @@ def _run(
 
     async def until_a_signal(client: Client) -> None:
         log_to_stderr("INFO", "%(asctime)s %(levelname)s %(message)s")
+        logging.getLogger("httpx2").setLevel(logging.WARNING)  # It logs every request.
         exporting = asyncio.create_task(relay.export(client, subscription, opening, workflows or None, chosen))
 
         def stop() -> None:

@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
-from yarl import URL
+from httpx2 import URL
 
-from konik.api.inputs.urls import as_written
+from konik.httpclient.proxies import proxy_for
 from konik.sdk.errors import SettingError
-from konik.sdk.export.proxies import proxy_for
+from konik.sdk.export.webhook import target_of
 from konik.sdk.transport.token_endpoint import TokenEndpoint
 from tests.unit.sdk.export.feeds import feed_of
 from tests.unit.sdk.export.test_webhook import SkippingClock, export
@@ -87,27 +87,31 @@ def test_a_login_in_the_webhooks_url_is_sent():
 
 
 def test_only_what_a_request_cannot_hold_is_escaped():
-    url = as_written("https://bücher.example/a b/ü%2F?q=100%&r=%2f#part")
-    assert str(url) == "https://xn--bcher-kva.example/a%20b/%C3%BC%2F?q=100%25&r=%2f"
+    assert target_of("https://bücher.example/a b/ü%2F?q=100%&r=%2f#part") == b"/a%20b/%C3%BC%2F?q=100%25&r=%2f"
 
 
-@pytest.mark.parametrize(
-    ("proxy", "entry", "login"),
-    [
-        ("{}", "default", None),
-        ("http://ada:a%40b@{}", "default", basic("ada:a@b")),
-        ("http://{}", "machine 127.0.0.1", basic("me:made-up")),
-    ],
-)
-def test_a_webhook_goes_through_the_proxy_with_the_proxys_own_login(netrc, monkeypatch, proxy, entry, login):
-    netrc.write_text(f"{entry} login me password made-up\n")
+def test_httpx2_does_not_log_a_webhooks_secrets(caplog):
+    caplog.set_level("DEBUG")
+    with recording() as (address, _):
+        post_to(f"http://ada:hunter2@{address}/hunter2?token=hunter2")
+    assert address in caplog.text and "hunter2" not in caplog.text
+
+
+@pytest.fixture
+def remote(monkeypatch):
+    """Makes the servers on loopback count as other machines."""
+    monkeypatch.setattr("konik.httpclient.proxies.is_loopback", lambda host: False)
+
+
+@pytest.mark.parametrize(("proxy", "login"), [("{}", None), ("http://ada:a%40b@{}", basic("ada:a@b"))])
+def test_a_webhook_goes_through_the_proxy_with_the_proxys_own_login(remote, monkeypatch, proxy, login):
     with recording() as (address, seen), recording() as (endpoint, direct):
         monkeypatch.setenv("http_proxy", proxy.format(address))
         post_to(url := f"http://{endpoint}/hook?sp=%2F")
     assert set(seen) == {(url, None, login)} and len(seen) > 1 and not direct
 
 
-def test_a_proxy_that_refuses_the_tunnel_is_named_without_its_password(monkeypatch, caplog):
+def test_a_proxy_that_refuses_the_tunnel_is_named_without_its_password(remote, monkeypatch, caplog):
     class Impatient(SkippingClock):
         async def sleep(self, seconds):
             raise InterruptedError
@@ -129,16 +133,15 @@ def test_no_proxy_exempts_hosts(monkeypatch, host, exempt, is_direct):
     assert proxy_for(URL(f"https://{host}")) == (None if is_direct else URL("https://proxy.example"))
 
 
-@pytest.mark.parametrize("proxy", ["socks5://ada:hunter2@proxy.example", "http://ada:hunter2@proxy.example:port"])
-def test_an_unusable_proxy_is_an_error_and_not_bypassed(monkeypatch, proxy):
+@pytest.mark.parametrize("proxy", ["socks5://ada:hunter2@127.0.0.1", "http://ada:hunter2@127.0.0.1:port"])
+def test_an_unusable_proxy_is_an_error_and_not_bypassed(remote, monkeypatch, proxy):
     monkeypatch.setenv("http_proxy", proxy)
-    with pytest.raises(SettingError, match="http_proxy is not of the form") as raised:
-        proxy_for(URL("http://a.example"))
+    with recording() as (endpoint, _), pytest.raises(SettingError, match="http_proxy is not of the form") as raised:
+        post_to(f"http://{endpoint}")
     assert "hunter2" not in str(raised.value)
 
 
-def test_a_redirected_token_request_has_no_login_from_netrc(monkeypatch):
-    monkeypatch.setattr("konik.sdk.transport.token_endpoint.is_loopback", lambda host: False)
+def test_a_redirected_token_request_has_no_login_from_netrc(remote, monkeypatch):
     with recording() as (address, seen), recording() as (provider, _):
         monkeypatch.setenv("http_proxy", f"http://{address}")
         assert TokenEndpoint(f"http://{provider}/a%2Fb/moved", "id", "secret", None, None).fetch()[0] == "token"

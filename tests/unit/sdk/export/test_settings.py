@@ -63,7 +63,7 @@ def test_a_wrong_setting_is_a_usage_error(refused, arguments, given, message):
     assert code == 2 and message in line
 
 
-@pytest.mark.parametrize(("arguments", "package"), [(KAFKA, "confluent_kafka"), (WEBHOOK, "aiohttp")])
+@pytest.mark.parametrize(("arguments", "package"), [(KAFKA, "confluent_kafka"), (WEBHOOK, "standardwebhooks.webhooks")])
 def test_a_missing_extra_is_named(refused, monkeypatch, arguments, package):
     monkeypatch.delitem(sys.modules, f"konik.sdk.export.{arguments[1]}", raising=False)
     monkeypatch.setitem(sys.modules, package, None)

@@ -3,6 +3,7 @@
 import asyncio
 from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
+from functools import partial
 
 import pytest
 from aiohttp import web
@@ -12,6 +13,7 @@ from standardwebhooks import Webhook
 
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.httpclient.responses import retry_after_s
 from konik.sdk.export import webhook
 from konik.sdk.export.relay import ExportError, Relay
 from konik.sdk.export.webhook_messages import selected
@@ -161,10 +163,11 @@ async def test_an_overloaded_endpoint_pauses_all_runs(clock, status, headers, le
 
 async def test_retry_after_has_seconds_or_a_date_and_a_limit():
     now = datetime.now(UTC)
-    assert 500 < webhook.retry_after_s(format_datetime(now + timedelta(seconds=600), usegmt=True)) <= 600
-    assert webhook.retry_after_s(format_datetime(now - timedelta(days=1), usegmt=True)) == 0
-    assert [webhook.retry_after_s(text) for text in ("7", "9" * 5000)] == [7, 3600]
-    assert {webhook.retry_after_s(text) for text in ("", "-1", "nan", "soon", "Mon, 99 Jan 2026 00:00:00")} == {None}
+    read = partial(retry_after_s, most_s=webhook.RETRY_AFTER_MAX_S)
+    assert 500 < read(format_datetime(now + timedelta(seconds=600), usegmt=True)) <= 600
+    assert read(format_datetime(now - timedelta(days=1), usegmt=True)) == 0
+    assert [read(text) for text in ("7", "9" * 5000)] == [7, 3600]
+    assert {read(text) for text in ("", "-1", "nan", "soon", "Mon, 99 Jan 2026 00:00:00")} == {None}
 
 
 async def test_gone_ends_the_export_and_keeps_the_change(clock):

@@ -126,7 +126,7 @@ async def test_a_call_without_a_token_is_not_made_and_says_why(
     async with Client(nodes[0].address, token=token) as client:
         with pytest.raises(Unauthenticated) as refused:
             await client.get_wf_run("r")
-    assert refused.value.message == f"{provider.url} gives billing no token: invalid_client: who is that?"
+    assert refused.value.message == f"{provider.url} gives billing no token: 401 invalid_client: who is that?"
     assert len(provider.asked) == 1 and nodes[0].calls == []
 
 
