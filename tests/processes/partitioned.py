@@ -105,7 +105,8 @@ def children_of(node: Node) -> dict[int, psutil.Process]:
     with suppress(psutil.NoSuchProcess):
         for child in psutil.Process(node.pid).children():
             with suppress(psutil.NoSuchProcess):
-                if "konik.server.supervisor.partition" in (arguments := child.cmdline()):
+                arguments = child.cmdline()
+                if any(argument.endswith(".supervisor.partition") for argument in arguments):  # in every release
                     found[int(arguments[-1])] = child
     return found
 

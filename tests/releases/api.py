@@ -1,4 +1,7 @@
-"""A minimal client and worker that speak to every release. Requests and answers are protobuf JSON."""
+"""A minimal client and worker that speak to every release. Requests and answers are protobuf JSON.
+
+Some of `applications/` use it under a release's interpreter, so it imports only the contract.
+"""
 
 import json
 import queue
@@ -6,9 +9,14 @@ import queue
 import grpc
 from google.protobuf import json_format, message_factory
 
-from konik.server.grpc.methods import SERVICES
+from konik.api.pb import changes_pb2, forms_pb2, limits_pb2, overview_pb2, runs_pb2, schedule_control_pb2, service_pb2
 
 SECONDS_MAX = 30
+SERVICES = {"littlehorse.LittleHorse": service_pb2.DESCRIPTOR.services_by_name["LittleHorse"]} | {
+    service.full_name: service
+    for module in (changes_pb2, forms_pb2, limits_pb2, overview_pb2, runs_pb2, schedule_control_pb2)
+    for service in module.DESCRIPTOR.services_by_name.values()
+}
 METHODS = {
     method.name: (f"/{service}/{method.name}", method)
     for service, declared in SERVICES.items()
@@ -79,11 +87,11 @@ class Api:
         self.call("PutCorrelatedEvent", key=key, external_event_def_id={"name": event}, content=value(content))
         self.settle()
 
-    def poll(self, task_def):
+    def poll(self, task_def, **fields):
         """Asks for one task now. Returns a function that waits for it and closes the stream."""
         path, declared = METHODS["PollTask"]
         requests, revision = queue.SimpleQueue(), 2 if task_def == "quote" else 0
-        requests.put({"task_def_id": {"name": task_def}, "client_id": "worker", "task_def_revision": revision})
+        requests.put({"task_def_id": {"name": task_def}, "client_id": "worker", "task_def_revision": revision} | fields)
         send = self._channel.stream_stream(path, *_codec(declared))
         stream = send(iter(requests.get, None), timeout=SECONDS_MAX, metadata=self._metadata)
 

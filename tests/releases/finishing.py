@@ -11,6 +11,8 @@ PREPARED = EPOCH - 600
 """The wall clock at which the applications start, so that they do not delay the rest of a recording."""
 RECORDED = EPOCH + 120
 """The wall clock at which the answers hold. No timer is due for the next half minute."""
+FOLLOWED = RECORDED + 180
+"""The same for a continuous backup, which a cluster makes after it was restored from the single one."""
 LATER = EPOCH + 3 * 3600
 """The wall clock at which runs are finished. Every sleep, backoff and task timeout is due."""
 

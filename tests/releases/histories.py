@@ -49,12 +49,15 @@ SAMPLED = (
             "restart retraceable_history side_by_side stopping waiting cut_batches delayed_starts intervals locks "
             "task_permits earlier_tokens events_without_content expired_events logs optional_locks partial_pauses "
             "read_batches restored_keys retention_rules unset_fields answers final_failures form_masks form_options "
-            "near_limits reflection run_history"
+            "near_limits reflection run_history calendar_schedules cases ported_code"
         ).split()
     ),
     "tests/workflows/branches",
-    "tests/workflows/json_routes/test_idempotency.py",
-    *(f"tests/workflows/schemas/test_{name}.py" for name in ("checks", "declared_results", "unread_outputs")),
+    *(f"tests/workflows/json_routes/test_{name}.py" for name in ("idempotency", "receivers", "workers")),
+    *(
+        f"tests/workflows/schemas/test_{name}.py"
+        for name in ("checks", "declared_results", "unread_outputs", "unread_keys", "verdicts")
+    ),
     "tests/workflows/standalone",
     "tests/workflows/switches",
     *(f"tests/engine/python/test_{name}.py" for name in ("cancellation", "groups", "pauses", "rescue", "retention")),
@@ -62,6 +65,7 @@ SAMPLED = (
         f"tests/engine/workers/test_{name}.py"
         for name in ("queues", "shared_tickets", "supervision", "carrier_names", "plain_workers")
     ),
+    "tests/engine/test_bookkeeping.py",
     "tests/engine/test_foundings.py",
     "tests/engine/test_paused_restore.py",
     "tests/migrations/test_cases.py",

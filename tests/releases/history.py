@@ -29,6 +29,7 @@ NAMES = {
     "a70f04fc": "0.4.0",
     "82b460df": "0.5.0",
     "397dbd54": "0.6.0",
+    "7cc9a3f1": "0.7.0",
 }
 """The commits that were released, oldest first, with their names in the manual."""
 RELEASES = tuple(NAMES)
@@ -37,6 +38,7 @@ RELEASE_0_2, *SINCE_0_3 = SINCE_0_2
 RELEASE_0_3, *SINCE_0_4 = SINCE_0_3
 RELEASE_0_4, *SINCE_0_5 = SINCE_0_4
 RELEASE_0_5, *SINCE_0_6 = SINCE_0_5
+RELEASE_0_6, *SINCE_0_7 = SINCE_0_6
 LAST_RELEASE = RELEASES[-1]
 
 

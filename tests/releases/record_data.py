@@ -4,11 +4,14 @@
 |---------------------|-------------------------------------------------------------------------------------|
 | data.tar.xz         | the directory of a single node after `kill -9`: a checkpoint, and a log tail        |
 | backup.xz           | a backup, taken at that checkpoint                                                  |
-| answers.json.xz     | for each of the two: the release's answers, and how it finishes the waiting runs    |
+| continuous.tar.xz   | from 0.5.0 on: a continuous backup, whose log continues the state of backup.xz      |
+| answers.json.xz     | for each of these: the release's answers, and how it finishes the waiting runs      |
 | partitions/         | from 0.2.0 on: the same for a node that has split, with messages in transit         |
 | files.tar.xz        | from 0.3.0 on: the objects, databases and tokens of `applications/`                 |
 | jobs.xz             | from 0.3.0 on: the states along some bulk jobs; see `recording/job_states.py`       |
 | random-log.bin.xz   | format 0 only: a simulated log with states along it; see `recording/random_log.py`  |
+
+From 0.6.0 on, the continuous backup of two partitions is encrypted, and its archive has the key.
 
 A recording is a promise. Record again only to cover more, never to make a failing test pass.
 """
@@ -20,18 +23,20 @@ import sys
 import tarfile
 import tempfile
 import time
+from collections import defaultdict
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 import grpc
 
+from konik.sdk.admin.continuous_backup.catalogue import Catalogue
 from tests.polling import eventually
 from tests.processes.partitioned import PartitionedCluster, children_of
 from tests.processes.server_processes import Cluster
 from tests.releases import finishing, nodes
-from tests.releases.api import Api
+from tests.releases.api import SECONDS_MAX, Api
 from tests.releases.applications import jobs, launcher
-from tests.releases.history import FORMAT_0, LAST_RELEASE, ROOT, SINCE_0_2, SINCE_0_3, release
+from tests.releases.history import FORMAT_0, LAST_RELEASE, ROOT, SINCE_0_2, SINCE_0_3, SINCE_0_5, SINCE_0_6, release
 from tests.releases.recording import questions, scenario, waiting
 
 HERE = Path(__file__).parent
@@ -52,7 +57,7 @@ class Recorder:
         self._old, self._is_partitioned = release(name.partition("/")[0]), name.endswith("/partitions")
         self._target, self._scratch, self._backup = HERE / name, scratch, scratch / "backup"
         self._name, self._has_applications = name, self._old.commit in SINCE_0_3
-        self._expected = {"backup": {}, "directory": {}}
+        self._expected = defaultdict(dict)
 
     def record(self):
         self._target.mkdir(parents=True, exist_ok=True)
@@ -61,12 +66,14 @@ class Recorder:
                 self._start_applications(cluster)
             self._fill(cluster)
             self._archive("data.tar.xz", cluster.nodes[0].data, "data.mdb")
-            self._drop_answers_that_change(cluster)
+            self._drop_answers_that_change(cluster, "directory", finishing.RECORDED)
             self._finish(cluster, "directory")
         with self._cluster("second", cluster_id="restored") as cluster:
             self._konik("restore", self._backup, "--config", cluster.nodes[0].configuration)
             self._finish(cluster, "backup")
         self._write("backup.xz", self._backup.read_bytes())
+        if self._old.commit in SINCE_0_5:
+            self._record_continuous_backup()
         self._write("answers.json.xz", json.dumps(self._expected, indent=1).encode())
         if self._old.commit == FORMAT_0:
             random_log(1, self._scratch / "log")
@@ -133,14 +140,51 @@ class Recorder:
         node.kill()
         frozen.kill()
 
-    def _drop_answers_that_change(self, cluster):
+    def _record_continuous_backup(self):
+        (destination := self._scratch / "continuous" / "destination").mkdir(parents=True)
+        encryption, decryption = [], []
+        if self._is_partitioned and self._old.commit in SINCE_0_6:
+            key = destination.with_name("key")
+            public = subprocess.check_output([self._old.konik, "backups", "keygen", key], text=True).strip()
+            encryption, decryption = ["--encrypt-to", public], ["--key-file", key]
+        with self._cluster("followed", cluster_id="followed") as cluster:
+            self._konik("restore", self._backup, "--config", cluster.nodes[0].configuration)
+            with self._serving(cluster, finishing.FOLLOWED) as api, self._following(api, destination, encryption):
+                scenario.after_backup(api, has_functions=True, receive_awaited=api.poll("awaited"))
+                self._ask(api, "continuous")
+        self._archive("continuous.tar.xz", destination.parent, "*")
+        with self._cluster("third", cluster_id="restored") as cluster:
+            self._konik("restore", destination, *decryption, "--config", cluster.nodes[0].configuration)
+            self._drop_answers_that_change(cluster, "continuous", finishing.FOLLOWED)
+            self._finish(cluster, "continuous")
+
+    @contextmanager
+    def _following(self, api, destination, flags):
+        """Runs a continuous backup. The commands of the block are in its segments, and in no base."""
+
+        def catalogue():
+            assert follower.poll() is None
+            return Catalogue.of(file.name for file in destination.iterdir())
+
+        command = [self._old.konik, "backup", destination, "--follow", "--server", api.address, *flags]
+        with subprocess.Popen(command) as follower:
+            try:
+                bases = eventually(lambda: catalogue().bases, "a base is stored", SECONDS_MAX)
+                yield
+                end_ms = 1000 * api.cluster_time()
+                eventually(lambda: catalogue().end_ms > end_ms, "the last command is stored", 2 * SECONDS_MAX)
+                assert catalogue().bases == bases
+            finally:
+                follower.terminate()
+
+    def _drop_answers_that_change(self, cluster, source, wall):
         """Work in transit, and timers that have fired since the questions, change a few of the release's answers."""
-        recorded = self._expected["directory"]["answers"]
-        with self._serving(cluster, finishing.RECORDED) as api:
+        recorded = self._expected[source]["answers"]
+        with self._serving(cluster, wall) as api:
             finishing.wait_for_bulk_jobs(api)
             kept = [each for each in recorded if questions.stored_part(each[0], api.ask(*each[:2])) == each[2]]
         print(f"{len(kept)} of {len(recorded)} answers do not change")
-        self._expected["directory"]["answers"] = kept
+        self._expected[source]["answers"] = kept
 
     def _finish(self, cluster, source):
         with self._serving(cluster, finishing.LATER) as api:

@@ -8,24 +8,35 @@ import pytest
 from konik.cluster.config import load
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.sdk import SyncClient
+from konik.sdk.admin.continuous_backup.catalogue import Catalogue
+from konik.sdk.admin.encryption import PrivateKeys
+from konik.server.cli.restores import restore_node, verify_backups
 from tests.processes.partitioned import PartitionedCluster
 from tests.releases import finishing, nodes, stored
 from tests.releases.api import Api
 from tests.releases.applications import launcher
-from tests.releases.cases import newest
-from tests.releases.history import FORMAT_0, LAST_RELEASE, RELEASE_0_2, RELEASES, SINCE_0_2, SINCE_0_3
+from tests.releases.history import FORMAT_0, LAST_RELEASE, RELEASE_0_2, RELEASES, SINCE_0_2, SINCE_0_3, SINCE_0_5
 from tests.releases.record_data import PARTITIONED
 from tests.releases.recording import waiting
 from tests.samples import fuzzed
 
 SOURCES = ("directory", "backup")
+CONTINUOUS = [name for name in (*RELEASES, *PARTITIONED) if name.partition("/")[0] in SINCE_0_5]
+"""The recordings that also have the source "continuous"."""
 
 
 def prepare(config, name, source):
     if source == "directory":
         stored.unpack_directory(name, config.data_dir)
-    else:
+    elif source == "backup":
         restore_data_directory(config, stored.unpack_backup(name, config.data_dir.parent))
+    else:
+        stored.unpack_directory(name, files := config.data_dir.with_name("continuous"), "continuous.tar.xz")
+        restore_node(config, str(files / "destination"), None, paused=False, key_files=list(files.glob("key")))
+
+
+def time_of_answers(source):
+    return finishing.FOLLOWED if source == "continuous" else finishing.RECORDED
 
 
 def cluster_id(source):
@@ -69,13 +80,14 @@ def corrected(commit, outcomes):
     [
         *product(RELEASES, ["directory"]),
         *product([FORMAT_0, LAST_RELEASE], ["backup"]),
+        *product(SINCE_0_5, ["continuous"]),
         *fuzzed(*product(RELEASES[1:-1], ["backup"])),
     ],
 )
 def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, tmp_path):
     config, expected = stored.single_node(tmp_path, cluster_id=cluster_id(source)), stored.expected(commit, source)
     prepare(config, commit, source)
-    with stored.serving(config, finishing.RECORDED) as api:
+    with stored.serving(config, time_of_answers(source)) as api:
         assert_same_answers(api, commit, expected)
         assert_runs_are_found_in_any_case(api, has_inputs=commit in SINCE_0_2)
         if commit not in SINCE_0_2:
@@ -86,13 +98,19 @@ def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("source", ["directory", *fuzzed("backup")])
-@pytest.mark.parametrize("name", newest(PARTITIONED))
+@pytest.mark.parametrize(
+    ("name", "source"),
+    [
+        (PARTITIONED[-1], "directory"),
+        *fuzzed(*product(PARTITIONED[:-1], ["directory"]), *product(PARTITIONED, ["backup"])),
+        *fuzzed(*((name, "continuous") for name in PARTITIONED if name in CONTINUOUS)),
+    ],
+)
 def test_so_does_the_data_of_two_partitions(name, source, tmp_path):
     commit, expected = name.partition("/")[0], stored.expected(name, source)
     with PartitionedCluster(tmp_path, size=1, partitions=1, cluster_id=cluster_id(source)) as cluster:
         prepare(load(cluster.nodes[0].configuration), name, source)
-        with nodes.serving(cluster, finishing.RECORDED) as api:
+        with nodes.serving(cluster, time_of_answers(source)) as api:
             assert len(cluster.leaders()) == 2
             assert_same_answers(api, commit, expected)
         with nodes.serving(cluster, finishing.LATER) as api:
@@ -103,8 +121,19 @@ def test_so_does_the_data_of_two_partitions(name, source, tmp_path):
                 )
 
 
-@pytest.mark.parametrize("source", SOURCES)
-@pytest.mark.parametrize("name", [*SINCE_0_2, *PARTITIONED])
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [name for name in PARTITIONED if name in CONTINUOUS])
+def test_a_continuous_backup_of_two_partitions_replays_to_the_checksums_of_its_release(name, tmp_path):
+    """The test above also asks the restored cluster, which takes real processes."""
+    stored.unpack_directory(name, tmp_path, "continuous.tar.xz")
+    (verified,) = verify_backups(str(tmp_path / "destination"), None, PrivateKeys(list(tmp_path.glob("key"))))
+    catalogue = Catalogue.of(file.name for file in tmp_path.glob("destination/*"))
+    assert verified.time_ms == catalogue.end_ms > catalogue.bases[-1]
+
+
+@pytest.mark.parametrize(
+    ("name", "source"), [*product([*SINCE_0_2, *PARTITIONED], SOURCES), *product(CONTINUOUS, ["continuous"])]
+)
 def test_the_recorded_outcomes_are_what_the_workflows_mean(name, source):
     outcomes = stored.expected(name, source)["outcomes"]
     in_transit = name in PARTITIONED and source == "directory"

@@ -3,7 +3,7 @@
 import subprocess
 import sys
 
-from tests.releases.history import ROOT, SINCE_0_4, SINCE_0_5, SINCE_0_6
+from tests.releases.history import ROOT, SINCE_0_4, SINCE_0_5, SINCE_0_6, SINCE_0_7
 
 
 def recorded(commit, source="directory"):
@@ -17,6 +17,8 @@ def recorded(commit, source="directory"):
         names.append("queues")
     if commit in SINCE_0_6:
         names.append("claims")
+    if commit in SINCE_0_7:
+        names.append("settlements")
     return names
 
 

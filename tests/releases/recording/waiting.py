@@ -88,17 +88,17 @@ def start(api: Api):
     api.call("StopWfRun", wf_run_id={"id": "a-threads-paused"})
 
 
-def _partition(slot):
-    return 2 * slot // slots.COUNT
+def _partition(slot, partitions=2):
+    return partitions * slot // slots.COUNT
 
 
 RUNNING, FROZEN = 0, 1
 """The partition that keeps running, which has the definitions and the bulk jobs, and the one that is stopped."""
 
 
-def _run_ids(prefix, partition):
+def run_ids(prefix, partition, partitions=2):
     ids = (f"{prefix}-{number}" for number in range(slots.COUNT))
-    return (id for id in ids if _partition(slots.of_wf_run("default", WfRunId(id=id))) == partition)
+    return (id for id in ids if _partition(slots.of_wf_run("default", WfRunId(id=id)), partitions) == partition)
 
 
 def _key(prefix, event, partition):
@@ -109,9 +109,9 @@ def _key(prefix, event, partition):
     raise AssertionError(f"no key is in partition {partition}")
 
 
-_EVENT_RUN, _EVENT_KEY = next(_run_ids("b-event-in-transit", FROZEN)), _key("sent", "released", RUNNING)
-_WAIT_RUN, _WAIT_KEY = next(_run_ids("b-wait-in-transit", RUNNING)), _key("awaited", "released", FROZEN)
-_OFFER_RUN, _OFFER_KEY = next(_run_ids("b-offer-in-transit", FROZEN)), _key("offered", "added", RUNNING)
+_EVENT_RUN, _EVENT_KEY = next(run_ids("b-event-in-transit", FROZEN)), _key("sent", "released", RUNNING)
+_WAIT_RUN, _WAIT_KEY = next(run_ids("b-wait-in-transit", RUNNING)), _key("awaited", "released", FROZEN)
+_OFFER_RUN, _OFFER_KEY = next(run_ids("b-offer-in-transit", FROZEN)), _key("offered", "added", RUNNING)
 
 RESULTS_IN_TRANSIT = {_EVENT_RUN: "in transit", _WAIT_RUN: "stored before", _OFFER_RUN: "one two three"}
 
