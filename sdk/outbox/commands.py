@@ -24,7 +24,7 @@ from konik.api.pb.run_requests_pb2 import IF_EXISTS_USE, RunWfRequest
 from konik.api.pb.values_pb2 import Header, VariableValue
 from konik.objectstore.names import Owner
 from konik.sdk import tracing
-from konik.sdk.arguments import require_event, require_workflow
+from konik.sdk.arguments import content_for, require_event, require_workflow
 from konik.sdk.client import standalone
 from konik.sdk.client.start_batches import items_of, naming_item
 from konik.sdk.errors import SettingError, ValueConversionError, WorkflowError, abridged
@@ -178,6 +178,7 @@ class Send(Command[PutCorrelatedEventRequest]):
         needs_receiver: bool = False,
     ) -> None:
         require_event(event)
+        content = content_for(event, content)
         self._needs_receiver = needs_receiver
         if not isinstance(key, _KEYS):  # The text of a model instance is no key that a run waits for.
             raise ValueConversionError(

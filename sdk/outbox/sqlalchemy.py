@@ -13,6 +13,7 @@ import sqlalchemy as sa
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import Session, scoped_session
 
+from konik.sdk.arguments import NO_CONTENT
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import SettingError
 from konik.sdk.language.interceptors import Interceptor
@@ -101,6 +102,26 @@ class Outbox(BaseOutbox):
     def send(
         self,
         session: Blocking,
+        event: Event[None],
+        key: object,
+        *,
+        id: str | UUID | None = None,
+        needs_receiver: bool = False,
+    ) -> None: ...
+    @overload
+    def send(
+        self,
+        session: Async,
+        event: Event[None],
+        key: object,
+        *,
+        id: str | UUID | None = None,
+        needs_receiver: bool = False,
+    ) -> Coroutine[Any, Any, None]: ...
+    @overload
+    def send(
+        self,
+        session: Blocking,
         event: Event[T],
         key: object,
         content: T,
@@ -122,9 +143,9 @@ class Outbox(BaseOutbox):
     def send(
         self,
         session: Any,
-        event: Event[T],
+        event: Event[Any],
         key: object,
-        content: T,
+        content: Any = NO_CONTENT,
         *,
         id: str | UUID | None = None,
         needs_receiver: bool = False,

@@ -5,7 +5,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import fields
 from datetime import timedelta
 from functools import cache, partial
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar, overload
 from uuid import UUID
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
@@ -16,6 +16,7 @@ from django.db.models import Min
 from django.utils import timezone
 
 from konik.sdk import versions
+from konik.sdk.arguments import NO_CONTENT
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import SettingError
 from konik.sdk.language.interceptors import Interceptor
@@ -64,8 +65,22 @@ class Outbox(BaseOutbox):
         self._add(*(starts := starts_of(workflow, items, self._interceptors, self._tenant)))
         return [each.id for each in starts]
 
+    @overload
+    def send(
+        self, event: Event[None], key: object, *, id: str | UUID | None = None, needs_receiver: bool = False
+    ) -> None: ...
+    @overload
     def send(
         self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None, needs_receiver: bool = False
+    ) -> None: ...
+    def send(
+        self,
+        event: Event[Any],
+        key: object,
+        content: Any = NO_CONTENT,
+        *,
+        id: str | UUID | None = None,
+        needs_receiver: bool = False,
     ) -> None:
         """Sends an event like `client.send`, once the transaction has committed, and in order for its key."""
         self._add(Send(event, key, content, id, self._tenant, needs_receiver))
