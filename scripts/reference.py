@@ -78,8 +78,6 @@ LITTLEHORSE_METHODS = """
 """.split()
 """The methods of `Client` that each make one call of LittleHorse's API."""
 
-ALIASES = ("An earlier name of", "A deprecated name of", "Deprecated")
-"""How the docstring of a method begins that only keeps earlier programs working."""
 
 KIT_TWINS: dict[type, type] = {
     konik.testing.Cluster: konik.sdk.Client,
@@ -219,7 +217,7 @@ def _members(cls: type) -> str:
 def _member(cls: Any, name: str) -> str:
     """Describes a method or a property. Other attributes and aliases give an empty string."""
     found = getattr(cls, name)
-    if not (_is_property(found) or inspect.isroutine(found)) or _markdown(found).startswith(ALIASES):
+    if not (_is_property(found) or inspect.isroutine(found)):
         return ""
     written = f"`{name}` (property)" if _is_property(found) else f"`{_call(name, found)}`"
     if isinstance(inspect.getattr_static(cls, name), classmethod | staticmethod):

@@ -7,7 +7,6 @@ from uuid import UUID
 
 from konik.api.inputs.quantities import parse_boolean
 from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
-from konik.sdk.deprecation import renamed_parameters
 from konik.sdk.errors import SettingError, ValueConversionError
 from konik.sdk.names import is_a_name
 
@@ -36,7 +35,6 @@ def id_text(id: object) -> str:
     return str(id)
 
 
-@renamed_parameters(text="id")
 def wf_run_id(id: str | UUID | WfRunId) -> WfRunId:
     """Parses a run id: `parent_child`, or the bare id of a run without a parent.
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import parse_functions, stored
 from konik.api.programs.tree import Expression
-from konik.sdk.resources.machine_version import PROGRAMS, with_language
+from konik.sdk.resources.modules import LANGUAGE_FUNCTION
 from konik.sdk.values.type_json import verbatim_text
 
 _BRACKETS = {"list": "[]", "tuple": "()", "set": "{}", "dict": "{}", "generator": "()"}
@@ -18,7 +18,8 @@ _BRACKETS = {"list": "[]", "tuple": "()", "set": "{}", "dict": "{}", "generator"
 
 def module_lines(text: str) -> Iterator[str]:
     """The classes and functions of `WfSpec.module`."""
-    module = json.loads(with_language(text, PROGRAMS))  # The language version is no function of the workflow.
+    module = json.loads(text)
+    module.get("functions", {}).pop(LANGUAGE_FUNCTION, None)
     for id, entry in module["classes"].items():
         details = {key: value for key, value in entry.items() if value and key not in ("name", "kind", "fields")}
         yield f"class {id}: {entry['kind']} {json.dumps(details, ensure_ascii=False)}"

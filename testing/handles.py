@@ -103,10 +103,6 @@ class Run(Generic[R]):
     rescue = _run_command(sdk.Run[Any].rescue)
     fail = _run_command(sdk.Run[Any].fail)
 
-    def retry_compensations(self) -> None:
-        """An earlier name of `rescue(compensations=True)`."""
-        self.rescue(compensations=True)
-
     @property
     def result(self) -> R:
         """The workflow's result. Raises RunFailed with the original cause and the run's `lines`."""
@@ -245,10 +241,6 @@ class Schedule(Generic[R]):
     backfill = _schedule_command(sdk.Schedule[Any].backfill)
     cancel_backfill = _schedule_command(sdk.Schedule[Any].cancel_backfill)
     delete = _schedule_command(sdk.Schedule[Any].delete)
-
-    def end(self) -> None:
-        """An earlier name of `delete()`."""
-        self.delete()
 
     def _do(self, command: Coroutine[Any, Any, T]) -> T:
         answer = finish(command)

@@ -110,3 +110,12 @@ def ipv6() -> None:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
     except OSError as error:
         pytest.skip(f"no IPv6 loopback on this machine: {error}")
+
+
+@pytest.fixture
+def any_version():
+    """Lets the SDK work with an engine of an earlier version."""
+    from tests.earlier_versions import sdk_of_any_version  # It needs the state machine, which some environments lack.
+
+    with sdk_of_any_version():
+        yield

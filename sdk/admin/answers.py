@@ -14,7 +14,7 @@ def is_same_cluster(one: NodeStatus, other: NodeStatus) -> bool:
 
 
 def _is_same_member(one: Member, other: Member) -> bool:
-    """A node of an earlier release reports no directories, and neither does one that is still joining."""
+    """A node that is still joining reports no directories."""
     return one.directory == other.directory if one.directory and other.directory else one.address == other.address
 
 

@@ -1,7 +1,7 @@
 """Takes a backup of a cluster into a file.
 
 The node decides the file's bytes. This module only writes them and checks the announced sizes and checksums. After a
-broken connection it asks the same node for the rest. A node of an older release can neither compress nor resume.
+broken connection it asks the same node for the rest.
 """
 
 import asyncio
@@ -29,7 +29,6 @@ OnProgress = Callable[[int, int], None]
 """Receives the number of bytes transferred so far, and the total."""
 
 SILENCE_MAX_S = 180.0
-"""A node of an older release sends nothing until it has copied its state."""
 
 RESUME_MAX_S = 30.0
 """How long a node is asked for the rest of its backup, before the next node is asked for a new one."""
@@ -158,7 +157,6 @@ class _Download:
         self, output: BinaryIO, progress: OnProgress, copying: OnProgress, recipients: Sequence[str]
     ) -> BackupDescription:
         await self._start(BackupRequest(accepts_partitions=True, accepts_compression=True, will_report=True))
-        is_stored = False
         try:
             while (first := await self._read()) is not None and first.HasField("progress"):
                 if first.progress.total_bytes:
@@ -169,11 +167,10 @@ class _Download:
             with encrypting(output, first.description.SerializeToString(), recipients) as plain:
                 plain.write(first.data)
                 await self._write_snapshots(first.description, plain, progress)
-            is_stored = True
             return first.description
         finally:
             self._call.cancel()
-            await self._release(is_stored)
+            await self._release()
 
     async def _write_snapshots(self, description: BackupDescription, output: Writer, progress: OnProgress) -> None:
         """Writes and verifies the snapshot of each partition. No part holds bytes of two snapshots."""
@@ -209,12 +206,11 @@ class _Download:
             await clock.sleep(RESUME_EVERY_S)
             await self._start(self._rest)
 
-    async def _release(self, is_stored: bool) -> None:
+    async def _release(self) -> None:
         """Lets the node delete its copy now. Otherwise it does so after a few minutes."""
         if id := self._rest.resume_id:
             with suppress(KonikError):
-                offset = self._rest.offset if is_stored else 0  # A node of 0.5.0 counts the backup by this.
-                request = BackupRequest(resume_id=id, offset=offset, release=True, will_report=True)
+                request = BackupRequest(resume_id=id, release=True, will_report=True)
                 await self._start(request, RELEASE_MAX_S)
                 await self._read()
 

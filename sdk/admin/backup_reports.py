@@ -11,10 +11,8 @@ import grpc.aio
 from konik.api.pb.cluster_pb2 import BackupRequest
 from konik.api.pb.continuous_backup_pb2 import BackupReport
 from konik.objectstore.buckets import local_path
-from konik.sdk.admin.status import node_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
-from konik.sdk.resources.machine_version import BACKUP_REPORTS
 
 BACKUP: Final = "/konik.v1.Cluster/Backup"
 REPORT_BACKUP: Final = "/konik.v1.Cluster/ReportBackup"
@@ -60,8 +58,8 @@ async def send_report(client: Client, report: BackupReport, note: Callable[[str]
     failure = None
     for address in client.servers.addresses:
         try:
-            if await _is_sent(client, address, report):
-                return
+            await _send_to(client, address, report)
+            return
         except grpc.aio.AioRpcError as error:
             failure = f"{address}: {_ALLOW_IT if error.code() is grpc.StatusCode.NOT_FOUND else error.details()}"
         except KonikError as error:
@@ -70,19 +68,16 @@ async def send_report(client: Client, report: BackupReport, note: Callable[[str]
         note(f"the result was not reported to the cluster, so `konik health` will not show it: {failure}")
 
 
-async def _is_sent(client: Client, address: str, report: BackupReport) -> bool:
-    """Returns False if the node expects no report. If a proxy does not forward the method, Backup takes its place."""
+async def _send_to(client: Client, address: str, report: BackupReport) -> None:
+    """If a proxy does not forward the method, Backup takes its place."""
     channel, options = client.channel(address), {"timeout": CALL_S, "metadata": await client.metadata()}
     try:
         await channel.unary_unary(REPORT_BACKUP)(report.SerializeToString(), **options)
     except grpc.aio.AioRpcError as error:
         if error.code() not in (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED):
             raise
-        if (status := await node_status(client, address)) and status.machine_version_known < BACKUP_REPORTS:
-            return False
         request = BackupRequest(release=True, report=report)
         await channel.unary_stream(BACKUP)(request.SerializeToString(), **options).read()
-    return True
 
 
 def _only_status(error: re.Match[str]) -> str:

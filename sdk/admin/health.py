@@ -9,7 +9,7 @@ from konik.api.pb.cluster_pb2 import HealthReport, HealthRequest, NodeStatus, Pr
 from konik.sdk.admin.node_calls import call_node
 from konik.sdk.admin.status import ClusterStatus, NoStatus, cluster_status
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import Unavailable, Unimplemented
+from konik.sdk.errors import Unavailable
 from konik.sdk.transport.failover import ELSEWHERE
 
 HEALTH = "/konik.v1.Cluster/Health"
@@ -22,7 +22,7 @@ CLUSTER_UNREACHABLE = "cluster-unreachable"
 
 
 async def cluster_health(client: Client) -> HealthReport:
-    """Returns the problems, also if no node answers. Raises Unimplemented if only earlier releases answer."""
+    """Returns the problems, also if no node answers."""
     try:
         return await health_of(client, await cluster_status(client))
     except Unavailable as silence:
@@ -34,16 +34,12 @@ async def cluster_health(client: Client) -> HealthReport:
 
 
 async def health_of(client: Client, status: ClusterStatus) -> HealthReport:
-    """Asks the best connected member that can answer. Raises Unavailable or Unimplemented if there is none."""
+    """Asks the best connected member that can answer. Raises Unavailable if there is none."""
     routes = {each.route: each.answer for each in status.members if each.route and each.answer}
-    code = grpc.StatusCode.UNAVAILABLE
     for route in sorted(routes, key=lambda route: _reach(routes[route], status), reverse=True):
-        if isinstance(answer := await _ask(client, route), HealthReport):
-            return answer
-        code = answer
-    if code is grpc.StatusCode.UNIMPLEMENTED:
-        raise Unimplemented("Health", code, "the nodes that answer run an earlier release, which has no health check")
-    raise Unavailable("Health", code, "no member has answered the health check")
+        if (report := await _ask(client, route)) is not None:
+            return report
+    raise Unavailable("Health", grpc.StatusCode.UNAVAILABLE, "no member has answered the health check")
 
 
 def _reach(answer: NodeStatus, status: ClusterStatus) -> tuple[bool, bool, int]:
@@ -53,15 +49,15 @@ def _reach(answer: NodeStatus, status: ClusterStatus) -> tuple[bool, bool, int]:
 
 async def _widest_report(client: Client, addresses: Sequence[str]) -> HealthReport | None:
     answers = await asyncio.gather(*(_ask(client, address) for address in addresses))
-    reports = [each for each in answers if isinstance(each, HealthReport)]
+    reports = [each for each in answers if each is not None]
     return max(reports, key=lambda report: len(report.answered), default=None)
 
 
-async def _ask(client: Client, address: str) -> HealthReport | grpc.StatusCode:
-    """Returns the node's report, or the status if another node may do better."""
+async def _ask(client: Client, address: str) -> HealthReport | None:
+    """Returns the node's report, or None if another node may do better."""
     answer = await call_node(client, address, HEALTH, HealthRequest(), HealthReport, TIMEOUT_S)
     if isinstance(answer, HealthReport):
         return answer
-    if answer.code not in (*ELSEWHERE, grpc.StatusCode.UNIMPLEMENTED):
+    if answer.code not in ELSEWHERE:
         raise answer
-    return answer.code
+    return None

@@ -51,7 +51,7 @@ async def replicas_without(client: Client, node: str) -> tuple[int, int]:
     found = await cluster_status(client)
     nodes, wanted = {member.node for member in found.members}, REPLICAS_BEFORE_SETTING
     if found.leader:
-        with suppress(KonikError):  # Earlier releases lack the call, and the removal reports any other cause itself.
+        with suppress(KonikError):  # The removal reports the cause itself.
             plan = await plan_rebalance(client)
             nodes |= {each.node for each in plan.nodes if each.replicas}  # A recovery may have left these behind.
             nodes -= {each.node for each in plan.nodes if each.draining and each.node != node}

@@ -9,7 +9,7 @@ from konik.api.pb.queries_pb2 import PrincipalIdList, SearchPrincipalRequest
 from konik.api.pb.security_pb2 import Principal, PutPrincipalRequest, ServerACL, ServerACLs
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, WorkflowError
-from konik.sdk.resources.machine_version import CASES, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.searches import every_page
 
@@ -103,7 +103,7 @@ async def grant(client: Client, role: str, id: str, led_groups: Sequence[str] = 
     principal, added = await _principal(client, id), deepcopy(ROLES[role].acls).acls
     current = list(acls_in(principal, tenant_of(client)))
     if role == LEAD:
-        await require_version(client, "the role lead", needed=CASES)
+        await require_konik(client, "the role lead")
         current = [acl for acl in current if _without_groups(acl) not in added]
         added[0].user_groups.extend(sorted(set(led_groups)))
     return await _replace(client, principal, [*current, *(acl for acl in added if acl not in current)])

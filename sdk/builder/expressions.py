@@ -14,7 +14,6 @@ from google.protobuf.text_format import MessageToString
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.expressions_pb2 import LHPath, VariableAssignment, VariableMutationType
 from konik.api.pb.values_pb2 import Comparator, TypeDefinition
-from konik.sdk.deprecation import renamed_parameters, warn_deprecated
 from konik.sdk.errors import WorkflowError
 from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.conversion import to_value
@@ -109,11 +108,6 @@ class Expression:
             )
         return self._assignment
 
-    def assignment(self) -> VariableAssignment:
-        """Deprecated: use `to_assignment`."""
-        warn_deprecated("Expression.assignment()", "to_assignment()")
-        return copy.deepcopy(self.to_assignment())
-
     # Numbers, strings and lists
 
     def add(self, other: object) -> "Expression":
@@ -132,7 +126,6 @@ class Expression:
         """The quotient of two numbers, truncated for two INTs. A division by zero fails the run."""
         return _compute(self, VariableMutationType.DIVIDE, other)
 
-    @renamed_parameters(other="exponent")
     def pow(self, exponent: object) -> "Expression":
         """A number raised to `exponent`, truncated for two INTs."""
         return _compute(self, VariableMutationType.POW, exponent)
@@ -141,17 +134,14 @@ class Expression:
         """The concatenation of two lists, or of two strings."""
         return _compute(self, VariableMutationType.EXTEND, other)
 
-    @renamed_parameters(other="item")
     def remove_if_present(self, item: object) -> "Expression":
         """A list without the items that are equal to `item`."""
         return _compute(self, VariableMutationType.REMOVE_IF_PRESENT, item)
 
-    @renamed_parameters(other="index")
     def remove_index(self, index: object) -> "Expression":
         """A list without the item at this zero-based index. An index out of range fails the run."""
         return _compute(self, VariableMutationType.REMOVE_INDEX, index)
 
-    @renamed_parameters(other="key")
     def remove_key(self, key: object) -> "Expression":
         """A JSON object or map without this key."""
         return _compute(self, VariableMutationType.REMOVE_KEY, key)
@@ -222,12 +212,10 @@ class Expression:
         """Whether the value differs from `other`. None matches a variable without a value."""
         return Comparison(self, Comparator.NOT_EQUALS, other)
 
-    @renamed_parameters(other="container")
     def is_in(self, container: object) -> "Comparison":
         """Whether the value is an item of a list, or a key of a JSON object."""
         return Comparison(self, Comparator.IN, container)
 
-    @renamed_parameters(other="container")
     def is_not_in(self, container: object) -> "Comparison":
         """The negation of `is_in`."""
         return Comparison(self, Comparator.NOT_IN, container)

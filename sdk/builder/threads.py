@@ -47,7 +47,6 @@ from konik.sdk.builder.programs import record_steps
 from konik.sdk.builder.text import FormatString
 from konik.sdk.builder.variables import WfRunVariable
 from konik.sdk.clock import seconds
-from konik.sdk.deprecation import renamed_parameters
 from konik.sdk.errors import WorkflowError
 
 ThreadFunction = Callable[["ThreadBuilder"], object]
@@ -321,7 +320,6 @@ class ThreadBuilder:
         node = WaitForConditionNode(condition=condition_of(condition))
         return self._output("wait-for-condition", Node(wait_for_condition=node))
 
-    @renamed_parameters(seconds="duration")
     def sleep(self, duration: int | timedelta | Expression) -> None:
         """Waits for a duration, in seconds or as a timedelta."""
         if not isinstance(duration, Expression) and whole_seconds(duration) == 0:

@@ -72,13 +72,10 @@ COMMANDS: Final = {
 }
 """The module in `commands/` and the attribute that define each command."""
 
-ALIASES: Final = {"run": "start", "retry": "rerun", "complete": "answer", "stop": "pause"}
-"""Released names that keep working. Neither the help nor a message shows them."""
-
 
 def load(name: str) -> Definition | None:
     """Imports a command. Returns None if the SDK has none of this name."""
-    if (location := COMMANDS.get(ALIASES.get(name, name))) is None:
+    if (location := COMMANDS.get(name)) is None:
         return None
     module, attribute = location.split(":")
     definition: Definition = getattr(import_module(f"konik.sdk.cli.commands.{module}"), attribute)

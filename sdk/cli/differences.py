@@ -19,7 +19,7 @@ from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration.specs import nodes_of, task_calls
 from konik.sdk.registration.standalone import public_default
-from konik.sdk.resources.machine_version import language_of
+from konik.sdk.resources.modules import language_of
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import type_text
@@ -71,11 +71,10 @@ def _job_lines(call: TaskNode, defaults: Mapping[str, VariableValue]) -> list[st
     ]
 
 
-def workflow_difference(old: Version, new: Version, *, is_recompiled: bool = False) -> list[str]:
+def workflow_difference(old: Version, new: Version) -> list[str]:
     """Compares the source, classes, task options and constants.
 
     If those do not explain the change, as with a masked constant, it lists the code that was compiled differently.
-    `is_recompiled` says that the compiler's version explains it.
     """
     if not (old.sources and new.sources):
         return [f"# The {'new' if old.sources else 'current'} version has no Python source to compare."]
@@ -84,7 +83,7 @@ def workflow_difference(old: Version, new: Version, *, is_recompiled: bool = Fal
     parts = [changed_lines(before.get(name, []), after.get(name, [])) for name in names]
     constants = _changed_constants(old, new)
     # A constant that only one version lists explains nothing, because earlier releases listed fewer.
-    is_explained = is_recompiled or any(parts) or {line[0] for line in constants} == {"-", "+"}
+    is_explained = any(parts) or {line[0] for line in constants} == {"-", "+"}
     parts += [constants, [] if is_explained else _recompiled(old, new)]
     return [line for part in parts if part for line in ("", *part)][1:]
 

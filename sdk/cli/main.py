@@ -19,7 +19,7 @@ from typer.main import get_command as command_of
 from typer.main import get_group
 
 from konik.sdk.cli.arguments import prepared
-from konik.sdk.cli.catalogue import ALIASES, COMMANDS, Definition, load
+from konik.sdk.cli.catalogue import COMMANDS, Definition, load
 from konik.sdk.cli.errors import in_one_line
 from konik.sdk.cli.overview import write_overview
 
@@ -29,11 +29,15 @@ ON_WINDOWS = "the server does not run on Windows; use WSL or a container"
 
 _VERBS_OF_OTHER_ENGINES = {
     "cancel": "abort",
+    "complete": "answer",
     "describe": "show",
     "kill": "terminate",
     "query": "request",
     "reset": "rewind",
+    "retry": "rerun",
+    "run": "start",
     "signal": "send",
+    "stop": "pause",
     "update": "request",
 }
 """They are only suggested, because the commands do not mean exactly the same."""
@@ -50,15 +54,15 @@ class Commands(TyperGroup):
             sys.exit(super().main(arguments, *rest, **extra))
 
     def list_commands(self, ctx: Any) -> list[str]:
-        return [*COMMANDS, *ALIASES, "version", *sorted(found.name for found in entry_points(group=GROUP))]
+        return [*COMMANDS, "version", *sorted(found.name for found in entry_points(group=GROUP))]
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
-        write_overview(formatter, self._shown(ctx))
+        write_overview(formatter, self.list_commands(ctx))
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         if self.get_command(ctx, args[0]) is None:
             meant = _VERBS_OF_OTHER_ENGINES.get(args[0], args[0])
-            if similar := get_close_matches(meant, self._shown(ctx), n=1):
+            if similar := get_close_matches(meant, self.list_commands(ctx), n=1):
                 ctx.fail(f"No such command {args[0]!r}. Did you mean {similar[0]!r}?")
         return super().resolve_command(ctx, args)
 
@@ -69,9 +73,6 @@ class Commands(TyperGroup):
             return _summarised(self.commands[cmd_name])
         return _of_other_package(cmd_name)
 
-    def _shown(self, ctx: Any) -> list[str]:
-        return [name for name in self.list_commands(ctx) if name not in ALIASES]
-
 
 def _built(name: str, definition: Definition) -> Any:
     """Builds one of the SDK's commands. Typer does that only for a whole application."""
@@ -79,7 +80,7 @@ def _built(name: str, definition: Definition) -> Any:
     if isinstance(definition, typer.Typer):
         parent.add_typer(definition, name=name)
     else:
-        parent.command(name, hidden=name in ALIASES)(definition)
+        parent.command(name)(definition)
     return get_group(parent).commands[name]
 
 

@@ -9,7 +9,7 @@ from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.spec_names import current_spec, spec_name
 from konik.sdk.errors import InvalidArgument
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.resources.machine_version import CALL_STATES, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.transport.connection import Connection
 
 
@@ -45,16 +45,12 @@ async def latest_of(
 
 async def latest(client: Connection, request: SearchWfRunRequest, limit: int) -> list[RunSummary]:
     """Returns up to `limit` runs, the latest first, or by id if the request has only a prefix."""
-    if request.input_filters or request.statuses or request.id_prefix:
-        await require_version(client, "a search by inputs, by an id's prefix, or for failed runs,")
-    if request.call_state:
-        await require_version(client, "a search by the state of a call", needed=CALL_STATES)
+    if request.input_filters or request.statuses or request.id_prefix or request.call_state:
+        await require_konik(client, "this search")
     is_by_id = bool(request.id_prefix) and not request.input_filters
     runs, page = dict[str, RunSummary](), RunList(bookmark=b"")
     while len(runs) < limit and page.HasField("bookmark"):
         request.bookmark, request.limit = page.bookmark, limit - len(runs)
         page = await client.call("ListRuns", request, RunList, last_first=not is_by_id)
-        # An older server ignores `roots_only`.
-        found = (run for run in page.results if not (request.roots_only and run.id.HasField("parent_wf_run_id")))
-        runs |= {wf_run_id_text(run.id): run for run in found}  # A run with several calls can be on several pages.
+        runs |= {wf_run_id_text(run.id): run for run in page.results}  # A run can be on several pages.
     return list(runs.values())

@@ -18,7 +18,7 @@ async def current_spec(client: Caller, name: str) -> WfSpec:
     with suppress(NotFound):
         return await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=name), WfSpec)
     if not name.startswith(TASK_PREFIX):
-        with suppress(NotFound, InvalidArgument, PermissionDenied):  # An older cluster may refuse the name.
+        with suppress(NotFound, InvalidArgument, PermissionDenied):  # LittleHorse refuses such a name.
             return await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=TASK_PREFIX + name), WfSpec)
     hint = "; write - in place of _" * ("_" in name)
     raise UsageError(

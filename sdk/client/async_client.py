@@ -53,7 +53,6 @@ from konik.sdk.client.queues import NamedTask, Queue
 from konik.sdk.client.step_times import StepTimes
 from konik.sdk.client.task_arguments import with_stored_paths
 from konik.sdk.clock import Clock
-from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import AlreadyExists, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
@@ -66,7 +65,7 @@ from konik.sdk.resources import deletions, dropped_events, jobs, limits, migrati
 from konik.sdk.resources.definitions import missing_masks, task_def_differences, workflow_event_def_differences
 from konik.sdk.resources.jobs import BulkJob
 from konik.sdk.resources.limits import LimitKeyStatus, LimitStatus
-from konik.sdk.resources.machine_version import require_types, require_version
+from konik.sdk.resources.machine_version import require_konik, require_types
 from konik.sdk.resources.matches import FoundRuns, find_runs
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.repairs import Step
@@ -373,7 +372,7 @@ class Client(Connection):
         not fit, and ValueConversionError for a value that cannot be sent.
         """
         request = RunWfRequest(wf_spec_name=wf_spec_name)
-        set_id(request, _optional_id(id, "id"))
+        set_id(request, id)
         if parent is not None:
             request.parent_wf_run_id.CopyFrom(wf_run_id(parent))
 
@@ -516,7 +515,7 @@ class Client(Connection):
 
     async def schedules(self, workflow: Runnable[Any] | None = None) -> list[ScheduleStatus]:
         """Returns the status of each schedule of the workflow, or of all workflows, in the order of their ids."""
-        await require_version(self, "listing schedules with their counts")
+        await require_konik(self, "listing schedules with their counts")
         name = "" if workflow is None else standalone.typed(workflow).name
         return [status_of(each) for each in await list_schedules(self, name)]
 
@@ -931,7 +930,7 @@ class Client(Connection):
         request = PutExternalEventRequest(
             wf_run_id=wf_run_id(run),
             external_event_def_id=ExternalEventDefId(name=event),
-            guid=_optional_id(guid, "guid"),
+            guid=None if guid is None else _event_id(event, guid),
             content=await owners.for_run(self, wf_run_id(run), lambda: to_value(content)),
         )
         await dropped_events.demand_receiver(self, request, needs_receiver)
@@ -957,10 +956,8 @@ class Client(Connection):
             key=id_text(key), external_event_def_id=ExternalEventDefId(name=event), content=value
         )
         if guid is not None:
-            request.guid = id_text(guid)
-            if not request.guid:
-                raise WorkflowError(f"the id of the event {event} is empty. Pass None to send it without one")
-            await require_version(self, "sending an event with an id", needed=3)
+            request.guid = _event_id(event, guid)
+            await require_konik(self, "sending an event with an id")
         await dropped_events.demand_receiver(self, request, needs_receiver)
         sent = await self.call("PutCorrelatedEvent", request, CorrelatedEvent)
         if sent.content_differs:
@@ -978,12 +975,10 @@ class Client(Connection):
         await self.call("ReportTask", report, Empty, first=first, timeout_s=timeout_s)
 
 
-def _optional_id(id: str | UUID | None, parameter: str) -> str | None:
-    """Returns an id as a string, or None if the cluster is to choose one."""
-    if id == "":
-        warn_deprecated(f'{parameter}=""', f"{parameter}=None", stacklevel=2)
-        return None
-    return None if id is None else id_text(id)
+def _event_id(event: str, id: str | UUID) -> str:
+    if not (text := id_text(id)):
+        raise WorkflowError(f"the id of the event {event} is empty. Pass None to send it without one")
+    return text
 
 
 def _refuse_differences(refusal: AlreadyExists, differences: list[str]) -> None:

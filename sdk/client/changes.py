@@ -22,7 +22,7 @@ from konik.sdk.language.primitives import Callee, Event, WorkflowEvent
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration.specs import latest_version
 from konik.sdk.resources import owners
-from konik.sdk.resources.machine_version import CHANGE_FEED, FEED_FILTERS, RUN_ACTIONS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import STATUSES, Status
 from konik.sdk.transport.interfaces import ApiClient
 
@@ -263,7 +263,7 @@ class SubscriptionStatus:
 
 
 async def require_feed(client: ApiClient) -> None:
-    await require_version(client, "the change feed", needed=CHANGE_FEED)
+    await require_konik(client, "the change feed")
 
 
 async def subscribe(
@@ -285,10 +285,6 @@ async def subscribe(
     await require_feed(client)
     for workflow in () if workflows is None else _listed("workflows", workflows):
         request.workflows.append(await _workflow_name(client, workflow))
-    if request.workflows or request.statuses:
-        await require_version(client, "a subscription with workflows or statuses", needed=FEED_FILTERS)
-    if pb.CHANGE_ACTION in request.kinds:
-        await require_version(client, "a subscription to actions", needed=RUN_ACTIONS)
     await client.call("PutSubscription", request, pb.Subscription)
 
 

@@ -1,7 +1,7 @@
 """Incidents, the bulk jobs that resolve them, and the number of runs at each step of a workflow."""
 
-from collections.abc import AsyncIterator, Callable, Generator, Iterable, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Literal
@@ -15,13 +15,13 @@ from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client import lock_waiters
-from konik.sdk.errors import NotFound, PermissionDenied, SettingError, Unimplemented, WorkflowError, abridged
+from konik.sdk.errors import NotFound, PermissionDenied, SettingError, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.sealed_errors import HIDDEN_TEXT, opened
 from konik.sdk.logs import logger
 from konik.sdk.registration.specs import latest_version, version_text, versions
 from konik.sdk.resources import jobs, migrations, repairs
-from konik.sdk.resources.machine_version import REPAIRS, require_history, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.settings import keyring
@@ -117,10 +117,9 @@ async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any
     """
     name = _name_of(workflow or "")
     request, found, is_incomplete = pb.ListIncidentsRequest(wf_spec_name=name), list[Incident](), False
-    with _requiring_incidents():
-        async for page in pages(client, "ListIncidents", request, pb.IncidentList):
-            found += [_incident(each, await error_of(client, each.latest, each.step.label)) for each in page.results]
-            is_incomplete |= page.incomplete
+    async for page in pages(client, "ListIncidents", request, pb.IncidentList):
+        found += [_incident(each, await error_of(client, each.latest, each.step.label)) for each in page.results]
+        is_incomplete |= page.incomplete
     # A workflow that has incidents exists, so only an empty list costs the extra call.
     if name and not found and await latest_version(client, name) is None:
         raise _unknown(name)
@@ -186,10 +185,9 @@ def _incident(found: pb.Incident, error: str) -> Incident:
 async def members(client: ApiClient, incident: Incident) -> AsyncIterator[pb.IncidentRun]:
     """Yields the runs that the incident has now, in the order in which they joined it."""
     request = pb.ListIncidentRunsRequest(wf_spec_name=incident.workflow, id=incident.id)
-    with _requiring_incidents():
-        async for page in pages(client, "ListIncidentRuns", request, pb.IncidentRunList):
-            for member in page.results:
-                yield member
+    async for page in pages(client, "ListIncidentRuns", request, pb.IncidentRunList):
+        for member in page.results:
+            yield member
 
 
 async def run_ids(client: ApiClient, incident: Incident, limit: int) -> list[str]:
@@ -207,8 +205,7 @@ async def run_ids(client: ApiClient, incident: Incident, limit: int) -> list[str
 async def preview(client: ApiClient, incident: Incident) -> Resolution:
     """Counts the runs that an action would reach now."""
     request = pb.ListIncidentsRequest(wf_spec_name=incident.workflow)
-    with _requiring_incidents():
-        found: list[pb.Incident] = await every_page(client, "ListIncidents", request, pb.IncidentList)
+    found: list[pb.Incident] = await every_page(client, "ListIncidents", request, pb.IncidentList)
     return counted(sum(each.wf_runs for each in found if each.id == incident.id))
 
 
@@ -245,7 +242,6 @@ async def abort(
 
 
 async def fail(client: ApiClient, incident: Incident, on_progress: OnProgress | None, reason: str = "") -> Resolution:
-    await require_version(client, "letting held runs fail", needed=REPAIRS)
     return await resolve(client, _request(incident, pb.ResolveIncidentRequest.FAIL, reason), on_progress)
 
 
@@ -286,7 +282,6 @@ async def migration(client: ApiClient, incident: Incident, consents: Iterable[st
 async def repair(
     client: ApiClient, incident: Incident, action: RepairAction, on_progress: OnProgress | None, reason: str = ""
 ) -> Resolution:
-    await require_version(client, "repairing an incident", needed=REPAIRS)
     request = _request(incident, pb.ResolveIncidentRequest.REPAIR, reason, repair=action)
     return await resolve(client, request, on_progress)
 
@@ -299,10 +294,8 @@ def _request(incident: Incident, action: Any, reason: str, **more: Any) -> pb.Re
 
 async def resolve(client: ApiClient, request: pb.ResolveIncidentRequest, on_progress: OnProgress | None) -> Resolution:
     """Starts the bulk job and follows it to its end."""
-    if request.action != request.ABORT:  # Every version keeps that reason, as the failure's message.
-        await require_history(client, request.reason)
-    with _requiring_incidents():
-        job = started = await client.call("ResolveIncident", request, BulkJob)
+    await require_konik(client, "resolving an incident")
+    job = started = await client.call("ResolveIncident", request, BulkJob)
     async for job in jobs.follow(client, started):
         if on_progress is not None:
             on_progress(_resolution(job))
@@ -331,8 +324,7 @@ async def step_counts(client: ApiClient, workflow: "WorkflowFunction[..., Any] |
 
 async def _step_counts(client: ApiClient, spec: WfSpecId) -> list[StepCount]:
     request, sums = pb.CountStepsRequest(wf_spec_id=spec), dict[tuple[str, str], pb.StepCount]()
-    with _requiring_incidents():
-        counts: list[pb.StepCount] = await every_page(client, "CountSteps", request, pb.StepCountList)
+    counts: list[pb.StepCount] = await every_page(client, "CountSteps", request, pb.StepCountList)
     for count in counts:
         total = sums.setdefault((count.thread_spec_name, count.node_name), pb.StepCount(step=count.step))
         total.waiting += count.waiting
@@ -359,15 +351,3 @@ def _name_of(workflow: "WorkflowFunction[..., Any] | str") -> str:
 def source_order(place: str) -> tuple[str, int, str]:
     file, _, line = place.rpartition(":")
     return file, len(line), line
-
-
-@contextmanager
-def _requiring_incidents() -> Generator[None]:
-    """Raises WorkflowError if a call in the block finds that the cluster is too old."""
-    try:
-        yield
-    except Unimplemented:
-        raise WorkflowError(
-            "incidents and counts per step need Konik 0.2.0 or later on every node. Upgrade the cluster; "
-            "`konik status` shows the nodes"
-        ) from None

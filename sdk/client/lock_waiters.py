@@ -6,7 +6,7 @@ from contextlib import suppress
 from konik.api.pb import limits_pb2 as pb
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk.errors import NotFound, PermissionDenied, Unimplemented
+from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.resources.limits import run_of
 from konik.sdk.resources.searches import pages
 from konik.sdk.transport.interfaces import ApiClient
@@ -15,7 +15,7 @@ from konik.sdk.transport.interfaces import ApiClient
 async def contended_limits(client: ApiClient) -> set[str]:
     """Returns the limits on concurrency that have waiters, as far as the caller may read them."""
     found = set[str]()
-    with suppress(PermissionDenied, Unimplemented):
+    with suppress(PermissionDenied):
         async for page in pages(client, "ListLimits", pb.ListLimitsRequest(), pb.LimitList):
             found |= {each.limit.name for each in page.results if each.waiters and each.limit.declared.concurrent}
     return found

@@ -44,7 +44,7 @@ from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.sdk.language.forms import form_name, form_results, lost_fields
 from konik.sdk.logs import logger
 from konik.sdk.names import ANONYMOUS
-from konik.sdk.resources.machine_version import NAMED_FORMS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.searches import descendants, every_page, pages
 from konik.sdk.values import transfers
@@ -209,14 +209,14 @@ def likeliest(forms: list[UserTaskRun], user: str | None) -> UserTaskRun:
 
 
 async def get(client: "ApiClient", id: FormId, user: str | None = None) -> Form:
-    """Unlike `read`, it is also for people, and needs release 0.6.0. Raises NotFound."""
+    """Unlike `read`, it is also for people. Raises NotFound."""
     request = GetFormRequest(user_task_run_id=id.task, user_id=user)
     request.scheduled_time.FromMilliseconds(id.scheduled_ms)
     return await client.call("GetForm", request, Form)
 
 
 async def read_asked(client: "ApiClient", id: FormId) -> Asked:
-    """Reads a form for any caller, and from any release. Raises NotFound or PermissionDenied."""
+    """Reads a form for any caller. Raises NotFound or PermissionDenied."""
     try:
         task, definition = await read(client, id), None
     except PermissionDenied:
@@ -235,8 +235,8 @@ async def read(client: "ApiClient", id: FormId) -> UserTaskRun:
         if FormId.of(form).scheduled_ms == id.scheduled_ms:
             if form.successor:
                 return (await get(client, id)).user_task_run
-            if form.status not in _OPEN:  # An older cluster would acknowledge any answer, and drop it.
-                await require_version(client, "checking an answer to a form that has ended", needed=NAMED_FORMS)
+            if form.status not in _OPEN:  # LittleHorse would acknowledge any answer, and drop it.
+                await require_konik(client, "checking an answer to a form that has ended")
             return form
     raise _not_found(f"the form {id} no longer exists, because its run or its step was deleted. List the forms again")
 

@@ -13,7 +13,7 @@ from konik.sdk.errors import WorkflowError, abridged
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.resources.machine_version import CALL_STATES, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import pages
 from konik.sdk.transport.interfaces import ApiClient
 
@@ -69,7 +69,7 @@ async def list_queues(client: ApiClient, task: NamedTask) -> list[Queue]:
 
 async def _summaries(client: ApiClient, wanted: QueueSelection) -> list[tuple[str, QueueSummary]]:
     """Raises WorkflowError for an unknown task, because an empty list would say that nothing waits."""
-    await require_version(client, "the view of the queues", needed=CALL_STATES)
+    await require_konik(client, "the view of the queues")
     request = ListTaskQueuesRequest(task=wanted.task)
     read = [page async for page in pages(client, "ListTaskQueues", request, TaskQueueList)]
     if any(page.incomplete for page in read):
@@ -99,7 +99,7 @@ def _queue(task: str, found: QueueSummary) -> Queue:
 
 
 async def pause(client: ApiClient, wanted: QueueSelection, *, resume: bool = False) -> None:
-    await require_version(client, "pausing a queue", needed=CALL_STATES)
+    await require_konik(client, "pausing a queue")
     left = await client.call("PauseQueues", PauseQueuesRequest(queues=wanted, resume=resume), QueuePauses)
     # The cluster ends narrower pauses, and refuses to leave a wider one. A whole task and a whole queue only overlap.
     for each in left.paused if resume else ():

@@ -22,7 +22,7 @@ from konik.sdk.registration import standalone
 from konik.sdk.registration.specs import latest_version
 from konik.sdk.registration.tasks import is_stub, register_call
 from konik.sdk.registration.workflows import _register_structs  # pyright: ignore[reportPrivateUsage]
-from konik.sdk.resources.machine_version import DECLARED_RESULTS, STANDALONE_TASKS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.schedules import Repeated, Timing
 from konik.sdk.resources.starts import WithOptions, job_options
 from konik.sdk.values.typedefs import masks_whole_value, structs_in
@@ -137,15 +137,13 @@ def _options_of(task: Task[Any], masked: list[str]) -> bytes:
 async def prepare(client: "MetadataClient", given: object) -> None:
     """Registers a task that no worker has registered yet, and the limits of its start, if the client may.
 
-    Without the permission, the cluster refuses a start that needed them. Raises WorkflowError for an older cluster.
+    Without the permission, the cluster refuses a start that needed them. Raises WorkflowError for LittleHorse.
     """
     if (task := task_in(given)) is None:
         return
     prepared = _PREPARED.setdefault(client, set())
     if task.plain not in prepared:
-        await require_version(client, f"starting the task {task.name} without a workflow", needed=STANDALONE_TASKS)
-        if task.is_strict:
-            await require_version(client, f"strict=True in the task {task.name}", needed=DECLARED_RESULTS)
+        await require_konik(client, f"starting the task {task.name} without a workflow")
         with suppress(PermissionDenied):
             await register(client, task.declared)
         if not _workflow_of(task.plain).is_stub:  # The test kit serves it, unless it has another function.

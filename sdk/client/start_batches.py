@@ -36,7 +36,7 @@ from konik.sdk.errors import (
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.tasks import Task, TaskStart
 from konik.sdk.resources import repetitions
-from konik.sdk.resources.machine_version import STARTS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.resources.schedules import Repeated
 from konik.sdk.resources.starts import WithOptions, for_start, starting
@@ -147,7 +147,7 @@ def naming_item(index: int) -> Generator[None]:
 async def start_many(client: BatchClient, workflow: object, items: Iterable[object]) -> list[Run[Any]]:
     """Converts all items before it sends any, so that one that cannot be converted starts nothing."""
     typed, requests = workflow_of(workflow), list[bytes]()
-    await require_version(client, "start_many", ", or call start for each run", needed=STARTS)
+    await require_konik(client, "start_many", ", or call start for each run")
     await standalone.prepare(client, workflow)
     for index, (given, options, args) in enumerate(items_of(workflow, items)):
         if given is not workflow:

@@ -6,7 +6,6 @@ from datetime import datetime, timedelta
 from konik.api.pb import step_times_pb2 as pb
 from konik.sdk.client.deployment.plans import stored_versions
 from konik.sdk.client.incidents import source_order
-from konik.sdk.errors import Unimplemented, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.registration.specs import version_text
 from konik.sdk.transport.interfaces import ApiClient
@@ -60,10 +59,7 @@ async def read(
     if version is not None:
         (id,) = await stored_versions(client, workflow, version)
         request.wf_spec_major_version, request.wf_spec_revision = id.major_version, id.revision
-    try:
-        found = await client.call("GetStepTimes", request, pb.StepTimes)
-    except Unimplemented:
-        raise WorkflowError("step times need Konik 0.6.0 or later on every node. Upgrade the cluster") from None
+    found = await client.call("GetStepTimes", request, pb.StepTimes)
     steps = sorted(
         found.steps, key=lambda x: (x.wf_spec_id.major_version, x.wf_spec_id.revision, source_order(x.step.place))
     )

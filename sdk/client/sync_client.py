@@ -15,7 +15,6 @@ from konik.sdk.client.changes import SyncChange
 from konik.sdk.client.loop_thread import LoopThread
 from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.start_batches import start_many
-from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.language.primitives import Event, Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
@@ -23,7 +22,7 @@ from konik.sdk.options import takes_options
 from konik.sdk.resources import migrations
 from konik.sdk.resources.long_polls import Published
 from konik.sdk.resources.migration_reports import MigrationReport
-from konik.sdk.resources.runs import INSTEAD_OF_CANCEL, Run
+from konik.sdk.resources.runs import Run
 from konik.sdk.resources.schedules import Repeated, Schedule, ScheduleStatus
 from konik.sdk.resources.searches import RunFilters
 from konik.sdk.resources.starts import WithOptions
@@ -422,15 +421,6 @@ class SyncRun(Generic[R]):
     rescue = _of_run(Run[Any].rescue)
     fail = _of_run(Run[Any].fail)
 
-    def retry_compensations(self) -> None:
-        """An earlier name of `rescue(compensations=True)`."""
-        self.rescue(compensations=True)
-
-    def cancel(self) -> None:
-        """A deprecated name of `pause()`. To end a run, use `abort()`."""
-        warn_deprecated("SyncRun.cancel()", INSTEAD_OF_CANCEL)
-        self._client.wait_for(self._run._pause_unless_delayed())  # pyright: ignore[reportPrivateUsage]
-
 
 class SyncSchedule(Generic[R]):
     """The blocking handle of a schedule. `Schedule` describes the errors of its methods."""
@@ -459,7 +449,3 @@ class SyncSchedule(Generic[R]):
     cancel_backfill = _of_schedule(Schedule[Any].cancel_backfill)
     refresh_timezone = _of_schedule(Schedule[Any].refresh_timezone)
     delete = _of_schedule(Schedule[Any].delete)
-
-    def end(self) -> None:
-        """An earlier name of `delete()`."""
-        self.delete()

@@ -4,7 +4,7 @@
 2. `checks` refuses, guards or warns of code whose result would differ from Python's.
 3. `codegen` cuts the IR at its steps, and generates nodes, edges and programs.
 
-`compiled` runs these stages for one `target`. `earlier` has what only the targets of earlier releases need.
+`compiled` runs these stages.
 
 A run gives Python's result, or the function is refused with its line. The graph depends on the code alone: a comment or
 a moved line makes no new version of a workflow.

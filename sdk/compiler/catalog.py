@@ -3,11 +3,6 @@
 Functions and methods map to the keywords that they accept, or to None if they accept any.
 """
 
-from collections.abc import Iterator, Mapping
-from typing import Any
-
-from konik.api.programs import stages, tree, walker
-
 DEPTH_MAX = 60
 """How deeply statements, expressions and targets may nest in one program or function, counted together."""
 
@@ -74,71 +69,3 @@ TYPES = frozenset(
     tuple uuid.UUID collections.abc.Mapping collections.abc.Sequence collections.deque zoneinfo.ZoneInfo
     """.split()
 )
-
-NAMESAKES = "an exception class that shares its name with another one"
-_ATTRIBUTES = "an attribute of an exception"
-_FORMS: dict[type[tree.Node], str] = {
-    tree.Restore: "an object of a class with validators",
-    tree.Validate: "building a pydantic dataclass",
-    tree.SharedConstant: "the identity of an object of the module",
-    tree.Keywords: "`**` in the call of a class",
-    tree.TableEntry: "a table of functions",
-    tree.OwnAttribute: _ATTRIBUTES,
-    tree.InitializeException: _ATTRIBUTES,
-}
-EXTENSIONS = ("calendar.isleap", "calendar.monthrange", "collections.deque", "zoneinfo.ZoneInfo")
-"""The functions and classes that need `Feature.EXTENSIONS`."""
-_KEYS = {
-    ("mro", "attributes"): _ATTRIBUTES,
-    ("mro", "methods"): "an exception class with its own __str__",
-    ("classes", "decimal"): "a decimal context other than the default",
-    ("compare", "reset"): "replacing the fields of a class that has one with init=False",
-    ("library", "revalidate"): "revalidate_instances",
-    ("library", "validation_alias"): "a nested model with a validation alias",
-}
-"""Keys of the module, a field or a class, each after a key that every such object has."""
-
-SINCE = {
-    "bytes.fromhex()": 3,
-    "dict.fromkeys()": 3,
-    ".tzname()": 3,
-    "konik.answered()": 6,
-    "konik.comments()": 7,
-    "stage()": 7,
-    "itertools.repeat()": 7,
-    "konik.has_own()": 6,
-    "konik.started_by()": 6,
-    **{f"{name}()": 3 for name in EXTENSIONS},
-    NAMESAKES: 3,
-    **dict.fromkeys(_FORMS.values(), 3),
-    **dict.fromkeys(_KEYS.values(), 3),
-}
-"""The features that need more than the first language version, as `features_of` spells them."""
-
-IMPLIED = frozenset({".appendleft()", ".extendleft()", ".popleft()", ".rotate()", ".maxlen", ".key"})
-"""The members of classes whose constructors are in SINCE. A user's class may have the same, in any version."""
-
-
-def features_of(code: walker.Code) -> Iterator[str]:
-    """Names what the code uses: `function()`, `.method()`, `.attribute` and `function(keyword=)`."""
-    for node in walker.walk(code):
-        match node:
-            case tree.WriteLog(stages.LEVEL):
-                yield "stage()"
-            case tree.BuiltInCall(name, _, keywords):
-                yield from (f"{name}()", *(f"{name}({each}=)" for each in keywords))
-            case tree.MethodCall(_, name, _, keywords):
-                yield from (f".{name}()", *(f".{name}({each}=)" for each in keywords))
-            case tree.Attribute(_, name):
-                yield f".{name}"
-            case tree.IsInstance(_, classes):
-                yield from (f"{name}()" for name in EXTENSIONS if name in classes)
-            case _:
-                if type(node) in _FORMS:
-                    yield _FORMS[type(node)]
-
-
-def features_of_module(module: Mapping[str, Any]) -> Iterator[str]:
-    """Names the options of a module, of its classes and of their fields."""
-    entries = [entry for each in module["classes"].values() for entry in (each, *each.get("fields", ()))]
-    return (feature for entry in (module, *entries) for keys, feature in _KEYS.items() if entry.keys() >= set(keys))

@@ -11,7 +11,7 @@ from collections.abc import Callable, Container, Generator, Mapping, Sequence, S
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from functools import cache, partial
+from functools import partial
 from types import FunctionType, NoneType
 from typing import Any
 
@@ -21,7 +21,7 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WorkflowRetentionPolicy
 from konik.api.programs import tree
-from konik.sdk.compiler import catalog, ir
+from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks import doubtful_operations, sent_values
 from konik.sdk.compiler.checks.identity import Identities
 from konik.sdk.compiler.checks.shared_state.write_guards import add_guards
@@ -37,9 +37,7 @@ from konik.sdk.compiler.constructs.common.functions import new_scope
 from konik.sdk.compiler.constructs.python import blocks, calls, imports, members, omitted, patterns
 from konik.sdk.compiler.constructs.steps import compensation, deadlines, restarts
 from konik.sdk.compiler.constructs.steps.concurrency import exit_step
-from konik.sdk.compiler.earlier import attempts
 from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
-from konik.sdk.compiler.target import CURRENT, Feature, Target
 from konik.sdk.compiler.translation import zones
 from konik.sdk.compiler.translation.children import Traits, compiling, descendants, is_for_parent, refusals_below
 from konik.sdk.compiler.translation.libraries import refusing_at_users_line
@@ -55,18 +53,7 @@ from konik.sdk.language.primitives import Callee, Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.refusals import add_refusals
 from konik.sdk.registration.input_index import input_index
-from konik.sdk.resources.machine_version import (
-    CASES,
-    DECLARED_RESULTS,
-    EXCEPTIONS,
-    LANGUAGE,
-    LOCALS,
-    MASKS,
-    RESTARTS,
-    STRICT,
-    STRICT_WORKFLOWS,
-    with_language,
-)
+from konik.sdk.resources.modules import EXCEPTIONS, LOCALS, MASKS, RESTARTS, with_language
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
 from konik.sdk.values.records import ADDED_SUBCLASSES
@@ -97,44 +84,13 @@ class Compiled:
     variables: Mapping[str, Any]
     """The declared or inferred annotation of each variable of the workflow's body, if it is known."""
     traits: Traits
-    needs: Mapping[str, int]
-    """The features that the first language version lacks, each with the version that has it.
-
-    The programs of `request` are valid in every version that has these features.
-    """
     is_declaration: bool
     """Whether its body is empty, so that it stands for a workflow that another codebase deploys."""
     declared_children: frozenset[str]
     """The names of the children that are declarations."""
     warnings: list[tuple[str, int, str]]
     """Each after its file and line."""
-    target: Target
-    compile_for: "Callable[[Target], Compiled | None]" = lambda _: None
-    """Compiles the same source for another target, once. It returns None if that target refuses the workflow."""
-
-    def as_of(self, release: int) -> "Compiled":
-        """Returns the workflow as that release compiled it, or else as the first later release that accepted it."""
-        return next(filter(None, (self.compile_for(Target(x)) for x in range(release, self.target.release))), self)
-
-    @property
-    def previous(self) -> "Compiled | None":
-        """The workflow as release 0.4.0 compiled it, if that differs."""
-        return self.as_of(4) if self.has_improvements else None
-
-    @property
-    def has_improvements(self) -> bool:
-        return self.as_of(4).request != self.request
-
-    @property
-    def undeclared(self) -> "Compiled | None":
-        """If a descendant is a declaration, the workflow as release 0.3.0 compiled it, which had no declarations."""
-        return self.as_of(3) if any(each.is_declaration for each in descendants(self.children, LANGUAGE)) else None
-
-    @property
-    def uncorrected(self) -> "Compiled | None":
-        """The workflow for a cluster with the first language version, if its `needs` only correct results."""
-        found = self.compile_for(self.target.without(Feature.CORRECTIONS)) if self.needs else None
-        return None if found is None or found.needs else found
+    is_strict: bool = False
 
 
 def compiled(
@@ -152,48 +108,27 @@ def compiled(
     """
     source, context = source_of_workflow(typing.cast(FunctionType, function)), decimal.getcontext().copy()
 
-    def compile_with(target: Target, omissions: Omissions) -> Compiled:
+    def compile_with(omissions: Omissions) -> Compiled:
         with compiling(function), decimal.localcontext(context), _refusing_crashes(source):
-            result = compile_source(name, source, deadline, searchable, target, omissions)
-        if retention is not None:
-            result.request.retention_policy.CopyFrom(retention)
-        if is_strict:
-            result.request.module = as_strict(name, result.request.module)
-            result = replace(result, needs={**result.needs, STRICT: STRICT_WORKFLOWS})
-        return replace(result, compile_for=compile_for)
-
-    @cache
-    def compile_for(target: Target) -> Compiled | None:
-        with suppress(WorkflowError):
-            return compile_with(target, Omissions())
-        return None
+            return compile_source(name, source, deadline, searchable, omissions)
 
     omissions = Omissions()
     try:
-        result = compile_with(CURRENT, omissions)
+        result = compile_with(omissions)
     except WorkflowSyntaxError as refusal:
-        if (released := compile_for(Target(attempts.LAST_RELEASE))) is None:
-            if not is_for_parent():
-                add_refusals(refusal, further_refusals(refusal, omissions, partial(compile_with, CURRENT, omissions)))
-                add_refusals(refusal, refusals_below(function, omissions.children))
-            raise
-        result = _kept(released, [(refusal.filename or source.file, refusal.lineno or 1, refusal.msg)])
-    else:
-        # A zone in a variable was a constant for release 0.5.0, so the compiler did what a run may be unable to do.
-        if result.warnings and f"{zones.FUNCTION}()" in result.needs:
-            released = compile_for(Target(attempts.LAST_RELEASE))
-            if released is not None and len(released.warnings) < len(result.warnings):
-                result = _kept(released, [each for each in result.warnings if each not in released.warnings])
+        if not is_for_parent():
+            add_refusals(refusal, further_refusals(refusal, omissions, partial(compile_with, omissions)))
+            add_refusals(refusal, refusals_below(function, omissions.children))
+        raise
+    if retention is not None:
+        result.request.retention_policy.CopyFrom(retention)
+    if is_strict:
+        result.request.module = as_strict(name, result.request.module)
+        result = replace(result, is_strict=True)
     with _refusing_crashes(source):
         for file, line, message in result.warnings:
             warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)
     return result
-
-
-def _kept(released: Compiled, reasons: list[tuple[str, int, str]]) -> Compiled:
-    """Returns the output of release 0.5.0, with a warning for each reason why the current one will not do."""
-    notes = [(file, line, f"{text}. Until then it is compiled as in Konik 0.5.0") for file, line, text in reasons]
-    return replace(released, warnings=[*released.warnings, *notes])
 
 
 @contextmanager
@@ -214,13 +149,12 @@ def compile_source(
     source: Source,
     deadline: timedelta | None = None,
     searchable: Sequence[str] | None = None,
-    target: Target = CURRENT,
     omissions: Omissions | None = None,
 ) -> Compiled:
     """Like `compiled`, but it stops at the first refusal, and lets an unexpected exception through."""
     omissions = Omissions() if omissions is None else omissions
-    to = _translate(source, deadline, omissions, target)
-    inputs, has_declarations = to.inputs, target.has(Feature.DECLARATIONS)
+    to = _translate(source, deadline, omissions)
+    inputs = to.inputs
     add_guards(to)
     errors = [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)]
     has_masked_content = any(map(holds_mask, errors))
@@ -230,9 +164,9 @@ def compile_source(
         if task is not None and masks_whole_value(task.returns):
             return True
         child = to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
-        below = descendants([child] if child else [], target.release)
+        below = descendants([child] if child else [])
         # The code of a declaration's owner is not known.
-        return has_masked_content or any(x.can_fail_masked or (x.is_declaration and has_declarations) for x in below)
+        return has_masked_content or any(x.can_fail_masked or x.is_declaration for x in below)
 
     to.masking.solve(to.threads, to.module, fails_masked)
     sent_values.check(source, to)
@@ -240,8 +174,6 @@ def compile_source(
     assembler = Assembler(to)
     request = assembler.request(name)
     request.input_index.CopyFrom(input_index(request, {each.name: each.type for each in inputs}, searchable))
-    if any(each.has_words for each in request.input_index.fields):
-        assembler.needs["Words"] = CASES
     found = to.definitions
     constants = constant_lines([source, *found.sources], request, found)
     request.sources.extend(source_texts([source, *found.sources], found.declarations, constants))
@@ -252,9 +184,7 @@ def compile_source(
     module = _with(module, {MASKS: masks, **factory_digests(to.module)})
     exchanged = _exchanged(_annotations(source, omissions), to)
     module = with_notes(name, module, exchanged, to)
-    if any(each.is_strict for each in found.tasks.values()):
-        assembler.needs["strict=True"] = DECLARED_RESULTS
-    request.module = with_language(_with(module, {RESTARTS: to.restarts and restart_digests(to, request)}), LANGUAGE)
+    request.module = with_language(_with(module, {RESTARTS: to.restarts and restart_digests(to, request)}))
     is_declaration = declares_workflow(source.function)
     return Compiled(
         request,
@@ -268,10 +198,8 @@ def compile_source(
         exchanged=exchanged,
         places=assembler.places,
         traits=Traits(frozenset(to.module.exception_names), has_masked_content or assembler.has_masks, is_declaration),
-        needs=assembler.needs | ({catalog.NAMESAKES: catalog.SINCE[catalog.NAMESAKES]} if to.module.qualified else {}),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
         is_declaration=is_declaration,
-        target=target,
         warnings=sorted(to.warnings),
         declared_children=frozenset(name for name, each in found.children.items() if declares_workflow(each.function)),
     )
@@ -287,7 +215,7 @@ def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str]
     }
 
 
-def _translate(source: Source, deadline: timedelta | None, omissions: Omissions, target: Target) -> Translator:
+def _translate(source: Source, deadline: timedelta | None, omissions: Omissions) -> Translator:
     """Translates the workflow. That is repeated only if later code disproves an assumption that is already in the IR.
 
     The assumptions are that branches share no objects, that no global object changes, that each exception class has a
@@ -295,17 +223,14 @@ def _translate(source: Source, deadline: timedelta | None, omissions: Omissions,
     """
 
     def translate(qualified: Container[str] = (), changing: Container[int] = ()) -> Translator:
-        def attempt(target: Target, is_shared: bool = False, added: Set[type] = frozenset()) -> Translator:
-            to = _translate_once(source, deadline, omissions, Module(target, qualified, changing, added), is_shared)
+        def attempt(is_shared: bool = False, added: Set[type] = frozenset()) -> Translator:
+            to = _translate_once(source, deadline, omissions, Module(qualified, changing, added), is_shared)
             used = ADDED_SUBCLASSES & to.module.class_ids.keys()
             must_share = to.assumes_no_sharing and to.has_shared_objects
-            return attempt(target, is_shared or must_share, added | used) if must_share or used - added else to
+            return attempt(is_shared or must_share, added | used) if must_share or used - added else to
 
-        is_earlier = target.release <= attempts.LAST_RELEASE
-        return attempts.with_fewest_features(attempt, target) if is_earlier else attempt(target)
+        return attempt()
 
-    if not target.has(Feature.CORRECTIONS):
-        return translate()
     to = _with_identities(source, translate)
     ambiguous = to.module.ambiguous_exceptions()
     return _with_identities(source, partial(translate, ambiguous)) if ambiguous else to
@@ -334,7 +259,7 @@ def _translate_once(
     scope = new_scope(source, syntax, None, thread)
     context = Context(scope, thread, thread.body, (Activation(syntax, body, result, returns),))
     to = Translator(source.function, context, module, omissions=omissions, has_shared_objects=has_shared_objects)
-    to.has_awaitables = isinstance(syntax, ast.AsyncFunctionDef) and to.target.has(Feature.AWAITABLES)
+    to.has_awaitables = isinstance(syntax, ast.AsyncFunctionDef)
     to.threads.append(thread)
     with refusing_at_users_line(source, to.definitions.sources):
         _translate_workflow(source, deadline, hints, to)
@@ -393,7 +318,7 @@ def _exceptions(to: Translator) -> Mapping[str, object]:
     """The paths of the exception classes. They are no part of the fingerprint, because a class may move."""
     own = to.module.exception_names
     plain = {path.rpartition(".")[2] for path in own if not path.startswith(STANDARD)}
-    children = descendants(to.definitions.children.values(), to.target.release) if plain else ()
+    children = descendants(to.definitions.children.values()) if plain else ()
     below = {path for each in children for path in each.exception_paths if path not in own}
     others = sorted(path for path in below if path.rpartition(".")[2] in plain)
     return {"paths": {name: path for path, name in own.items()}, "others": others} if own else {}

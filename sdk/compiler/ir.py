@@ -415,7 +415,7 @@ def released_tags(node: tree.Node) -> list[tuple[object, object]]:
     """The node's tag and first field, and the same positions of its arguments.
 
     Release 0.4.0 took `{"model": "small"}` and `get("output")` for nodes with those tags. Use this only where a stored
-    digest or fingerprint depends on that.
+    digest depends on that.
     """
     lists = [stored(node)] if isinstance(node, tree.Form) and isinstance(node, tree.Computation | tree.Pair) else []
     if isinstance(node, tree.BuiltInCall | tree.MethodCall | tree.NewException):

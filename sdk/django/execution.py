@@ -135,7 +135,6 @@ def _is_final(error: BaseException, context: TaskContext, task_run: TaskRun) -> 
         return False
     if task_run.cancelled or (isinstance(error, TaskException) and not cancellation_of(context).has_seen_end):
         return True
-    # `is_last_attempt` would need a cluster of 0.5.0.
     return not isinstance(error, RetryAfter) and context.attempt_number + 1 >= task_run.total_attempts
 
 

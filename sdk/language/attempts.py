@@ -112,7 +112,7 @@ class Cancellation:
 
 
 class Runnable(Protocol):
-    """The parts of a `Task` that an attempt uses. The deprecated `Task.run` imports this module."""
+    """The parts of a `Task` that an attempt uses."""
 
     name: str
     function: Any

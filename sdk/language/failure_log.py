@@ -16,7 +16,7 @@ TRANSIT_MS = 250
 
 
 def is_final(scheduled: ScheduledTask, failure: ReportTaskRun, elapsed_s: float) -> bool:
-    """Returns whether no attempt follows this report. A cluster before 0.5.0 does not say how many retries are left."""
+    """Returns whether no attempt follows this report. LittleHorse does not say how many retries are left."""
     if failure.status not in (TASK_FAILED, TASK_TIMEOUT):
         return True
     if failure.HasField("retry_after"):

@@ -89,10 +89,10 @@ class TaskContext:
 
         Each attempt has its own. For one that stays the same: `context.checkpoint(lambda: context.token)`.
 
-        Raises WorkerError if the cluster is too old for that. Outside a worker it is empty.
+        Raises WorkerError on LittleHorse. Outside a worker it is empty.
         """
         if not self._scheduled.signature and self.task:
-            raise WorkerError("a completion token needs Konik 0.3.0 or later on every node; upgrade the cluster")
+            raise WorkerError("a completion token needs Konik 0.7 or later, and this server has sent none")
         traits = Traits(holds_envelope(self._returns), self._is_sealed())
         return token_of(self.task_run_id, self._scheduled.signature, traits) if self.task else ""
 
@@ -123,10 +123,10 @@ class TaskContext:
     def is_last_attempt(self) -> bool:
         """Whether no retry is left, so that a failure of this attempt fails the call. Outside a worker it is True.
 
-        Raises WorkerError if the cluster is too old to say.
+        Raises WorkerError on LittleHorse, which does not say.
         """
         if self.task and not self._scheduled.HasField("retries_left"):
-            raise WorkerError("is_last_attempt needs Konik 0.5.0 or later on every node; upgrade the cluster")
+            raise WorkerError("is_last_attempt needs Konik 0.7 or later; this server does not count retries")
         return not self._scheduled.retries_left
 
     @property

@@ -8,7 +8,6 @@ import math
 import typing
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from contextvars import copy_context
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from typing import Any, Final, Generic, Literal, Self, TypedDict, TypeVar, Unpack, overload
@@ -17,11 +16,10 @@ from zoneinfo import ZoneInfo
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableDef
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
-from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
+from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.api.pb.values_pb2 import ReturnType
 from konik.sdk import source_files
-from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import KonikError, TaskSignatureError, ValueConversionError
 from konik.sdk.language import rehearsal
 from konik.sdk.language.calendars import CalendarOptions
@@ -42,7 +40,7 @@ from konik.sdk.values.schema import (
 from konik.sdk.values.typedefs import remarks, task_type
 
 if typing.TYPE_CHECKING:
-    from concurrent.futures import Executor
+    pass
 
 # Covariant and unbounded, so that a list of different tasks is a list of tasks to type checkers.
 Function = TypeVar("Function", covariant=True)
@@ -79,9 +77,6 @@ OPTION_FIELDS: Final = {
     "queue": ("queue",),
 }
 """The paths of the fields of a TaskNode that each option sets."""
-
-_SINCE: Final = {"queue": 3, "retry_on": 5}
-"""The version of the state machine that an option needs, if version 2 lacks it. A `Limit` checks its own."""
 
 
 class StartOptions(StepOptions, total=False):
@@ -328,33 +323,6 @@ class Task(Generic[Function]):
         except ValueConversionError as error:
             raise ValueConversionError(f"{self.name}({parameter.name}): {error}") from error
 
-    async def run(self, scheduled: ScheduledTask, executor: "Executor | None" = None) -> ReportTaskRun:
-        """Deprecated. Runs one attempt and returns its report. A plain function runs in `executor`."""
-        import asyncio  # Importing asyncio at the top would make the SDK slow to import.
-
-        from konik.sdk.language import attempts
-
-        warn_deprecated("Task.run()", "a Worker, or a plain call of the task")
-        attempt = attempts.run(self, scheduled)
-        if self.is_async:
-            report = await attempt
-            if (current := asyncio.current_task()) and current.cancelling():
-                raise asyncio.CancelledError  # `attempts.run` has turned it into a report.
-            return report
-        context = copy_context()
-        return await asyncio.get_running_loop().run_in_executor(
-            executor, context.run, lambda: attempts.run_blocking(attempt)
-        )
-
-    if not typing.TYPE_CHECKING:
-
-        def __class_getitem__(cls, arguments):
-            if isinstance(arguments, tuple) and len(arguments) == 2:
-                warn_deprecated("Task[P, R]", "Task[Callable[P, R]]")
-                parameters, result = arguments
-                arguments = Callable[parameters, result]
-            return super().__class_getitem__(arguments)
-
 
 @dataclass(frozen=True, eq=False)
 class TaskStart(Generic[Function]):
@@ -412,18 +380,6 @@ def write_options(
     node.timeout_seconds = 0 if task.timeout is None else math.ceil(task.timeout.total_seconds())
     if task.queue is not None:
         node.queue.literal_value.str = task.queue
-
-
-def needed_versions(node: TaskNode) -> dict[str, int]:
-    """Returns the options of a call that an older cluster would silently drop, each with the version that it needs."""
-    used = (name for name in _SINCE if any(_has_field(node, path) for path in OPTION_FIELDS[name]))
-    return {f"{name}=": _SINCE[name] for name in used}
-
-
-def _has_field(message: Any, path: str) -> bool:
-    first, _, rest = path.partition(".")
-    found = (value for field, value in message.ListFields() if field.name == first)
-    return any(not rest or _has_field(each, rest) for each in found)
 
 
 def _path_in_report(kind: type[Exception]) -> str:

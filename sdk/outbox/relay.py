@@ -54,7 +54,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.outbox.rows import LIMIT_PREFIX, Change, Row, Store
 from konik.sdk.resources.dropped_events import demand_receiver
-from konik.sdk.resources.machine_version import HEADERS, STANDALONE_TASKS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.starts import require_timing, serving_id
 
 log = logger("konik.sdk.outbox")
@@ -134,7 +134,7 @@ class Relay:
         if not (rows := await self.due()):
             return False
         # Both calls fail during an outage, so that no row gets a request id which would expire unused.
-        await require_version(self._client, "the outbox", needed=HEADERS)
+        await require_konik(self._client, "the outbox")
         request_id = await self._client._new_request_id()  # pyright: ignore[reportPrivateUsage]
         outages = await self._outages(rows)
         claims = [Change(row, _claim(row, request_id)) for row in rows if row.id not in outages]
@@ -197,7 +197,7 @@ class Relay:
         self._require_own_objects(start.event_content, *start.variables.values())
         await require_timing(self._client, start)
         if start.wf_spec_name.startswith(TASK_PREFIX):
-            await require_version(self._client, "starting a task without a workflow", needed=STANDALONE_TASKS)
+            await require_konik(self._client, "starting a task without a workflow")
             await self._declare_limits(start)
         try:
             await call("RunWf", start, WfRun, row.request_id)

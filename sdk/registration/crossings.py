@@ -9,15 +9,12 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.errors import DeployError, FailedPrecondition, InvalidArgument, PermissionDenied, ResourceExhausted
 from konik.sdk.registration import specs
 from konik.sdk.resources import switches
-from konik.sdk.resources.machine_version import SWITCHES, active_language
 from konik.sdk.resources.migrations import Destination
 from konik.sdk.transport.interfaces import ApiClient
 
 
 async def warnings(client: ApiClient, destinations: Collection[Destination]) -> list[str]:
     """Call it before the registration."""
-    if not destinations or await active_language(client) < SWITCHES:
-        return []
     found = [warning for each in destinations for warning in await _of_workflow(client, each)]
     return list(dict.fromkeys(found))
 

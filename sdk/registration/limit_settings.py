@@ -18,7 +18,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration.specs import Spec, in_use, latest_version, nodes_of, skipped_if_denied, task_calls
 from konik.sdk.resources import limits
-from konik.sdk.resources.machine_version import LIMITS
+from konik.sdk.resources.modules import LIMITS
 from konik.sdk.resources.searches import every_page
 from konik.sdk.transport.interfaces import ApiClient
 

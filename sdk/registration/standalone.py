@@ -20,12 +20,11 @@ from konik.sdk.errors import (
     PermissionDenied,
     RequestError,
     ResourceExhausted,
-    Unimplemented,
 )
 from konik.sdk.language.class_paths import module_name
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.retries import InvalidOption
-from konik.sdk.language.tasks import Parameter, Task, needed_versions
+from konik.sdk.language.tasks import Parameter, Task
 from konik.sdk.logs import logger
 from konik.sdk.registration import declared_tasks
 from konik.sdk.registration.added_limits import job_warnings
@@ -33,22 +32,13 @@ from konik.sdk.registration.job_types import types_of
 from konik.sdk.registration.limit_settings import put_for_tasks
 from konik.sdk.registration.signatures import Signature, digest
 from konik.sdk.registration.specs import latest_version, nodes_of, task_calls
-from konik.sdk.registration.tasks import register_task
-from konik.sdk.resources.machine_version import (
-    CASES,
-    DECLARED_RESULTS,
-    RETENTION_RULES,
-    STANDALONE_TASKS,
-    has_version,
-    require_version,
-)
-from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+from konik.sdk.resources.machine_version import is_konik
+from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import holds_envelope, is_masked
 
 log = logger(__name__)
 
-_FIRST_PAUSE_S, _PAUSE_S_MAX = 0.05, 30.0
 
 LIMITS_CHECK_S = 15.0
 
@@ -56,43 +46,15 @@ _REDECLARATIONS_MAX = 3
 """For one signature. Two services with different declarations would otherwise add a version at each start."""
 
 
-async def is_possible(client: ApiClient) -> bool:
-    """Returns whether the cluster has standalone tasks now."""
-    with suppress(Unimplemented):
-        return await has_version(client, STANDALONE_TASKS)
-    return False
-
-
-async def register_after_upgrade(client: MetadataClient, tasks: Sequence[Task[Any]], revisions: Sequence[int]) -> None:
-    """Registers a running worker's tasks once the cluster has standalone tasks, so that it needs no restart.
-
-    A new cluster has them after a moment, and one that is being upgraded after its last node.
-    """
-    pause_s = _FIRST_PAUSE_S
-    while True:
-        try:
-            if await has_version(client, STANDALONE_TASKS):
-                for task in tasks:  # Before the upgrade, the cluster could not mark their forced revisions.
-                    await register_task(client, task)
-                await register_for_worker(client, tasks, revisions)
-                return
-        except Unimplemented:
-            return
-        except RequestError as error:
-            log.debug("The tasks are not yet registered for standalone starts: %s", error)
-        await client.clock.sleep(pause_s)
-        pause_s = min(2 * pause_s, _PAUSE_S_MAX)
-
-
 async def register_for_worker(
     client: ApiClient, tasks: Sequence[Task[Any]], revisions: Sequence[int], *, is_named: bool = True
 ) -> dict[str, WfSpec]:
     """Returns each task's version. `is_named` says whether the worker will name these in its polls.
 
-    Does nothing on a cluster that is too old, whose workflows the worker must still serve.
+    Does nothing on LittleHorse, which has no jobs.
     """
     versions = dict[str, WfSpec]()
-    if not await is_possible(client):
+    if not await is_konik(client):
         return versions
     await declare_limits(client, tasks)
     for task, revision in zip(tasks, revisions, strict=True):
@@ -188,15 +150,11 @@ async def put(
     request.module, request.is_named, request.types = _module_of(task), is_named, types_of(task)
     if task.permits:
         request.limits_digest = digest(*(each.limit.definition().SerializeToString() for each in task.permits))
-    for option, needed in needed_versions(request.task).items():
-        await require_version(client, f"{option} in the task {task.name}", needed=needed)
     if task.retention is not None:
-        await require_version(client, f"retention= in the task {task.name}", needed=RETENTION_RULES)
         request.retention_seconds = math.ceil(task.retention.total_seconds())
     if task.searchable:
         from konik.sdk.registration import input_index  # Few workers need it.
 
-        await require_version(client, f"searchable= in the task {task.name}", needed=CASES)
         types = {each.name: each.annotation for each in task.parameters if not each.is_context}
         request.searchable.extend(input_index.of_job(task.name, types, task.searchable))
     request.task.task_def_id.name, request.task.task_def_revision = task.name, revision
@@ -214,8 +172,6 @@ async def redeclare(client: ApiClient, task: Task[Any], latest: WfSpec) -> None:
         return
     types = types_of(task)
     if declared_tasks.in_module(types) == declared_tasks.in_module(latest.job.types):
-        return
-    if not await has_version(client, DECLARED_RESULTS):
         return
     warn_of_change(task, latest)
     # Only a new fingerprint becomes the latest version, so a declaration needs another one after a rollback.

@@ -30,12 +30,15 @@ from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.signatures import Signature, comparable
 from konik.sdk.registration.specs import has_runs, in_use, latest_version, live_runs, nodes_of, task_calls
 from konik.sdk.resources.definitions import task_def_differences
-from konik.sdk.resources.machine_version import JOB_DEPLOYS, has_version, require_types
+from konik.sdk.resources.machine_version import is_konik, require_types
 from konik.sdk.resources.schedules import list_schedules
 from konik.sdk.resources.searches import every_page
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
 log = logger(__name__)
+
+_JOB_QUEUES_VERSION = 5
+"""A job that an earlier machine version has started waits in the same queue as the calls of workflows."""
 
 WAY_OUT = (
     "Keep the old task for the runs that call it, and give the new one another name: @task(name='{name}-2'). "
@@ -87,7 +90,7 @@ async def register_task(
     replaced: Collection[str] = (),
     for_jobs: bool = False,
 ) -> int:
-    """Returns the revision of the TaskDef that has this signature, or 0 on a cluster without revisions.
+    """Returns the revision of the TaskDef that has this signature, or 0 on LittleHorse, which has no revisions.
 
     Unless `force`, it raises AlreadyExists if the signature does not fit, or would misread the values of live or
     scheduled runs. Any other incompatible change causes a warning. `replaced` are the workflows that get new versions.
@@ -106,7 +109,7 @@ async def register_task(
             continue
         stored = await client.call("GetTaskDef", TaskDefId(name=task.name), TaskDef)
         latest = max(1, len(stored.revisions))
-        if request.follows_revision == latest:  # The cluster has ignored the field, so it has no revisions yet.
+        if request.follows_revision == latest:  # LittleHorse has ignored the field.
             await client.put_task_def(task.definition())
             return 0
         change = await _change(client, task, signature, stored)
@@ -140,15 +143,15 @@ async def register_unless_stored(client: MetadataClient, task: Task[Any]) -> int
 async def has_only_jobs(client: ApiClient, task: Task[Any]) -> bool:
     """Whether all calls of the task are known to be jobs that the cluster keeps from incompatible workers."""
     with suppress(PermissionDenied):
-        if is_stub(task) or not await has_version(client, JOB_DEPLOYS):
+        if is_stub(task) or not await is_konik(client):
             return False
         if await every_page(client, "SearchWfSpec", SearchWfSpecRequest(task_def_name=task.name), WfSpecIdList):
             return False
         if await latest_version(client, name := TASK_PREFIX + task.name) is None:
             return False
-        for oldest in (await live_runs(client, name))[:1]:  # An earlier release has queued its jobs like other calls.
+        for oldest in (await live_runs(client, name))[:1]:
             with suppress(NotFound):
-                return (await client.call("GetWfRun", oldest, WfRun)).machine_version >= JOB_DEPLOYS
+                return (await client.call("GetWfRun", oldest, WfRun)).machine_version >= _JOB_QUEUES_VERSION
         return True
     return False
 

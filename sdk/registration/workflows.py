@@ -3,8 +3,8 @@
 Each version of a workflow has a fingerprint of its code. A process that registers its workflows at every start thereby
 finds its own version again, and does not make it the current one a second time.
 
-A new version gets the newest language version that the cluster has. The fingerprint leaves that out, so an upgrade of
-the cluster or of the SDK changes no workflow. Only a deploy moves unchanged code to a newer language version.
+The fingerprint covers the compiler's output and its language version. Under a later SDK, unchanged source is therefore
+new code, once.
 """
 
 import copy
@@ -24,7 +24,7 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.notes import NOTES
 from konik.api.programs.steps.fields import ANNOTATIONS
-from konik.sdk.errors import DeployError, PermissionDenied, WorkflowError, abridged
+from konik.sdk.errors import DeployError, PermissionDenied, Unimplemented, abridged
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
@@ -33,7 +33,6 @@ from konik.sdk.registration import (
     crossings,
     declarations,
     declared_tasks,
-    earlier_compilers,
     event_retention,
     limit_order,
     limit_settings,
@@ -54,35 +53,36 @@ from konik.sdk.registration.specs import (
 )
 from konik.sdk.registration.tasks import is_stub, register_call, register_unless_stored
 from konik.sdk.registration.zone_rules import Zones, changed_zones, with_latest
-from konik.sdk.resources.machine_version import (
-    DECLARATIONS,
+from konik.sdk.resources.machine_version import require_language
+from konik.sdk.resources.migrations import Destination
+from konik.sdk.resources.modules import (
+    EXCEPTIONS,
     FACTORIES,
     FACTORY_SYNTAX,
-    LANGUAGE,
-    OPTIONAL_LOCKS,
-    PROGRAMS,
-    REPAIRS,
-    STRICT,
-    STRICT_RATES,
-    TASK_PERMITS,
-    active_language,
-    language_of,
-    require_version,
-    with_language,
+    LOCALS,
+    MASKS,
+    RESTARTS,
+    ZONES,
 )
-from konik.sdk.resources.migrations import Destination
 from konik.sdk.resources.schedules import list_schedules
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.values.typedefs import struct_definition, structs_in
 
 log = logger(__name__)
 
+_TABLES = (EXCEPTIONS, LOCALS, ZONES, MASKS, RESTARTS, FACTORIES, FACTORY_SYNTAX, NOTES)
+"""The keys of a module that a fingerprint leaves out. They can change with a comment, a moved class or tzdata."""
 
-class CompiledWorkflow(earlier_compilers.Workflow, Protocol):
+
+class CompiledWorkflow(declarations.Workflow, Protocol):
     """The request that registers a workflow, and the definitions that it needs. The compiler makes it."""
 
     @property
-    def needs(self) -> Mapping[str, int]: ...
+    def is_strict(self) -> bool: ...
+    @property
+    def tasks(self) -> Sequence[Task[Any]]: ...
+    @property
+    def limits(self) -> Sequence[PutLimitRequest]: ...
     @property
     def structs(self) -> Sequence[type]: ...
     @property
@@ -102,26 +102,12 @@ async def register_workflows(
     incompatible changes. A deploy has checked the meanings of values in its plan. A declaration gets the version
     that its owner has deployed.
     """
+    await require_language(client)
     declared = await declarations.look_up(client, workflows)
-    family = {each.request.name: each for each in workflows}
-    given, workflows = workflows, [each for each in workflows if each.request.name not in declared.skipped]
-    language, workflows = await for_cluster(client, workflows)
-    marks, specs = await fingerprints_in(client, workflows), dict(declared.deployed)
+    names = dict.fromkeys(each.request.name for each in workflows)
+    workflows = [each for each in workflows if each.request.name not in declared.skipped]
+    marks, specs = fingerprints(workflows), dict(declared.deployed)
     versions = {} if is_deploy else {name: await _readable_version(client, name, marks[name]) for name in marks}
-    languages = {name: await earlier_compilers.languages_of(client, name) for name in versions if not versions[name]}
-    versions |= await _registered_previously(client, workflows, languages)
-    unknown = [name for name, found in languages.items() if not versions[name] and any(x < DECLARATIONS for x in found)]
-    for earlier, stored in await _registered_undeclared(client, given, unknown, language):
-        name = earlier.request.name
-        marks[name], versions[name] = stored.fingerprint, stored
-        workflows = [earlier if each.request.name == name else each for each in workflows]
-        if earlier.declared_children:
-            log.warning(
-                "%s %s keeps the versions of its declared children. `konik deploy` makes it start their current ones",
-                *(name, version_text(stored.id)),
-            )
-    for name in (each for each in unknown if versions[each] is None):
-        versions[name] = await earlier_compilers.version_of(client, name, family)
     for child, refusal in declared.refusals.items():
         parents = (each.request.name for each in workflows if child in each.declared_children)
         # Code that the cluster has must still start, whatever the owner has forced since.
@@ -135,7 +121,7 @@ async def register_workflows(
         if conflicts := await limit_settings.refusals(client, new, marks):
             raise DeployError("\n".join(f"{each} with `konik deploy --force`" for each in conflicts))
         await _require_same_meanings(client, workflows, [name for name in marks if versions[name] is None])
-        await _warn_of_effects(client, [each for each in workflows if each.request.name in new], language, marks)
+        await _warn_of_effects(client, [each for each in workflows if each.request.name in new], marks)
     for workflow in workflows:
         name = workflow.request.name
         known = versions.get(name)
@@ -150,28 +136,14 @@ async def register_workflows(
             )
             specs[name] = known
             continue
-        if known is not None and language_of(known.module) < (newest := _language_for(workflow, language)):
-            log.warning(
-                "%s %s keeps language version %d. `konik deploy` moves its new runs to language version %d",
-                *(name, version_text(known.id), language_of(known.module), newest),
-            )
         revisions = await _register_definitions(client, workflow, marks, is_known=known is not None, force=force)
         await _register_events(client, workflow, workflows)
-        if known is not None and known.fingerprint != marks[name]:
-            log.warning(
-                "%s %s stays as an earlier release has compiled it. Run `konik deploy` to give new runs the "
-                "corrections and masks of this release, and any change that the stored source does not show",
-                *(name, version_text(known.id)),
-            )
-            specs[name] = known
-            client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
-            continue
         request = _pinned(workflow.request, revisions, await _children(client, workflow, specs, known))
         if workflow.is_declaration and current is None:
             request.allowed_updates = NO_UPDATES  # Its owner may deploy it at this moment.
         elif workflow.is_declaration and current is not None:
             request.if_latest.CopyFrom(current.id)
-        request.module = await _with_zones(client, name, stored_module(workflow, language, current), known)
+        request.module = await _with_zones(client, name, stored_module(workflow, current), known)
         if known is not None:
             _warn_of_notes(known, request)
         request.fingerprint, request.unless_known = marks[name], not is_deploy
@@ -185,64 +157,12 @@ async def register_workflows(
         if current is not None and current.id != specs[name].id:
             _log_replacement(current, specs[name], is_deploy=is_deploy)
         client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
-    return [specs[name] for name in family if name in specs]
-
-
-async def _registered_previously(
-    client: ApiClient, workflows: Sequence[CompiledWorkflow], languages: Mapping[str, set[int]]
-) -> dict[str, WfSpec]:
-    """Returns the versions that have this code as an earlier release compiled it. Only a deploy replaces them.
-
-    `languages` has the stored language versions of the workflows to look for. Only their releases are compiled for.
-    """
-    found: dict[str, WfSpec] = {}
-    for release in sorted({_release_for(x) for stored in languages.values() for x in stored if x < LANGUAGE}):
-        marks = await fingerprints_in(client, [each.as_of(release) for each in workflows])
-        for name in languages:
-            stored = await _readable_version(client, name, marks[name])
-            if stored is not None and language_of(stored.module) <= release:
-                found[name] = stored
-    return found
-
-
-async def is_earlier_output(client: ApiClient, stored: WfSpec, workflows: Sequence[CompiledWorkflow]) -> bool:
-    """Whether a version is what its release compiled from this code. `workflows` has the children first."""
-    release = _release_for(language_of(stored.module))
-    marks = await fingerprints_in(client, [each.as_of(release) for each in workflows])
-    return marks[stored.id.name] == stored.fingerprint
-
-
-def _release_for(language: int) -> int:
-    """Returns the release whose output a cluster with this language version gets."""
-    return max(language, earlier_compilers.SAME_OUTPUT_SINCE)
-
-
-async def _registered_undeclared(
-    client: ApiClient, workflows: Sequence[CompiledWorkflow], names: Collection[str], language: int
-) -> list[tuple[CompiledWorkflow, WfSpec]]:
-    """Returns those of `names` that a release without declarations has registered, each in that form with its version.
-
-    Their fingerprints were different. Taken for new code, they would revert a deploy when a process restarts.
-    """
-    forms = [each.as_of(DECLARATIONS - 1) for each in workflows] if names else []
-    forms = [(each.uncorrected or each) if language == PROGRAMS else each for each in forms]
-    marks, found = fingerprints(forms, has_declarations=False), list[tuple[CompiledWorkflow, WfSpec]]()
-    for form in (each for each in forms if each.request.name in names):
-        stored = await _readable_version(client, form.request.name, marks[form.request.name])
-        # A later version has this fingerprint if the child's body was `pass`, so the code has changed since.
-        if stored is not None and language_of(stored.module) < DECLARATIONS:
-            found.append((form, stored))
-    return found
+    return [specs[name] for name in names if name in specs]
 
 
 def _warn_of_notes(known: WfSpec, request: PutWfSpecRequest) -> None:
     has_forms = any(node.HasField("user_task") for node in nodes_of(request))
-    if declared_tasks.in_module(request.module).keys() - declared_tasks.in_module(known.module).keys():
-        log.warning(
-            "%s %s does not yet check the results of its declared tasks. Run `konik deploy`",
-            *(request.name, version_text(known.id)),
-        )
-    elif has_forms and json.loads(known.module).get(NOTES) != json.loads(request.module).get(NOTES):
+    if has_forms and json.loads(known.module).get(NOTES) != json.loads(request.module).get(NOTES):
         log.warning(
             "the forms of %s %s keep their stored descriptions and constraints. Run `konik deploy` to change them",
             *(request.name, version_text(known.id)),
@@ -288,19 +208,14 @@ def limits_of(workflows: Iterable[CompiledWorkflow]) -> limit_settings.Declarati
     return {each.request.name: each.limits for each in workflows}
 
 
-def _language_for(workflow: CompiledWorkflow, active: int) -> int:
-    return min(active, language_of(workflow.request.module))
-
-
-def stored_module(workflow: CompiledWorkflow, language: int, current: WfSpec | None = None) -> str:
-    """In the first language version it has no contract, so that it equals the module that release 0.2.0 stored."""
+def stored_module(workflow: CompiledWorkflow, current: WfSpec | None = None) -> str:
+    """Returns the compiled module with the declared limits and the contract."""
     document, stored = json.loads(workflow.request.module), json.loads((current or WfSpec()).module or "{}")
     # A factory with the same syntax keeps the digest of its text, so that a comment makes no new version.
     for field, _ in document.get(FACTORY_SYNTAX, {}).items() & stored.get(FACTORY_SYNTAX, {}).items():
         document[FACTORIES][field] = stored[FACTORIES][field]
-    language = _language_for(workflow, language)
-    module = with_language(limit_settings.added_to(json.dumps(document), workflow.limits), language)
-    return module if language == PROGRAMS else Contract.declared(workflow.exchanged, workflow.events).added_to(module)
+    module = limit_settings.added_to(json.dumps(document), workflow.limits)
+    return Contract.declared(workflow.exchanged, workflow.events).added_to(module)
 
 
 def candidate(
@@ -327,14 +242,12 @@ async def _require_same_meanings(client: ApiClient, every: Sequence[CompiledWork
         log.warning("`konik deploy` would refuse this code: %s", refusal.text)
 
 
-async def _warn_of_effects(
-    client: ApiClient, new: Sequence[CompiledWorkflow], language: int, marks: Mapping[str, str]
-) -> None:
+async def _warn_of_effects(client: ApiClient, new: Sequence[CompiledWorkflow], marks: Mapping[str, str]) -> None:
     """Warns of schedules that do not fit the new code, and of the risks for live runs."""
     families, destinations = dict[str, dict[str, PutWfSpecRequest]](), list[Destination]()
     for workflow in new:
         name, request = workflow.request.name, copy.deepcopy(workflow.request)
-        request.module, request.fingerprint = stored_module(workflow, language), marks[name]
+        request.module, request.fingerprint = stored_module(workflow), marks[name]
         children: dict[str, PutWfSpecRequest] = {}
         for node in nodes_of(request):
             children |= families.get(node.run_child_wf.wf_spec_name, {})
@@ -363,38 +276,6 @@ async def _register_events(
         await client.put_external_event_def(await event_retention.sufficient(client, event, declared, names))
 
 
-async def for_cluster(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> tuple[int, list[CompiledWorkflow]]:
-    """Returns the language version to register with, and the workflows in the form that this version can run.
-
-    Raises WorkflowError if a workflow needs a newer one.
-    """
-    for workflow in reversed(workflows):  # The last one is the one that the caller has named.
-        subject = f"the workflow {workflow.request.name}"
-        await require_version(client, subject, ", or write the workflow with the builder")
-        for feature, needed in _form_for(workflow, await active_language(client)).needs.items():
-            await require_version(client, f"{feature} in {subject}", needed=needed)
-        if workflow.request.retention_policy.seconds_holding_failures:
-            await require_version(client, f"hold_failures in {subject}", ", or remove the option", needed=REPAIRS)
-        if any(each.settings.rate.strict for each in workflow.limits):
-            await require_version(client, f"a strict Rate in {subject}", needed=STRICT_RATES)
-        if any(each.settings.is_no_lock for each in workflow.limits):
-            await require_version(client, f"lock=False in {subject}", needed=OPTIONAL_LOCKS)
-    language = await active_language(client)
-    for workflow in (each.as_of(_release_for(language)) for each in workflows):
-        if language == PROGRAMS and workflow.uncorrected is not None:
-            log.warning(
-                "the workflow %s can differ from Python, because the cluster is too old for %s. "
-                "Upgrade every node to Konik 0.3.0, and then run `konik deploy`",
-                *(workflow.request.name, " and ".join(workflow.needs)),
-            )
-    return language, [_form_for(each, language) for each in workflows]
-
-
-def _form_for(workflow: CompiledWorkflow, language: int) -> CompiledWorkflow:
-    form = workflow.as_of(_release_for(language))
-    return (form.uncorrected or form) if language == PROGRAMS else form
-
-
 async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) -> list[int]:
     """Registers a worker's tasks, without reverting a later deploy. Returns the revision of each."""
     return (await register_worker(client, tasks))[0]
@@ -407,8 +288,7 @@ async def register_worker(
     await _register_structs(client, structs_in(each for task in tasks for each in task.types), unless_known=True)
     revisions = [await register_unless_stored(client, task) for task in tasks]
     for limit in dict.fromkeys(each for task in tasks for each in named_limits(task.function)):
-        with suppress(PermissionDenied, WorkflowError):  # A block that lacks its limit fails, and gives the reason.
-            await require_version(client, "a Limit in the body of a task", needed=TASK_PERMITS)
+        with suppress(PermissionDenied, Unimplemented):  # A block that lacks its limit fails, and gives the reason.
             await standalone.declare(client, limit)
     versions = await standalone.register_for_worker(client, tasks, revisions, is_named=is_named)
     client._on_tasks_registered(tasks, by_worker=True)  # pyright: ignore[reportPrivateUsage]
@@ -465,49 +345,19 @@ def _pinned(
     return request
 
 
-async def fingerprints_in(client: ApiClient, workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
-    """Like `fingerprints`, but it also tells `child(x)` from a call that passes the child's default.
-
-    Release 0.3.0 gave both one fingerprint, which unchanged code must keep. The first that is registered has it.
-    """
-    distinct = set[str]()
-    found = fingerprints(workflows)
-    for request in (each.request for each in workflows):
-        if defaults := _child_defaults(request):
-            known = await _readable_version(client, request.name, found[request.name])
-            if known is not None and _child_defaults(known) not in ({}, defaults):
-                distinct.add(request.name)
-                found = fingerprints(workflows, distinct)
-    return found
-
-
-def _child_defaults(spec: WfSpec | PutWfSpecRequest) -> dict[str, list[str]]:
-    starts = ((name, node.run_child_wf) for each in spec.thread_specs.values() for name, node in each.nodes.items())
-    return {name: start.defaulted[:] for name, start in starts if start.passed or start.defaulted}
-
-
-def fingerprints(
-    workflows: Sequence[CompiledWorkflow], distinct: Collection[str] = (), *, has_declarations: bool = True
-) -> dict[str, str]:
+def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
     """Returns each workflow's fingerprint by name. It covers the children with a body, which must come first."""
     found: dict[str, str] = {}
     for workflow in workflows:
         request = copy.deepcopy(workflow.request)
-        request.module = with_language(request.module, PROGRAMS)
+        request.module = json.dumps(
+            {key: part for key, part in json.loads(request.module).items() if key not in _TABLES}
+        )
         request.ClearField("sources")
         for node in nodes_of(request):
             for annotation in ANNOTATIONS:
                 node.ClearField(annotation)
-            node.ClearField("shielded_if")  # This and the deadline follow from the code, and release 0.2.0 had neither.
-            if node.HasField("run_child_wf") and request.name not in distinct:
-                del node.run_child_wf.passed[:], node.run_child_wf.defaulted[:]  # Release 0.3.0 had neither.
-            if node.start_multiple_threads.group.starts_all:
-                node.start_multiple_threads.group.starts_all = False  # Nor did it have this.
-        for thread in request.thread_specs.values():
-            thread.ClearField("deadline")
         children = {node.run_child_wf.wf_spec_name for node in nodes_of(request) if node.HasField("run_child_wf")}
-        if has_declarations:
-            children -= workflow.declared_children
         structs = map(struct_definition, workflow.structs)
         messages: list[Message] = [request, *structs, *workflow.events, *workflow.thrown, *workflow.forms]
         messages += workflow.limits
@@ -515,8 +365,8 @@ def fingerprints(
             *(each.SerializeToString(deterministic=True) for each in messages),
             *(Signature.of(task).fingerprint.encode() for task in workflow.tasks),
             *(f"strict {task.name}".encode() for task in workflow.tasks if task.is_strict),
-            *(found[name].encode() for name in sorted(children)),
-            *([b"strict"] if STRICT in workflow.needs else []),
+            *(found[name].encode() for name in sorted(children - workflow.declared_children)),
+            *([b"strict"] if workflow.is_strict else []),
         )
     return found
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.resources import time_zones
-from konik.sdk.resources.machine_version import ZONES
+from konik.sdk.resources.modules import ZONES
 
 
 class Zones(NamedTuple):

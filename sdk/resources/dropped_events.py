@@ -10,7 +10,7 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.schemas_pb2 import CheckEventRequest
 from konik.api.programs.event_keys import case_advice
 from konik.sdk.errors import FailedPrecondition, KonikError
-from konik.sdk.resources.machine_version import STRICT_WORKFLOWS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.transport.interfaces import ApiClient
 
 _ADVICE = WeakKeyDictionary[ApiClient, dict[str, str]]()
@@ -30,7 +30,7 @@ async def demand_receiver(
 ) -> None:
     """Sets `needs_receiver`. Raises WorkflowError for a cluster that would ignore it."""
     if is_needed:
-        await require_version(client, "needs_receiver", needed=STRICT_WORKFLOWS)
+        await require_konik(client, "needs_receiver")
         request.needs_receiver = True
 
 

@@ -24,7 +24,7 @@ from konik.api.inputs.numbers import WrittenFloat
 from konik.api.inputs.quantities import parse_seconds
 from konik.api.inputs.times import parse_duration_or_time
 from konik.sdk.resources import spellings
-from konik.sdk.resources.machine_version import LOCALS
+from konik.sdk.resources.modules import LOCALS
 from konik.sdk.values.conversion import from_value, within_json
 from konik.sdk.values.markers import Marking
 from konik.sdk.values.narrowing import class_of, is_dict, is_list

@@ -10,7 +10,7 @@ from konik.api.pb import bulk_job_pb2 as pb
 from konik.api.pb.ids_pb2 import BulkJobId
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.sdk.errors import NotFound, WorkflowError
-from konik.sdk.resources.machine_version import CANCELLED_JOBS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import every_page
 
 if TYPE_CHECKING:
@@ -60,7 +60,7 @@ async def list_jobs(client: "SearchClient") -> list[BulkJob]:
 
 
 async def cancel(client: "ApiClient", id: str) -> BulkJob:
-    await require_version(client, "cancelling a job", needed=CANCELLED_JOBS)
+    await require_konik(client, "cancelling a job")
     return _described(await client.call("CancelBulkJob", BulkJobId(id=id), pb.BulkJob))
 
 

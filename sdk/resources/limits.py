@@ -12,7 +12,7 @@ from konik.sdk.errors import RequestError, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.limits import Limit, Rate, settings
 from konik.sdk.logs import logger
-from konik.sdk.resources.machine_version import PARTIAL_PAUSES, PERMITS, STRICT_RATES, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import every_page
 from konik.sdk.transport.interfaces import ApiClient
 
@@ -69,7 +69,7 @@ def run_of(permit: Permit) -> str:
 
 
 async def summaries(client: ApiClient, name: str = "") -> list[pb.LimitSummary]:
-    await require_version(client, "a limit", needed=PERMITS)
+    await require_konik(client, "a limit")
     return await every_page(client, "ListLimits", pb.ListLimitsRequest(name=name), pb.LimitList)
 
 
@@ -87,7 +87,7 @@ async def statuses(client: ApiClient) -> list[LimitStatus]:
 
 
 async def details(client: ApiClient, limit: Limit | str, key: object) -> pb.LimitKeyDetails:
-    await require_version(client, "a limit", needed=PERMITS)
+    await require_konik(client, "a limit")
     id = LimitId(name=_name(limit), key="" if key is None else str(key))
     return await client.call("GetLimitKey", pb.GetLimitKeyRequest(id=id), pb.LimitKeyDetails)
 
@@ -119,12 +119,8 @@ async def override(
     request = pb.OverrideLimitRequest(name=_name(limit), settings=settings(concurrent, rate), reset=reset)
     if key is not None:
         request.key = str(key)
-    await require_version(client, "a limit", needed=PERMITS)
-    if request.settings.rate.strict:
-        await require_version(client, "a strict Rate", needed=STRICT_RATES)
-    if except_overridden:
-        await require_version(client, "except_overridden", needed=PARTIAL_PAUSES)
-        request.except_overridden = True
+    await require_konik(client, "a limit")
+    request.except_overridden = except_overridden
     await client.call("OverrideLimit", request, Empty)
     if key is not None and (concurrent or (rate and rate.count)):
         with suppress(RequestError):  # The override is stored, even if the caller cannot read it.

@@ -23,7 +23,7 @@ from konik.sdk.language.primitives import Request
 from konik.sdk.logs import logger
 from konik.sdk.resources import masked_values, owners, repetitions
 from konik.sdk.resources.failures import Namespace, cause_of, handler_failed
-from konik.sdk.resources.machine_version import require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.values import losses
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ def put_request(run: WfRunId, request: Request[T, Any], content: T, id: str | UU
 async def send_request(client: "ApiClient", message: PutRequestRequest, timeout: timedelta | None) -> ThreadRun:
     """Sends a request, and returns its handler's thread once that has finished. Raises TimeoutError."""
     deadline, run = deadline_of(client, timeout), message.wf_run_id
-    await require_version(client, "a request to a run")
+    await require_konik(client, "a request to a run")
     limit = timeout if timeout is not None and 0 < timeout.total_seconds() < _wait_s(client) else None
     sent = await client.call("PutRequest", message, ExternalEvent, timeout_s=limit)
     repetitions.on_requested(message, sent)

@@ -17,7 +17,7 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.errors import NotFound, WorkflowError, abridged
 from konik.sdk.logs import logger
 from konik.sdk.resources import jobs, repairs, switches
-from konik.sdk.resources.machine_version import REPAIRS, SWITCHES, require_history, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.migration_reports import VERDICTS, Finding, MigrationGroup, MigrationReport, group_of
 from konik.sdk.resources.searches import pages
 
@@ -86,12 +86,6 @@ def consents(accept: str | Iterable[str]) -> list[str]:
     ]
 
 
-async def require_migrations(client: "ApiClient", *, from_now_on: bool = False) -> None:
-    if from_now_on:
-        await require_version(client, "a change from now on", needed=SWITCHES)
-    await require_version(client, "migrating runs", needed=REPAIRS)
-
-
 async def require_consents(client: "ApiClient", destinations: Iterable[Destination], accept: Sequence[str]) -> None:
     """Raises DeployError if a change from now on lacks a consent that no run would wait for. It changes nothing."""
     for destination in destinations:
@@ -121,8 +115,7 @@ async def migrate(
     """Migrates the runs of one workflow after the other, or with `from_now_on` makes them switch."""
     if failed and from_now_on:
         raise WorkflowError("a failed run has no next round; pass either failed=True or from_now_on=True")
-    await require_migrations(client, from_now_on=from_now_on)
-    await require_history(client, reason)
+    await require_konik(client, "migrating runs")
     finished, could_switch, renewed = list[MigrationGroup](), list[str](), set[str]()
     warnings = list[str]()
 
@@ -161,7 +154,7 @@ async def migrate_run(
     client: "ApiClient", run: WfRun, accept: Sequence[str], *, dry_run: bool, reason: str = ""
 ) -> MigrationReport:
     """Migrates one run to the current version of its workflow, also if it has failed."""
-    await require_migrations(client)
+    await require_konik(client, "migrating runs")
     destination = await current(client, run.wf_spec_id.name)
     if destination.id == run.wf_spec_id:
         return MigrationReport()
@@ -177,7 +170,7 @@ async def preview_runs(
     client: "ApiClient", action: RepairAction.Migrate, runs: AsyncIterable[WfRunId]
 ) -> MigrationReport:
     """Returns what the migration would do to these runs. It asks for each run in turn."""
-    await require_migrations(client)
+    await require_konik(client, "migrating runs")
     totals: _Totals = {}
     async for id in runs:
         request = pb.PreviewMigrationRequest(migrate=action, wf_run_id=id)

@@ -22,7 +22,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import step_label
 from konik.sdk.resources.input_types import variable_types
 from konik.sdk.resources.inspection import value_of
-from konik.sdk.resources.machine_version import REPAIRS, require_history, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.schedule_ids import is_hidden
 from konik.sdk.resources.searches import pages
 from konik.sdk.resources.unchanged_inputs import keep_envelopes
@@ -49,8 +49,7 @@ log = logger(__name__)
 
 async def repair(client: "ApiClient", run: WfRunId, action: RepairAction, reason: str = "") -> RepairResult:
     """Repeats the request until the cluster has retraced the whole history."""
-    await require_version(client, "repairing a run", needed=REPAIRS)
-    await require_history(client, reason)
+    await require_konik(client, "repairing a run")
     request = RepairWfRunRequest(wf_run_id=run, action=action, reason=reason)
     await keep_envelopes(client, run, request.action.assign)
     while not (result := await client.call("RepairWfRun", request, RepairResult)).is_done:
@@ -166,7 +165,7 @@ def as_registered(step: str) -> str:
 async def variables_at(client: "ApiClient", run: WfRunId, step: Step) -> tuple[NodeRunId, StepVariables]:
     """Returns the step, and the variables at it. Raises WorkflowError if the run has no step of that name."""
     wanted = _name_or_position(step)
-    await require_version(client, "reading the variables at a step", needed=REPAIRS)
+    await require_konik(client, "reading the variables at a step")
     id = NodeRunId(wf_run_id=run, position=wanted) if isinstance(wanted, int) else await _latest(client, run, wanted)
     while not (found := await client.call("GetVariablesAtStep", id, StepVariables)).is_done:
         pass

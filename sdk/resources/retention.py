@@ -17,7 +17,7 @@ from konik.api.pb.retention_pb2 import (
     RetentionChangeList,
 )
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.resources.machine_version import RETENTION_RULES, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.resources.timelines import OnProgress, Timeline, follow, no_progress
 
@@ -42,13 +42,13 @@ async def names(client: "ApiClient") -> list[str]:
 
 
 async def get(client: "ApiClient", name: str) -> Retention:
-    await require_version(client, "reading a retention", needed=RETENTION_RULES)
+    await require_konik(client, "reading a retention")
     return await client.call("GetRetention", GetRetentionRequest(wf_spec_name=name), Retention)
 
 
 async def put(client: "ApiClient", name: str, retention: Retention | None) -> None:
     """The empty name stands for the tenant's default, and None removes what was set."""
-    await require_version(client, "setting a retention", needed=RETENTION_RULES)
+    await require_konik(client, "setting a retention")
     await client.call("PutRetention", PutRetentionRequest(wf_spec_name=name, retention=retention), Empty)
 
 

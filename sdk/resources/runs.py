@@ -20,7 +20,6 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.arguments import NO_CONTENT, content_for
-from konik.sdk.deprecation import warn_deprecated
 from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, ValueConversionError, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
@@ -38,7 +37,7 @@ from konik.sdk.resources.long_polls import (
     send_request,
     stream,
 )
-from konik.sdk.resources.machine_version import KILLS, REPAIRS, require_history, require_version
+from konik.sdk.resources.machine_version import require_history, require_konik
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.stream_readers import ADDRESS_LIFETIME, OnReset, StreamReader, signed_address
@@ -53,8 +52,6 @@ V = TypeVar("V")
 
 POLL_FIRST_S, POLL_MAX_S, POLL_FACTOR = 0.02, 1.0, 1.3
 """The backoff between polls of an unfinished run, on a server that lacks AwaitWfRun."""
-
-INSTEAD_OF_CANCEL = "pause(), which does the same, or abort() to end the run with its compensations,"
 
 
 class TypedWorkflow(Protocol):
@@ -148,7 +145,7 @@ class Run(Generic[R]):
                 run = await self._poll(deadline)
             else:
                 run = await long_poll(self._client, "AwaitWfRun", self._id, WfRun, self._id, deadline)
-        except Unimplemented:  # LittleHorse, or a node of an earlier release
+        except Unimplemented:  # The server is LittleHorse.
             run = await self._poll(deadline)
         if run is None:
             raise TimeoutError(f"run {self.id} has not finished within {timeout}")
@@ -360,7 +357,7 @@ class Run(Generic[R]):
         """
         await self._check()
         if kill:
-            await require_version(self._client, "killing a run's tasks", needed=KILLS)
+            await require_konik(self._client, "killing a run's tasks")
         request = TerminateWfRunRequest(wf_run_id=self._id, reason=reason, kill=kill)
         await self._client.call("TerminateWfRun", request, Empty)
 
@@ -398,7 +395,7 @@ class Run(Generic[R]):
             if skip or consents:
                 raise WorkflowError("rescue(compensations=True) takes neither skip nor accept")
             await self._check()
-            await require_version(self._client, "a rescue of compensations", needed=REPAIRS)
+            await require_konik(self._client, "a rescue of compensations")
             await self._client.call(
                 "RetryCompensations", RetryCompensationsRequest(wf_run_id=self._id, reason=reason), Empty
             )
@@ -418,28 +415,8 @@ class Run(Generic[R]):
         Needs the permission REPAIR. Raises FailedPrecondition if the run is not held.
         """
         await self._check()
-        await require_version(self._client, "fail()", needed=REPAIRS)
-        await require_history(self._client, reason)
+        await require_konik(self._client, "fail()")
         await self._client.call("FailWfRun", FailWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
-
-    async def retry_compensations(self) -> None:
-        """An earlier name of `rescue(compensations=True)`."""
-        await self.rescue(compensations=True)
-
-    async def cancel(self) -> None:
-        """A deprecated name of `pause()`. To end a run, use `abort()`."""
-        warn_deprecated("Run.cancel()", INSTEAD_OF_CANCEL)
-        await self._pause_unless_delayed()
-
-    async def _pause_unless_delayed(self) -> None:
-        """A caller that cancels a delayed start wants it gone. It would stay for ever, and keep its id."""
-        with suppress(PermissionDenied):
-            if (run := await self._read()).is_delayed and not run.HasField("end_time"):
-                raise WorkflowError(
-                    f"the delayed start of run {self.id} was not cancelled, because cancel() only pauses. "
-                    "Call abort() to cancel it, or pause() to hold it"
-                )
-        await self.pause()
 
     async def _failed(self, run: WfRun) -> RunFailed:
         if run.HasField("failure"):

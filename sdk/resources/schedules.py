@@ -26,7 +26,7 @@ from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.calendars import CalendarOptions
 from konik.sdk.logs import logger
 from konik.sdk.resources import owners, schedule_ids, time_zones
-from konik.sdk.resources.machine_version import CALENDARS, JOB_OPTIONS, STARTS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.resources.schedule_calendars import EPOCH, MILLISECOND, calendar_of, warn_of_late_start
 from konik.sdk.resources.searches import every_page, pages
@@ -286,7 +286,7 @@ async def start_schedule(
 ) -> "Schedule[T]":
     """Like `Repeated.start`, but takes an argument of the runs that is named `client`."""
     request = await _in_thread(schedule_request, client, repeated, *args, **kwargs)
-    await require_version(client, f"the schedule of {request.wf_spec_name}")
+    await require_konik(client, f"the schedule of {request.wf_spec_name}")
     return Schedule(client, await put_schedule(client, request, repeated.workflow), repeated.workflow)
 
 
@@ -311,11 +311,11 @@ async def put_schedule(
 ) -> ScheduledWfRun:
     """Creates or updates a schedule. One with a derived id is also found after a class of its inputs has changed."""
     if request.options.headers or request.options.HasField("expires_ms"):
-        await require_version(client, "a schedule with expires= or headers=", needed=JOB_OPTIONS)
+        await require_konik(client, "a schedule with expires= or headers=")
     if request.interval_seconds:
-        await require_version(client, "a schedule with an interval", ", or use a cron expression", needed=STARTS)
+        await require_konik(client, "a schedule with an interval", ", or use a cron expression")
     if request.options.HasField("calendar"):
-        await require_version(client, "a schedule with start=, end=, phase=, jitter= or skip=", needed=CALENDARS)
+        await require_konik(client, "a schedule with start=, end=, phase=, jitter= or skip=")
     if workflow is not None and schedule_ids.may_change(request):
         with suppress(PermissionDenied):
             schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)
@@ -456,12 +456,8 @@ class Schedule(Generic[R]):
         await self._check_workflow()
         await self._client.call("DeleteScheduledWfRun", DeleteScheduledWfRunRequest(id=self._id), Empty)
 
-    async def end(self) -> None:
-        """An earlier name of `delete()`."""
-        await self.delete()
-
     async def _check(self) -> None:
-        await require_version(self._client, f"controlling the schedule {self.id}")
+        await require_konik(self._client, f"controlling the schedule {self.id}")
         await self._check_workflow()
 
     async def _check_workflow(self) -> None:

@@ -25,7 +25,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.programs import stages
 from konik.sdk.errors import ValueConversionError
-from konik.sdk.resources.machine_version import CALL_STATES, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import is_record, record_of
@@ -167,10 +167,8 @@ def _types_at(hint: Any, fields: Sequence[str]) -> Iterator[Any]:
 
 async def matching_ids(client: "SearchClient", request: SearchWfRunRequest) -> AsyncIterator[WfRunId]:
     """Yields the ids of the matching runs, the latest first. It asks for each page when the previous one is used up."""
-    if request.input_filters or request.statuses:
-        await require_version(client, "a search by inputs, or for failed runs,")
-    if request.call_state:
-        await require_version(client, "a search by the state of a call", needed=CALL_STATES)
+    if request.input_filters or request.statuses or request.call_state:
+        await require_konik(client, "a search by inputs, for failed runs, or by the state of a call")
     page, seen = WfRunIdList(bookmark=b""), set[bytes]()
     while page.HasField("bookmark"):
         request.bookmark = page.bookmark

@@ -26,7 +26,7 @@ from konik.sdk.ids import id_text, new_run_id
 from konik.sdk.language.interceptors import checked_headers, enter_start
 from konik.sdk.names import is_a_name
 from konik.sdk.resources import owners, repetitions
-from konik.sdk.resources.machine_version import HEADERS, JOB_OPTIONS, MATCHED_TIMES, STARTS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.values import losses
 from konik.sdk.values.codec.times import require_aware
@@ -139,17 +139,17 @@ def _milliseconds(duration: timedelta) -> int:
 async def require_timing(client: "ApiClient", request: RunWfRequest) -> None:
     """Raises WorkflowError if the cluster would drop an option that says when the run may start."""
     if request.match_times:
-        await require_version(client, "match_times=", needed=MATCHED_TIMES)
+        await require_konik(client, "match_times=")
     if request.unless_waiting or request.HasField("expires_ms"):
-        await require_version(client, "expires= or unless_waiting=", needed=JOB_OPTIONS)
+        await require_konik(client, "expires= or unless_waiting=")
     if request.delay_ms or request.HasField("delay_from"):
-        await require_version(client, "a delayed start", needed=STARTS)
+        await require_konik(client, "a delayed start")
 
 
 def set_id(request: RunWfRequest, id: str | UUID | None, if_exists: IfExists = "fail") -> None:
     """Gives the request an id and a policy. Raises WorkflowError for an unknown policy, or one without an id.
 
-    A request that LittleHorse understands gets no extension, so it also works there and on older clusters.
+    A request that LittleHorse understands gets no extension, so it also works there.
     """
     if if_exists not in _POLICIES:
         raise WorkflowError(f"if_exists is 'use-running', 'use', 'fail' or 'replace', not {if_exists!r}")
@@ -213,11 +213,11 @@ async def starting(client: "ApiClient", request: RunWfRequest) -> AsyncGenerator
 
 async def _require_features(client: "ApiClient", request: RunWfRequest) -> None:
     if request.headers:
-        await require_version(client, "a start with headers", needed=HEADERS)
+        await require_konik(client, "a start with headers")
     if request.if_exists != IF_EXISTS_FAIL:
-        await require_version(client, "if_exists")
+        await require_konik(client, "if_exists")
     if request.HasField("event_def_id"):
-        await require_version(client, "a start with an event")
+        await require_konik(client, "a start with an event")
     await require_timing(client, request)
 
 

@@ -12,7 +12,6 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.repairs_pb2 import RepairAction, Verdict
 from konik.sdk.errors import DeployError, FailedPrecondition, NotFound, PermissionDenied
 from konik.sdk.ids import wf_run_id
-from konik.sdk.resources.machine_version import SWITCHES, active_language
 from konik.sdk.resources.migration_reports import (
     CarriedVariable,
     Finding,
@@ -83,8 +82,6 @@ async def could_switch(
 ) -> bool:
     """Whether one of the runs that the migration leaves behind could switch instead, perhaps with a consent."""
     staying = [each.samples[0] for each in groups if each.samples and not each.moves]
-    if not staying or await active_language(client) < SWITCHES:
-        return False
     request = _from_now_on(migration)
     for id in staying:
         request.wf_run_id.CopyFrom(wf_run_id(id))
@@ -104,8 +101,6 @@ async def outdated_rule(client: "ApiClient", migration: pb.PreviewMigrationReque
     async def preview(id: WfSpecId) -> pb.MigrationPreview:
         return await preview_of(client, pb.PreviewMigrationRequest(migrate=RepairAction.Migrate(wf_spec_id=id)))
 
-    if await active_language(client) < SWITCHES:
-        return []
     # The current version may be no @workflow function, and then has no preview.
     with suppress(FailedPrecondition, NotFound, PermissionDenied):
         target = (await preview(migration.migrate.wf_spec_id)).rule.wf_spec_id
@@ -134,9 +129,7 @@ async def _preview(client: "ApiClient", request: pb.PreviewMigrationRequest) -> 
             f"and the limit is {CHANGED_CHILDREN_MAX}. Deploy some of them first"
         )
     action, preview = request.migrate, await client.call("PreviewMigration", request, pb.MigrationPreview)
-    has_same_target = preview.rule.wf_spec_id == action.wf_spec_id and not request.HasField("candidate")
-    is_repeated = preview.repeats_rule or has_same_target  # A node before 0.6.0 does not set the field.
-    if is_repeated and (earlier := [each for each in preview.rule.accept if each not in action.accept]):
+    if preview.repeats_rule and (earlier := [each for each in preview.rule.accept if each not in action.accept]):
         action.accept.extend(earlier)
         return await client.call("PreviewMigration", request, pb.MigrationPreview)
     return preview

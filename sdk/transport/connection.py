@@ -43,7 +43,6 @@ from konik.sdk.transport.channels import listed, open_channel
 from konik.sdk.transport.credentials import FileCredentials
 from konik.sdk.transport.discovery import CLUSTER, HEALTH_CHECK, Discovery
 from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Metadata, Pause, Servers, Success, Try, attempts
-from konik.sdk.transport.metadata_alias import also_a_tuple
 from konik.sdk.transport.pool import ChannelPool
 from konik.sdk.transport.shared_calls import Destination, SharedCalls, SharedStarts, SharedWaits
 from konik.sdk.transport.statuses import client_closed
@@ -165,7 +164,6 @@ class Connection:
         """Whether the client uses TLS."""
         return self._credentials is not None
 
-    @also_a_tuple
     async def metadata(self) -> Metadata:
         """Returns the headers of every call: the tenant and the token. Raises TokenError if no token can be fetched."""
         if self._token_source is None:

@@ -29,7 +29,7 @@ STALL_S: Final = 1.0
 """RunWfs answers when all its starts have. One partition may have failed, so after this long each start asks alone."""
 
 UNSHARED_S: Final = 60.0
-"""How long nothing is shared after such a stall, or after an older node or a proxy has refused a shared call."""
+"""How long nothing is shared after such a stall, or after a proxy has refused a shared call."""
 
 
 class Invoke(Protocol):

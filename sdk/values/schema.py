@@ -182,19 +182,17 @@ def is_describable(kind: type) -> bool:
         return isinstance(shape, RecordShape) or (isinstance(shape, Enumeration) and is_portable(kind))
 
 
-def describe_class(
-    kind: type, class_id: ClassId, keeps_unset: bool = True, added: Iterable[type] = ()
-) -> dict[str, Any]:
+def describe_class(kind: type, class_id: ClassId, added: Iterable[type] = ()) -> dict[str, Any]:
     """The class table's entry for a record class or an enum, without its methods and properties.
 
-    `keeps_unset` matters if a default has a model with unset fields. Raises TaskSignatureError for other classes.
+    Raises TaskSignatureError for other classes.
     """
     if not is_describable(kind):
         raise TaskSignatureError(f"a workflow can pass a {kind.__name__} on, but cannot look inside it or make one")
     bases = [class_id(base) for base in kind.__mro__[1:] if is_own_class(base)]
     with _reading(kind):
         describer = _Describer(class_id, added)
-        details = _enum(kind) if issubclass(kind, enum.Enum) else _record(kind, describer, keeps_unset)
+        details = _enum(kind) if issubclass(kind, enum.Enum) else _record(kind, describer)
     return {"name": kind.__name__, "bases": bases, **details}
 
 
@@ -215,7 +213,7 @@ def _enum(kind: type[enum.Enum]) -> dict[str, Any]:
     }
 
 
-def _record(kind: Any, describer: "_Describer", keeps_unset: bool) -> dict[str, Any]:
+def _record(kind: Any, describer: "_Describer") -> dict[str, Any]:
     record, library, shape = record_of(kind), library_of(kind), shape_of(kind, Dialect.JSON)
     assert isinstance(shape, RecordShape)
     options = {
@@ -235,7 +233,7 @@ def _record(kind: Any, describer: "_Describer", keeps_unset: bool) -> dict[str, 
         "frozen": record.is_frozen,
         "eq": record.has_eq,
         "order": record.has_order,
-        "fields": [_field(slot, describer, keeps_unset) for slot in shape.slots.values()],
+        "fields": [_field(slot, describer) for slot in shape.slots.values()],
         **{name: value for name, value in options.items() if value},
     }
 
@@ -251,7 +249,7 @@ def _has_dump_hook(model: Any, shape: RecordShape) -> bool:
     return bool(is_excluding or is_slicing or has_serializer or is_renaming or shape.computed)
 
 
-def _field(slot: Slot, describer: "_Describer", keeps_unset: bool) -> dict[str, Any]:
+def _field(slot: Slot, describer: "_Describer") -> dict[str, Any]:
     field, shape = slot
     entry = {"name": field.name, "type": describer(shape), "repr": field.is_shown, "compare": field.is_compared}
     if field.written != field.name:
@@ -263,9 +261,7 @@ def _field(slot: Slot, describer: "_Describer", keeps_unset: bool) -> dict[str, 
         with suppress(ValueConversionError):
             with transfers.defining():
                 entry["default"], tags = split(shape.write_constant(default))
-            unset = [tag for tag in split(shape.write(default))[1] if tag[1] == UNSET]
-            if unset and keeps_unset:
-                tags = unset + tags
+            tags = [tag for tag in split(shape.write(default))[1] if tag[1] == UNSET] + tags
             entry |= {"default_tags": tags} if tags else {}
     return entry
 

@@ -78,10 +78,9 @@ class Lease:
 
     def is_late(self, scheduled: ScheduledTask) -> bool:
         """Whether the attempt needs `confirm` before it starts. That call also refreshes the known cluster time."""
-        if assigned_ms := scheduled.assigned_ms:
-            age_s = max(self.elapsed_s, latest_cluster_time_s(self._client) - assigned_ms / 1000)
-        else:  # The server has an earlier release. Unless it supervises the attempt, it may not know heartbeats.
-            age_s = self.elapsed_s if self._is_supervised else -math.inf
+        if not scheduled.assigned_ms:  # LittleHorse knows no heartbeats.
+            return False
+        age_s = max(self.elapsed_s, latest_cluster_time_s(self._client) - scheduled.assigned_ms / 1000)
         return age_s >= LATE_S or age_s >= self.timeout_s
 
     async def confirm(self, scheduled: ScheduledTask) -> bool:

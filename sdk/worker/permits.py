@@ -19,7 +19,7 @@ from konik.sdk.errors import DeadlineExceeded, OutcomeUnknown, RequestError, Thr
 from konik.sdk.language.attempts import Cancellation
 from konik.sdk.language.task_context import heartbeat_of
 from konik.sdk.logs import logger
-from konik.sdk.resources.machine_version import TASK_PERMITS, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.worker.blocks import Block, Blocks, record_nesting
 from konik.sdk.worker.leases import Lease
 
@@ -79,7 +79,7 @@ class Permits(Blocks):
     async def _wait(self, block: Block) -> None:
         request = block.request
         try:
-            await require_version(self._client, "a Limit in the body of a task", needed=TASK_PERMITS)
+            await require_konik(self._client, "a Limit in the body of a task")
             asked = await self._call("AcquireTaskPermit", request, AcquireTaskPermitResponse)
             record_nesting(self._client, request.limit, asked.outer_limits)
             answer = await self._call("AwaitTaskPermit", request.id, AwaitTaskPermitResponse)

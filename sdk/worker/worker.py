@@ -23,7 +23,7 @@ from konik.api.pb.version_pb2 import LittleHorseVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.client.async_client import Client
 from konik.sdk.clock import seconds
-from konik.sdk.errors import DeadlineExceeded, Unavailable, Unimplemented, WorkerError
+from konik.sdk.errors import DeadlineExceeded, Unavailable, WorkerError
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import DEFAULT_QUEUE, checked_queue
 from konik.sdk.language.retries import InvalidOption
@@ -32,7 +32,7 @@ from konik.sdk.logs import logger
 from konik.sdk.registration import standalone
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.registration.workflows import register_worker
-from konik.sdk.resources.machine_version import PERMITS, SHARED_POLLS, await_version, has_version, require_version
+from konik.sdk.resources.machine_version import is_konik, require_konik
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.worker import backlog
 from konik.sdk.worker.carriers import Carrier, fitting
@@ -144,13 +144,11 @@ class Worker:
         self._outages = Outages(client)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._stopping = asyncio.Event()
-        self._is_registered = self._awaits_upgrade = self._can_share = False
+        self._is_registered = self._is_konik = False
         self._job_versions: dict[str, WfSpec] = {}
         self._in_background: asyncio.Task[None] | None = None
         self._tasks, self._port, self._until_empty = tasks, port, until_empty
         self._pollers: list[Poller] = []
-        self._retired: list[Poller] = []
-        """The pollers from before an upgrade of the cluster."""
         name = worker_id or f"{socket.gethostname()}:{os.getpid()}:{secrets.token_hex(4)}"
         identity = PollTaskRequest(client_id=name, task_worker_version=version)
         outputs = OutputRoutes(self._streams)
@@ -237,12 +235,10 @@ class Worker:
             try:
                 await self._client.call("GetServerVersion", Empty(), LittleHorseVersion, timeout_s=PATIENCE_S)
                 if any(queue for runner in self._runners for queue in runner.queues):
-                    await require_version(self._client, "a named queue", needed=PERMITS)
-                self._awaits_upgrade = not await standalone.is_possible(self._client)
-                with suppress(Unimplemented):
-                    self._can_share = await has_version(self._client, SHARED_POLLS)
+                    await require_konik(self._client, "a named queue")
+                self._is_konik = await is_konik(self._client, "a worker")
                 await self._register(self._runners[: len(self._tasks)])
-                if self._can_share:
+                if self._is_konik:
                     await self._add_members()
             except (Unavailable, DeadlineExceeded) as error:
                 await self._outages.failed(registering, servers, error)
@@ -340,32 +336,18 @@ class Worker:
         await self._start_children()
         self._loop_watch.start()
         async with asyncio.TaskGroup() as group:
-            if self._awaits_upgrade:
-                revisions = [each.revision for each in self._runners[: len(self._tasks)]]
-                group.create_task(standalone.register_after_upgrade(self._client, self._tasks, revisions))
             if self._until_empty:
                 group.create_task(self._stop_when_empty())
-            await self._start_pollers(group)
+            self._start_pollers(group)
 
-    async def _start_pollers(self, group: asyncio.TaskGroup) -> None:
-        """Polls each queue by itself until the cluster has shared polls, so that an upgrade needs no restart."""
-        tasks = task_set(self._runners)
-        if tasks is None or not self._can_share:
+    def _start_pollers(self, group: asyncio.TaskGroup) -> None:
+        if self._is_konik and (tasks := task_set(self._runners)) is not None:
+            self._pollers = [SharedPoller(self._parts, self._runners, tasks)]
+            group.create_task(standalone.follow_rollbacks(self._client, self._tasks, self._job_versions))
+        else:
             self._pollers = [QueuePoller(self._parts, each, queue) for each in self._runners for queue in each.queues]
-            for poller in self._pollers:
-                group.create_task(poller.heartbeats())
-            if tasks is None or not await await_version(self._client, SHARED_POLLS):
-                return
-            self._is_registered = False
-            await self.register()
-            tasks = task_set(self._runners) or tasks
-        group.create_task(standalone.follow_rollbacks(self._client, self._tasks, self._job_versions))
-        self._retired, self._pollers = self._pollers, [SharedPoller(self._parts, self._runners, tasks)]
-        group.create_task(self._pollers[0].heartbeats())
-        for poller in self._retired:
-            poller.drain()
-            for each in poller.closing:
-                each.add_done_callback(lambda _: self._poll())
+        for poller in self._pollers:
+            group.create_task(poller.heartbeats())
 
     async def _stop_when_empty(self) -> None:
         await backlog.until_empty(self._client, self._runners)
@@ -378,7 +360,7 @@ class Worker:
             if self._pool is not None:
                 await self._pool.drain()
         finally:
-            for poller in (*self._pollers, *self._retired):
+            for poller in self._pollers:
                 poller.cut()
             for runner in self._runners:
                 runner.cut()
@@ -420,7 +402,7 @@ class Worker:
         return True
 
     def _pending(self) -> list[asyncio.Future[Any]]:
-        streams = (each for poller in (*self._pollers, *self._retired) for each in poller.closing)
+        streams = (each for poller in self._pollers for each in poller.closing)
         return [*streams, *(each for runner in self._runners for each in runner.pending())]
 
 

@@ -154,7 +154,7 @@ class TestRegistration:
         assert cluster.start(login.every(HOURLY), "ada", "hunter2").id == schedule.id
         with pytest.raises(Refused, match="differs from this one in its masked inputs"):
             cluster.start(login.every(HOURLY), "ada", "other")
-        schedule.end()
+        schedule.delete()
         assert cluster.start(login.every(HOURLY), "ada", "other").id == schedule.id
 
     def test_inputs_that_no_run_could_start_with_are_refused(self, cluster):
@@ -239,7 +239,7 @@ class TestOverlap:
     def test_a_run_of_a_deleted_schedule_does_not_release_its_successor(self, cluster):
         old = cluster.start(tidy.every(HOURLY, overlap="skip"))
         run = old.trigger()
-        old.end()
+        old.delete()
         new = cluster.start(tidy.every(HOURLY, overlap="skip"))
         running = new.trigger()
         cluster.terminate(run)

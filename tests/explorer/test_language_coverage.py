@@ -22,7 +22,7 @@ NO_BEHAVIOUR = {
     "the worker calls it to run a task": "Task.arguments Task.invoke",
     "it serves a deploy": "Limit.definition Task.definition WorkflowFunction.compile",
     "a client or a script calls it": "WorkflowFunction.request WorkflowFunction.every WorkflowFunction.register "
-    "WorkflowFunction.start Task.run Task.every Task.node TaskStart TaskStart.every RepeatedTask",
+    "WorkflowFunction.start Task.every Task.node TaskStart TaskStart.every RepeatedTask",
 }
 """The names that are no part of a workflow's behaviour, by the reason."""
 

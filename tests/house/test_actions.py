@@ -18,7 +18,6 @@ ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs/reference/actions.md"
 ROWS = [[cell.strip() for cell in line.split("|")[1:-1]] for line in PAGE.read_text().splitlines()]
 ACTIONS = [row for row in ROWS if len(row) == 5 and row[0].islower()]
-EARLIER = {row[0].strip("`"): row[1].strip("`") for row in ROWS if len(row) == 2 and row[0].startswith("`")}
 CLASSES = {"client": (Client, SyncClient), "run": (Run, SyncRun), "schedule": (Schedule, SyncSchedule)}
 
 OTHER_LABELS = {"New tenant", "Set quota", "Reset", "Cancel the form", "Edit", "Grant a role", "Revoke a role"}
@@ -53,27 +52,10 @@ def test_the_buttons_of_the_console_are_those_of_the_table():
     assert labels - OTHER_LABELS == set(re.findall(r"(?<!\*)\*(\w[\w ]*)\*(?!\*)", PAGE.read_text()))
 
 
-def test_the_earlier_names_are_the_hidden_ones_and_keep_working():
-    hidden = {" ".join(("konik", *path)) for path, each in COMMANDS.items() if each.hidden}
-    assert hidden == {name for name in EARLIER if name.startswith("konik")}
-    for name in hidden:
-        assert command(name).callback.__wrapped__ is command(EARLIER[name]).callback.__wrapped__
-    for owner, method in (name.removesuffix("()").split(".") for name in EARLIER.keys() - hidden):
-        assert all(hasattr(each, method) for each in CLASSES[owner])
-
-
-@pytest.mark.slow
-def test_no_message_or_page_uses_an_earlier_name():
-    names = (re.escape(name.removesuffix(")")) + r"\b" * name.startswith("konik") for name in EARLIER)
-    buttons = r"\*(Retry|Retry now|Retry compensations|Run again|Let it fail)\*"
-    earlier = re.compile(rf"(?<![\w.])({'|'.join(names)})|{buttons}")
-    code = [
-        path for folder in ("sdk", "api", "server", "statemachine", "testing") for path in sources(folder, "py", "txt")
-    ]
-    pages = [ROOT / "README.md", *sources("docs", "md"), *sources("console/src", "ts", "tsx")]
-    lines = ((path, line) for path in (*code, *pages) for line in path.read_text().splitlines() if path != PAGE)
-    found = [f"{path.relative_to(ROOT)}: {line}" for path, line in lines if earlier.search(line)]
-    assert [each for each in found if "deprecated" not in each.lower()] == []
+def test_no_command_or_flag_is_hidden():
+    assert [
+        path for path, each in COMMANDS.items() if each.hidden or any(option.hidden for option in each.params)
+    ] == []
 
 
 def test_a_flag_has_the_same_short_form_in_every_command():
@@ -101,7 +83,7 @@ def test_the_help_fits_on_one_screen_and_names_every_command(monkeypatch):
     lines = konik("--help").stdout.splitlines()
     assert len(lines) <= 40 and max(map(len, lines)) <= 80
     listed = [*EVERYDAY, *(name for group in GROUPS.values() for name in group.split(", "))]
-    assert sorted(listed) == sorted(name for name in KONIK.list_commands(None) if f"konik {name}" not in EARLIER)
+    assert sorted(listed) == sorted(KONIK.list_commands(None))
     assert set(listed) <= set(re.findall(r"\w+", " ".join(lines)))
 
 

@@ -53,7 +53,7 @@ def test_a_deploy_after_the_workers_shows_the_difference_and_reaches_the_live_ru
 
     with earlier.running("konik worker billing.py") as worker:
         worker.expect("working on")
-        project.run(f"konik run {name} --id {name}")
+        project.run(f"konik start {name} --id {name}")
         worker.expect("charged 19")
         stop(worker)
 

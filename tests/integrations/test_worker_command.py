@@ -97,7 +97,7 @@ def test_a_worker_takes_its_options_and_finishes_its_attempt_before_it_exits(pro
     line = f"konik worker slow --interceptor slow:Loud --queue {name} --port {port} --id ada --grace 1m {mode}"
     with project.running(line) as worker:
         worker.expect(f"working on {name}-task")
-        project.run(f"konik run {name} --id {name}")
+        project.run(f"konik start {name} --id {name}")
         worker.expect(f"before {name}-task")
         assert build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{port}/ready").status == 200
         worker.press_ctrl_c() if how == "ctrlc" else worker.process.send_signal(signal.SIGTERM)
@@ -130,5 +130,5 @@ def test_a_task_that_forks_does_not_disturb_its_worker(project, mode):
     project.write("forking.py", FORKING)
     with project.running(f"konik worker forking {mode}") as worker:
         worker.expect("working on total")
-        assert project.run("konik run forking --wait") == "6\n"
+        assert project.run("konik start forking --wait") == "6\n"
         assert "WARNING konik" not in worker.output

@@ -39,16 +39,16 @@ from konik.sdk import WorkflowError, from_value, to_value
 from konik.sdk.language import attempts
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration import workflows as registration
-from konik.sdk.resources.machine_version import STRICT_RATES
 from konik.sdk.workflow_function import with_children
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live.steps import restarts
 from konik.statemachine.runs import ids
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_QUEUE, wf_spec_key, wf_spec_prefix
-from konik.statemachine.version import FAILURE_HOLDS, KNOWN
+from konik.statemachine.version import KNOWN
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine, MemoryView, Refused
+from tests.earlier_versions import dropped_fields, sdk_of_any_version
 from tests.migrations.records import Records
 from tests.straight import oracle
 
@@ -160,15 +160,12 @@ class Cluster:
     def register(self, flow, **options):
         """Returns its `Code`. Raises WorkflowError."""
         workflows = [each.compiled for each in with_children(flow)]
-        needed = [version for each in workflows for version in each.needs.values()]
-        needed += [
-            FAILURE_HOLDS.version for each in workflows if each.request.retention_policy.seconds_holding_failures
-        ]
-        needed += [STRICT_RATES for each in workflows for limit in each.limits if limit.settings.rate.strict]
-        if self.engine.machine.version < max(needed, default=0):
-            raise WorkflowError("the workflow needs a later version")  # The SDK would wait for the upgrade first.
-        with patch.object(registration.log, "disabled", True):
-            specs = finish(registration.register_workflows(EngineClient(self.engine), workflows, force=True, **options))
+        messages = [message for each in workflows for message in (each.request, *each.limits)]
+        if lacking := set().union(*(dropped_fields(each, self.engine.machine.version) for each in messages)):
+            raise WorkflowError(f"the workflow needs a later version for {lacking}")
+        with patch.object(registration.log, "disabled", True), sdk_of_any_version():
+            client = EngineClient(self.engine)
+            specs = finish(registration.register_workflows(client, workflows, force=True, **options))
         for task in (task for each in workflows for task in each.tasks):
             if task.name not in self._tasks:
                 self._offer([task.name] * TICKETS)

@@ -39,6 +39,7 @@ def test_a_rescue_passes_a_changed_value_under_any_key():
     assert rescued(Cluster(report)).result == "a.pdf"
 
 
+@pytest.mark.usefixtures("any_version")
 def test_a_cached_plan_follows_the_active_version():
     cluster = cluster_of_version(TYPED - 1)
     cluster.deploy(report)

@@ -167,7 +167,7 @@ def test_the_rescue_that_is_offered_works(client, konik, flow):
 
 
 def test_so_does_the_one_for_the_threads_of_a_built_workflow(client, konik):
-    id = konik("run", "in-threads")
+    id = konik("start", "in-threads")
     follow_the_advice(konik, id)
 
 
@@ -203,7 +203,7 @@ def test_an_error_in_the_workflows_code_is_shown_with_its_line(client, konik):
 def test_a_retry_gets_an_input_as_it_was_before_the_run_changed_it(client, konik):
     first = client.start(drains, ["b", "a"])
     failure_of(first)
-    assert konik("show", konik("retry", first.id), "--watch").count("│ send ") == 2
+    assert konik("show", konik("rerun", first.id), "--watch").count("│ send ") == 2
 
 
 def test_an_abort_cancels_the_running_task_before_it_compensates(client):
@@ -217,9 +217,8 @@ def test_an_abort_cancels_the_running_task_before_it_compensates(client):
 
 def test_a_run_is_paused_resumed_and_terminated(client):
     run = client.start(sleeps)
-    with pytest.warns(DeprecationWarning, match=r"use pause\(\).* or abort\(\)") as caught:
-        run.cancel()
-    assert (run.status, caught[0].filename) == ("HALTED", __file__)
+    run.pause()
+    assert run.status == "HALTED"
     run.resume()
     assert run.status == "RUNNING"
     run.terminate()

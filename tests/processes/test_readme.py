@@ -26,11 +26,12 @@ from tests.unit.sdk.cli.test_errors import commands as commands_of
 
 ROOT = Path(__file__).parents[2]
 FOLDERS = ". docs docs/guides docs/operations docs/reference deploy deploy/helm/konik examples/workflows tests"
+# The changelog names removed commands.
 DOCUMENTS = sorted(
     str(page.relative_to(ROOT))
     for folder in FOLDERS.split()
     for page in (ROOT / folder).glob("*.md")
-    if not page.read_text().startswith("<!-- `make docs` writes")
+    if not page.read_text().startswith("<!-- `make docs` writes") and page.name != "CHANGELOG.md"
 )
 FENCED = re.compile(r"^```(\w+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COMMAND = re.compile(r"`((?:make|konik) [^`]+)`")
@@ -40,13 +41,6 @@ DOCUMENTED_PORTS = (2023, 2024, 2025)
 PORT_OFFSETS = (0, PEER_PORT_OFFSET, HTTP_PORT_OFFSET)
 COMMANDS = {path[:length] for path, _ in commands_of(get_command(app)) for length in (1, 2)}
 """The words that call a command, or a group of them."""
-DEPRECATED_FLAGS = {
-    (tuple(path), flag)
-    for path, command in commands_of(get_command(app))
-    for parameter in command.params
-    if getattr(parameter, "hidden", False)
-    for flag in parameter.opts
-}
 
 
 def blocks(document: str, language: str) -> list[str]:
@@ -144,7 +138,7 @@ def test_there_is_every_make_target_and_konik_command_that_a_document_names(docu
             )
             assert path or words[0].startswith("-"), f"{command}: there is no such command"
             for place, flag in enumerate(words):
-                if flag.startswith("--") and (tuple(path), flag) not in DEPRECATED_FLAGS:
+                if flag.startswith("--"):
                     told_to = path if not path or path[-1] in words[:place] else path[:-1]
                     assert flag in help_of(*told_to), f"{command}: {flag} is not in the help"
 

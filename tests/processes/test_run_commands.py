@@ -122,8 +122,8 @@ async def work(ended: threading.Event) -> None:
 
 
 def test_a_run_is_started_by_its_name_and_prints_what_it_returns(shell: Shell) -> None:
-    assert shell.type("run", "call-out", "text=hey", "times=2", "--wait") == "HEYHEY"
-    assert shell.type("run", "call-out", "text=42", "--id", "quiet") == "quiet"
+    assert shell.type("start", "call-out", "text=hey", "times=2", "--wait") == "HEYHEY"
+    assert shell.type("start", "call-out", "text=42", "--id", "quiet") == "quiet"
 
 
 def test_what_is_deployed_again_shows_what_has_changed(shell: Shell) -> None:
@@ -137,7 +137,7 @@ def test_what_is_deployed_again_shows_what_has_changed(shell: Shell) -> None:
 
 
 def test_the_page_of_a_failed_run_has_the_reason_the_inputs_and_what_to_do(shell: Shell) -> None:
-    failed = shell.ask("run", "call-out", "text=help", "times=13", "--wait", "--id", "unheard")
+    failed = shell.ask("start", "call-out", "text=help", "times=13", "--wait", "--id", "unheard")
     assert failed.exit_code == 1 and "konik show unheard" in failed.output
     page = shell.type("show", "unheard")
     for part in ("shout has failed: TASK_FAILURE", "text = help", "LookupError: nobody hears help", "rescue unheard"):
@@ -147,9 +147,9 @@ def test_the_page_of_a_failed_run_has_the_reason_the_inputs_and_what_to_do(shell
 
 
 def test_a_run_that_waits_says_for_what_and_can_be_stopped_and_go_on(shell: Shell) -> None:
-    shell.type("run", "waits", "key=k", "--id", "patient")
+    shell.type("start", "waits", "key=k", "--id", "patient")
     assert "konik send go k" in shell.type("show", "patient")
-    shell.type("stop", "patient")
+    shell.type("pause", "patient")
     assert "konik resume patient" in shell.type("show", "patient")
     shell.type("resume", "patient")
     shell.type("pause", "patient")
@@ -160,7 +160,7 @@ def test_a_run_that_waits_says_for_what_and_can_be_stopped_and_go_on(shell: Shel
 
 
 def test_a_run_is_watched_until_it_has_ended(shell: Shell) -> None:
-    shell.type("run", "waits", "key=w", "--id", "watched")
+    shell.type("start", "waits", "key=w", "--id", "watched")
     words = [sys.executable, "-m", "konik.sdk.cli", "show", "--server", shell.server, "watched", "--watch"]
     with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as watching:
         with pytest.raises(subprocess.TimeoutExpired):
@@ -170,27 +170,27 @@ def test_a_run_is_watched_until_it_has_ended(shell: Shell) -> None:
 
 
 def test_an_event_interrupts_a_run(shell: Shell) -> None:
-    shell.type("run", "votes", "needed=3", "--id", "election")
+    shell.type("start", "votes", "needed=3", "--id", "election")
     shell.type("interrupt", "election", "voted", "3")
     assert "It has returned 3" in shell.type("show", "election")
     assert "voted needs content" in shell.ask("interrupt", "election", "voted").output
 
 
 def test_children_with_any_id_take_events_without_content(shell: Shell, shared_cluster: Cluster) -> None:
-    shell.type("run", "gates", 'ids=["eu:7/a", "b_c", "d@e"]', "--id", "yard")
+    shell.type("start", "gates", 'ids=["eu:7/a", "b_c", "d@e"]', "--id", "yard")
     shell.type("interrupt", "yard_eu:7/a", "opened")
     shell.type("send", "opened", "gate")
     event = {"wfRunId": {"id": "yard_d@e"}, "externalEventDefId": {"name": "opened"}}
     address = shared_cluster.http[shared_cluster.nodes[0].name]
     assert post(address, "PutExternalEvent", event, {"tenantid": os.environ["LHC_TENANT_ID"]}).status == 200
-    shell.type("run", "gate", "--id", "started-open", "--event", "opened")
+    shell.type("start", "gate", "--id", "started-open", "--event", "opened")
     for id in ("yard_eu:7/a", "yard_b_c", "yard_d@e", "yard", "started-open"):
         assert "It has returned" in shell.type("show", id)
 
 
 def test_a_recorded_run_can_be_replayed(shell: Shell, tmp_path: Path) -> None:
     shell.type("deploy", "calling", "--yes")
-    shell.type("run", "waits", "key=recorded", "--id", "recorded")
+    shell.type("start", "waits", "key=recorded", "--id", "recorded")
     shell.type("send", "go", "recorded", "41")
     shell.type("record", "recorded", str(tmp_path / "run.json"))
     calling = sys.modules["calling"]  # which `deploy` has imported
@@ -202,15 +202,15 @@ def test_a_recorded_run_can_be_replayed(shell: Shell, tmp_path: Path) -> None:
 
 
 def test_another_run_begins_with_the_same_inputs(shell: Shell) -> None:
-    shell.type("run", "waits", "key=again", "--id", "first")
-    second = shell.type("retry", "first").strip()
-    third = shell.type("retry", "first", "key=other").strip()
+    shell.type("start", "waits", "key=again", "--id", "first")
+    second = shell.type("rerun", "first").strip()
+    third = shell.type("rerun", "first", "key=other").strip()
     assert "konik send go again" in shell.type("show", second)
     assert "konik send go other" in shell.type("show", third)
 
 
 def test_everything_can_be_found(shell: Shell) -> None:
-    shell.type("run", "waits", "key=found", "--id", "found")
+    shell.type("start", "waits", "key=found", "--id", "found")
     assert "go" in shell.type("get", "externalEventDef", "go")
     assert yaml.safe_load(shell.type("get", "wf-run", "found", "-o", "yaml"))["status"] == "RUNNING"
     assert json.loads(shell.type("get", "nodeRun", "found/0/1", "-o", "json"))["node_name"] == "1-go-EXTERNAL_EVENT"
@@ -238,7 +238,7 @@ def test_a_line_tells_of_each_run_that_begins_or_ends(shell: Shell) -> None:
     with subprocess.Popen(typed, stdout=subprocess.PIPE, text=True) as tail:
         assert tail.stdout is not None
         for number in itertools.count():  # until it looks
-            shell.type("run", "waits", f"key=told-{number}", "--id", f"told-{number}")
+            shell.type("start", "waits", f"key=told-{number}", "--id", f"told-{number}")
             if select.select([tail.stdout], [], [], 1)[0]:
                 break
         line = tail.stdout.readline()
@@ -248,7 +248,7 @@ def test_a_line_tells_of_each_run_that_begins_or_ends(shell: Shell) -> None:
 
 
 def test_a_run_is_deleted_only_once_somebody_has_agreed(shell: Shell) -> None:
-    shell.type("run", "waits", "key=d", "--id", "deleted")
+    shell.type("start", "waits", "key=d", "--id", "deleted")
     assert "add --yes" in str(shell.ask("delete", "deleted").output)
     shell.type("delete", "deleted", given="n\n")
     assert "konik send go d" in shell.type("show", "deleted")
@@ -259,9 +259,9 @@ def test_a_run_is_deleted_only_once_somebody_has_agreed(shell: Shell) -> None:
 def test_a_schedule_is_listed_until_it_is_stopped(shell: Shell) -> None:
     id = schedule(shell, "start", "waits", "* * * * *", "key=clock")
     assert id in (listed := schedule(shell, "list", "waits")) and "* * * * *" in listed and "key=clock" in listed
-    schedule(shell, "stop", id)
+    schedule(shell, "delete", id)
     assert id not in schedule(shell, "list", "waits")
-    assert f"there is no schedule {id}" in schedule(shell, "stop", id, exit_code=2)
+    assert f"there is no schedule {id}" in schedule(shell, "delete", id, exit_code=2)
     assert "cron" in schedule(shell, "start", "waits", "daily", "key=clock", exit_code=1)
 
 
@@ -273,13 +273,13 @@ def schedule(shell: Shell, *words: str, exit_code: int = 0) -> str:
 
 
 def test_a_form_is_filled_in(shell: Shell) -> None:
-    shell.type("run", "decides", "n=1", "--id", "undecided")
+    shell.type("start", "decides", "n=1", "--id", "undecided")
     assert "konik answer 'undecided~" in shell.type("show", "undecided")
     shell.type("assign", "undecided", "--user", "bob")
     assert "already" in shell.ask("assign", "undecided", "--group", "office").output
     shell.type("assign", "undecided", "--group", "office", "--override-claim")
-    assert "requires is_fine" in str(shell.ask("complete", "undecided", "comment=well").output)
-    shell.type("complete", "undecided", "is_fine=true", "--user", "ada")
+    assert "requires is_fine" in str(shell.ask("answer", "undecided", "comment=well").output)
+    shell.type("answer", "undecided", "is_fine=true", "--user", "ada")
     assert "It has returned no matter" in shell.type("show", "undecided")
 
 
@@ -290,7 +290,7 @@ def test_nobody_is_waited_for_who_is_not_there(shell: Shell) -> None:
 
 def test_runs_are_listed_with_the_latest_first(shell: Shell) -> None:
     for number in range(3):
-        shell.type("run", "waits", f"key=l{number}", "--id", f"listed-{number}")
+        shell.type("start", "waits", f"key=l{number}", "--id", f"listed-{number}")
     listed = [
         json.loads(line)["id"]["id"] for line in shell.type("list", "waits", "-o", "json", "--limit", "2").splitlines()
     ]
@@ -302,13 +302,13 @@ def test_runs_are_listed_with_the_latest_first(shell: Shell) -> None:
     ("words", "message"),
     sample(
         (
-            (("run", "call-out", "txt=hey"), "call-out has no input 'txt'; it has text, times"),
-            (("run", "call-out", "text=hey", "text=you"), "text is given twice"),
-            (("run", "call-out", "text=hey", "times=two"), "times: 'two' is not a whole number"),
-            (("run", "cal-out"), "there is no workflow or task cal-out. `konik deploy` registers a workflow"),
+            (("start", "call-out", "txt=hey"), "call-out has no input 'txt'; it has text, times"),
+            (("start", "call-out", "text=hey", "text=you"), "text is given twice"),
+            (("start", "call-out", "text=hey", "times=two"), "times: 'two' is not a whole number"),
+            (("start", "cal-out"), "there is no workflow or task cal-out. `konik deploy` registers a workflow"),
             (("send", "go", "k"), "go needs content"),
             (("send", "gone", "k"), "there is no event gone"),
-            (("complete", "quiet"), "the run quiet has no open form"),
+            (("answer", "quiet"), "the run quiet has no open form"),
             (("assign", "quiet"), "name the assignee"),
             (("show", "nobody"), "there is no run nobody"),
             (("get", "donkey", "1"), "'donkey' is an unknown kind to get; use one of"),

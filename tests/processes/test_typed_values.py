@@ -58,27 +58,29 @@ def konik(shared_cluster, tmp_path_factory):
 
 def test_a_struct_is_written_as_json(konik):
     basket = {"items": [{"name": "tea", "price": 3}], "counts": {"tea": 2}, "due": "2026-12-31T18:00:00+00:00"}
-    assert json.loads(konik("run", "echo-basket", f"basket={json.dumps(basket)}", "--wait")) == basket | {"note": None}
+    assert json.loads(konik("start", "echo-basket", f"basket={json.dumps(basket)}", "--wait")) == basket | {
+        "note": None
+    }
     konik("send", "added", "k", '{"name": "tea", "price": 1.5}')
-    assert json.loads(konik("run", "next-item", "key=k", "--wait")) == {"name": "tea", "price": 1.5}
+    assert json.loads(konik("start", "next-item", "key=k", "--wait")) == {"name": "tea", "price": 1.5}
 
 
 def test_a_mistake_in_a_struct_is_named_by_its_path(konik):
-    said = konik("run", "echo-basket", 'basket={"items": [{"price": "1,5"}]}', code=2)
+    said = konik("start", "echo-basket", 'basket={"items": [{"price": "1,5"}]}', code=2)
     assert "basket.items[0].price: '1,5' is not a number" in said
-    assert "basket lacks the field 'counts'" in konik("run", "echo-basket", "basket={}", code=2)
-    assert "has no field 'item'; it has counts" in konik("run", "echo-basket", 'basket={"item": []}', code=2)
+    assert "basket lacks the field 'counts'" in konik("start", "echo-basket", "basket={}", code=2)
+    assert "has no field 'item'; it has counts" in konik("start", "echo-basket", 'basket={"item": []}', code=2)
 
 
 def test_a_long_result_and_a_long_id_reach_a_pipe_whole(konik):
     text, id = "Zoë\n" * 300, "a" * 100
-    assert konik("run", "echo", f"text={text}", "--wait", "--id", id) == text + "\n"
+    assert konik("start", "echo", f"text={text}", "--wait", "--id", id) == text + "\n"
     assert id in konik("list", "echo")
 
 
 def test_several_where_options_must_all_match(konik):
     for text, times in (("a", 1), ("a", 2), ("b", 2)):
-        konik("run", "echo", f"text={text}", f"times={times}", "--id", f"{text}{times}")
+        konik("start", "echo", f"text={text}", f"times={times}", "--id", f"{text}{times}")
     listed = konik("list", "echo", "--where", "text=a", "--where", "times=2", "-o", "JSON")
     assert json.loads(listed)["id"]["id"] == "a2"
 
@@ -88,4 +90,4 @@ def test_a_request_file_from_powershell_is_merged_with_fields(konik, tmp_path):
     started = konik("call", "RunWf", "--file", str(tmp_path / "request.json"), "variables.text=Ada", "id=merged")
     assert json.loads(started)["id"] == {"id": "merged"}
     assert "Ada" in konik("get", "variable", "merged/0/text")
-    assert "merged" in konik("audit", "--since", "1h", "--wf-run", "merged")
+    assert "merged" in konik("audit", "--since", "1h", "--run", "merged")

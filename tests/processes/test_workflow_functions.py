@@ -191,12 +191,10 @@ async def test_a_worker_runs_no_more_at_once_than_it_may(shared_cluster: Cluster
 
 
 @pytest.mark.asyncio
-async def test_a_run_is_paused_also_by_the_deprecated_name(client: Client) -> None:
+async def test_a_run_is_paused_and_resumed(client: Client) -> None:
     run = await client.start(waits)
     assert await run.status() == "RUNNING"
-    with pytest.warns(DeprecationWarning, match=r"use pause\(\).* or abort\(\)") as caught:
-        await run.cancel()
-    assert caught[0].filename == __file__
+    await run.pause()
     assert await run.status() == "HALTED"
     await run.resume()
     assert await run.status() == "RUNNING"
@@ -209,7 +207,7 @@ async def test_a_workflow_can_be_started_by_the_clock(client: Client) -> None:
     schedule = await client.start(sums.every("0 8 * * *"), [1, 2])
     found = await client.call("GetScheduledWfRun", ScheduledWfRunId(id=schedule.id), ScheduledWfRun)
     assert found.cron_expression == "0 8 * * *" and from_value(found.variables["numbers"]) == [1, 2]
-    await schedule.end()
+    await schedule.delete()
     with pytest.raises(NotFound):
         await client.call("GetScheduledWfRun", ScheduledWfRunId(id=schedule.id), ScheduledWfRun)
 

@@ -1,24 +1,24 @@
 """Code and switches that a release has deployed behave as they did there, although a later release has other rules."""
 
-import pickle
-import subprocess
-from functools import cache
+from functools import cache, partial
 
 import pytest
 
-from tests.releases.history import RELEASE_0_4, RELEASE_0_5, release
-from tests.releases.test_unchanged_code import upgraded
+from tests.releases.history import RELEASE_0_4, RELEASE_0_5
+from tests.releases.live_runs import left_by, upgraded
 from tests.workflows.python import module_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]
 
 
 PROGRAM = """
-import asyncio, logging, pickle, sys
+import asyncio, logging
 from dataclasses import dataclass
 from typing import Annotated
 from konik.sdk import Event, TaskFailed, Var, spawn, task, workflow
+from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
+from konik.testing.client import finish
 
 month = Event("month", str, queue=10)
 
@@ -91,26 +91,22 @@ def outcomes(cluster):
     runs += [cluster.start(batch.options(id="top"), {"id": "taken"}), cluster.start(masking, "a"), cluster.start(fees)]
     return [x.result if x.status == "COMPLETED" else x.status for x in runs], runs[-1].logs[-1]
 
-if __name__ == "__main__":
-    cluster = Cluster(masking, fees, before, retries=True)
+def before_upgrade(cluster):
+    cluster.deploy(masking, fees, before)
     cluster.start(before.options(id="ada"))
     cluster.sync_client().deploy(after, from_now_on=True, accept=["skip:month"])
-    pickle.dump((dict(cluster.engine.view.items()), outcomes(cluster)), sys.stdout.buffer)
+    return outcomes(Cluster(masking, fees, retries=True))
 """
 
 
 @pytest.fixture(scope="module")
-def deployed_by(tmp_path_factory):
-    """Returns the program, an upgraded cluster in which it has restarted, and its outcomes before the upgrade."""
-    file = tmp_path_factory.mktemp("deployed") / "shop.py"
-    file.write_text(PROGRAM)
-    program, output = module_of(PROGRAM), cache(lambda commit: subprocess.check_output([release(commit).python, file]))
+def deployed_by():
+    """Returns the program, an upgraded cluster with a worker for its tasks, and its outcomes before the upgrade."""
+    program, left = module_of(PROGRAM), cache(partial(left_by, source=PROGRAM))
 
     def deployed_by(commit):
-        state, outcomes = pickle.loads(output(commit))
-        cluster = upgraded(state)
-        for each in (program.masking, program.fees, program.after):
-            cluster.sync_client().register(each)
+        state, outcomes = left(commit)
+        cluster = upgraded(state, [program.fee, program.bill])
         return program, cluster, outcomes
 
     return deployed_by
@@ -125,11 +121,10 @@ def test_code_keeps_its_handling_of_child_ids_its_sums_and_its_log_lines(commit,
 STEPS = {
     "migrate": lambda client, flow: client.migrate("plan", from_now_on=True),
     "deploy": lambda client, flow: client.deploy(flow),
-    "switch": lambda client, flow: client.deploy(flow, from_now_on=True),
 }
 
 
-@pytest.mark.parametrize("steps", ["", "migrate migrate", "deploy migrate", "switch switch"])
+@pytest.mark.parametrize("steps", ["", "migrate migrate", "deploy"])
 @pytest.mark.parametrize(("commit", "total"), [(RELEASE_0_4, 19 + 24 + 100), (RELEASE_0_5, 19 + 19)])
 def test_a_pending_switch_keeps_its_verdict_and_its_consents(commit, total, steps, deployed_by):
     program, cluster, _ = deployed_by(commit)

@@ -16,6 +16,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.topology import routing, slots
 from konik.testing.client import finish
 from konik.testing.engine import NODE, NONCE
+from tests.earlier_versions import sdk_of_any_version
 from tests.engine.partitions.splitting import Splitting
 from tests.engine.workers import fleet
 from tests.straight import programs
@@ -81,7 +82,7 @@ def upgrade(site):
     earlier = version.STRAIGHT_PATH.version - 1
     site.engine.view.put(version.KEY, keys.number(earlier))
     site.is_waiting = False
-    with patch("konik.sdk.resources.machine_version.LANGUAGE", earlier):  # The client has cached today's.
+    with sdk_of_any_version():
         yield
     site.start()
     site.start()
@@ -234,7 +235,7 @@ def schedule(site):
         created = site.cluster.start(site.program.every(programs.DAY), "ada")
         created.trigger()
         yield
-        created.end()
+        created.delete()
 
 
 # Workers

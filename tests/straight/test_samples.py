@@ -17,6 +17,7 @@ def brief() -> None:
 
 
 @pytest.mark.parametrize(("active", "entries"), [(5, 0), (6, 4)])
+@pytest.mark.usefixtures("any_version")
 def test_a_sampled_run_has_its_entries_until_it_is_deleted(active, entries):
     id = next(each for each in map(str, range(10_000)) if samples.top_level("brief", each) == 2)
     prefix = keys.INDEX + keys.text("default") + samples.LETTER

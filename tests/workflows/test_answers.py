@@ -18,13 +18,13 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import PermissionDenied, Var, ask, workflow
 from konik.sdk.cli.commands import answers as commands
 from konik.sdk.client import answers
-from konik.sdk.resources.machine_version import with_language
 from konik.statemachine import limits
 from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.machine import Machine
 from konik.statemachine.queries.answer_lines import cell
 from konik.statemachine.storage import keys, tables
 from konik.testing import Cluster
+from tests.earlier_versions import with_language
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.test_inbox import TERMS, Vote, agree, bank, dated, grant, login, undated, vote
 from tests.workflows.test_language_versions import cluster_of_version
@@ -155,6 +155,7 @@ def test_an_answer_that_is_assigned_to_a_masked_variable_is_masked(language):
     assert set(listed(hides, Vote(True), language).values.values()) == {"*****"}
 
 
+@pytest.mark.usefixtures("any_version")
 def test_earlier_answers_are_found_after_an_upgrade_and_leave_with_their_runs():
     cluster = cluster_of_version(5)
     cluster.deploy(undated, dated)

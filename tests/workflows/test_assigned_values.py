@@ -112,7 +112,12 @@ def test_a_refused_repair_ends_with_its_own_reason():
     cluster = Cluster(subscribe)
     run = cluster.start(subscribe, Plan(Decimal(9)))
     cluster.terminate(run)
-    for repair in (lambda: run.set(seats=2), lambda: run.rewind(to=charge), run.fail, run.retry_compensations):
+    for repair in (
+        lambda: run.set(seats=2),
+        lambda: run.rewind(to=charge),
+        run.fail,
+        lambda: run.rescue(compensations=True),
+    ):
         with pytest.raises(FailedPrecondition) as refusal:
             repair()
         assert str(refusal.value).endswith(refusal.value.message)

@@ -148,6 +148,7 @@ def test_a_rescued_call_outlives_its_dropped_steps_and_is_dropped_with_the_last(
     assert task_runs(cluster, run) == []
 
 
+@pytest.mark.usefixtures("any_version")
 def test_a_run_of_the_last_release_keeps_its_key():
     cluster, bank.is_down = Cluster(), True
     activate(cluster, 2)

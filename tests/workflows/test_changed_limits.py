@@ -22,7 +22,7 @@ each_way = pytest.mark.parametrize("way", ["register", "deploy"])
 
 
 @pytest.fixture(params=sample([Desk, desk_of_version_3], every=2))
-def desk(request, monkeypatch):
+def desk(request, monkeypatch, any_version):
     """A cluster on which another process has deployed two workflows that share a lock."""
     desk = request.param(user("books", 1))
     desk.deploy(reports := user("reports", 1))

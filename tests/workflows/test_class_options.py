@@ -335,7 +335,7 @@ def test_an_option_that_the_workflow_does_not_meet_leaves_no_trace_in_its_module
         workflow_of(CLASSES[name][0], "return f'{x.a}' if x.b == y.b else sorted([x.a, z.a])", PARAMETERS)
     ).flow
     (entry,) = json.loads(flow.compile().module)["classes"].values()
-    assert not entry.keys() & {"methods", "unsupported", "revalidate"} and flow.compiled.needs == {}
+    assert not entry.keys() & {"methods", "unsupported", "revalidate"}
 
 
 # The tables are complete

@@ -133,8 +133,8 @@ def test_the_handle_of_a_schedule_reports_another_workflow(cluster, caplog):
     cluster.schedule(review, "daily").pause()
     assert not caplog.text
     cluster.schedule(buy, "daily").resume()
-    cluster.sync_client().schedule(buy, "daily").end()
-    cluster.schedule(buy, "daily").end()
+    cluster.sync_client().schedule(buy, "daily").delete()
+    cluster.schedule(buy, "daily").delete()
     assert caplog.text.count("starts review, not buy") == 2
 
 
@@ -155,7 +155,7 @@ def test_an_answer_without_an_id_that_looks_like_a_double_click_is_reported(clus
 
     def is_reported(approved):
         if is_command:
-            shown = konik("complete", run.id, f"approved={approved}").stderr
+            shown = konik("answer", run.id, f"approved={approved}").stderr
             return "double click" in shown + caplog.text
         client.answer(run, Approval(approved), "bob")
         return "double click" in caplog.text

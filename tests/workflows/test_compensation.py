@@ -94,6 +94,7 @@ def test_a_loser_of_first_that_completes_anyway_is_compensated(loser):
     assert (cluster.start(races, loser).result, refunds(cluster)) == ("event", ["room"])
 
 
+@pytest.mark.usefixtures("any_version")
 def test_a_loser_from_before_the_upgrade_is_compensated_too():
     cluster = cluster_of_version(2)
     cluster.deploy(races)

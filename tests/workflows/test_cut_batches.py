@@ -131,6 +131,7 @@ KEPT = [(stores_after, "time"), (stores_in_except, "time"), (stores_in_except, "
     ("flow", "how"), sample(RETURNED + KEPT, every=3), ids=lambda each: getattr(each, "name", each)
 )
 @pytest.mark.parametrize("active", [version.KNOWN, pytest.param(4, marks=pytest.mark.slow)])
+@pytest.mark.usefixtures("any_version")
 def test_each_event_is_stored_once_and_in_order(flow, how, active):
     sent = list("abcdefghijklm")
     cluster = Cluster(tasks=[store])

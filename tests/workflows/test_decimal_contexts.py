@@ -9,11 +9,11 @@ import pytest
 
 from konik.sdk import WorkflowSyntaxError, task, workflow
 from konik.sdk.compiler.codegen import decimals
-from konik.sdk.resources.machine_version import with_language
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.values.decimals import RANGES
 from konik.testing import Cluster
+from tests.earlier_versions import with_language
 from tests.samples import sample
 from tests.workflows.python import same_as_python
 
@@ -121,10 +121,12 @@ def test_another_thread_compiles_with_the_context_of_the_module():
 
 
 def test_only_a_workflow_with_decimals_and_another_context_states_it():
-    assert workflow(rounds).compiled.needs == {}
+    def is_stated(function):
+        return "decimal" in json.loads(workflow(function).compile().module)
+
+    assert not is_stated(rounds)
     with decimal.localcontext(prec=5):
-        assert workflow(counts).compiled.needs == {}
-        assert workflow(rounds).compiled.needs == {"a decimal context other than the default": 3}
+        assert (is_stated(counts), is_stated(rounds)) == (False, True)
 
 
 def test_more_digits_than_a_decimal_may_have_are_a_limit_and_never_cut():

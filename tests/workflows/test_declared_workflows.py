@@ -1,7 +1,6 @@
 """A workflow whose body is `...` stands for one that another codebase deploys."""
 
 import asyncio
-import copy
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -14,8 +13,8 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import AlreadyExists, DeployError, Failure, RunFailed, Var, Workflow, first, parallel, task, workflow
 from konik.sdk.client.deployment import plans
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.registration import declarations
 from konik.sdk.registration import workflows as registration
-from konik.sdk.resources.machine_version import with_language
 from konik.testing import Cluster
 from konik.testing.client import finish
 from tests.samples import sample
@@ -447,14 +446,15 @@ def test_emptying_a_deployed_workflow_causes_a_warning(caplog):
 @pytest.mark.parametrize("earlier", [[], [audit]])
 @pytest.mark.parametrize("way", WAYS)
 def test_code_that_its_owner_deploys_meanwhile_is_not_replaced(way, earlier, monkeypatch):
-    cluster, for_cluster = Cluster(*earlier), registration.for_cluster
+    cluster, look_up = Cluster(*earlier), declarations.look_up
 
-    async def after_the_owners_deploy(client, workflows):
+    async def before_the_owners_deploy(client, workflows):
         monkeypatch.undo()
+        found = await look_up(client, workflows)
         await cluster.client().deploy(real_audit)
-        return await for_cluster(client, workflows)
+        return found
 
-    monkeypatch.setattr(registration, "for_cluster", after_the_owners_deploy)
+    monkeypatch.setattr(declarations, "look_up", before_the_owners_deploy)
     with suppress(DeployError):
         WAYS[way](cluster, audit)
     cluster.start(audit, "a")
@@ -535,47 +535,6 @@ def restock(item: str) -> int:
     except Failure as error:
         record(str(error))
         return 0
-
-
-def registered_by_0_3():
-    """Returns a cluster that has `restock` and its children as release 0.3.0 stored them."""
-    cluster = Cluster(record, retries=True)
-    for flow, fingerprint in (
-        (stock, "207e3a222db8001b471861dfccab1b51"),
-        (reorder, "f05f8ad6f509ae9f72a6435845235eef"),
-        (restock, "33e06a52fa700da85fbfb89d61699e28"),
-    ):
-        request = copy.deepcopy(flow.compiled.as_of(3).request)
-        request.module, request.fingerprint = with_language(request.module, 3), fingerprint
-        cluster.engine.call("PutWfSpec", request)
-    return cluster
-
-
-def test_a_parent_that_release_0_3_has_registered_keeps_its_version_until_a_deploy(caplog):
-    cluster = registered_by_0_3()
-    before = [current(cluster, name).id for name in ("reorder", "restock")]
-    cluster.sync_client().register(restock)
-    assert [current(cluster, name).id for name in ("reorder", "restock")] == before
-    assert "reorder 0.0 keeps the versions of its declared children" in caplog.text
-    cluster.deploy(restock)
-    with pytest.raises(RunFailed, match="stock is only declared"):
-        _ = cluster.start(restock, "nails").result
-
-
-def test_such_a_parent_does_not_revert_a_later_deploy():
-    @workflow(name="reorder")
-    def later(item: str) -> int:
-        return 7
-
-    @workflow(name="stock")
-    def real_stock(item: str, at_least: int = 1) -> int:
-        return 2
-
-    cluster = registered_by_0_3()
-    cluster.deploy(later, real_stock)
-    cluster.sync_client().register(reorder)
-    assert cluster.start(later, "nails").result == 7
-    assert cluster.start(stock, "nails").result == 2
 
 
 def test_a_parent_gets_a_new_version_when_its_empty_child_becomes_a_declaration():

@@ -126,13 +126,6 @@ def test_a_cancelled_start_runs_no_code_and_has_its_retention(verb, failure, is_
     assert (cluster.calls, cluster.runs(stamp)) == ([], [])
 
 
-def test_cancel_refuses_to_pause_a_delayed_start():
-    cluster, run = begin(stamp, "a")
-    with pytest.warns(DeprecationWarning), pytest.raises(WorkflowError, match=r"not cancelled.*Call abort\(\)"):
-        cluster.sync_client().run(stamp, run.id).cancel()
-    assert run.status == "RUNNING"
-
-
 def test_a_resume_does_not_shorten_the_delay_and_a_pause_extends_it():
     cluster, run = begin(stamp, "a")
     cluster.pause(run)
@@ -326,7 +319,7 @@ def test_a_workflow_of_the_builder_waits_with_its_interrupts():
 def test_an_older_cluster_does_not_drop_the_delay():
     client = EngineClient(Engine(active_version=3))
     client._clock = type("Clock", (), {"monotonic": iter(range(0, 1000, 100)).__next__})()
-    with pytest.raises(WorkflowError, match="a delayed start needs Konik 0.4.0"):
+    with pytest.raises(WorkflowError, match="a delayed start needs Konik 0.7"):
         finish(client.start(LATER, "a"))
 
 
@@ -366,6 +359,7 @@ def test_a_long_delay_is_no_incident_and_a_second_abort_changes_nothing():
     assert run.read() == before
 
 
+@pytest.mark.usefixtures("any_version")
 def test_version_3_of_the_state_machine_drops_the_new_fields():
     engine = Engine(active_version=3)
     finish(twice.register(EngineClient(engine)))

@@ -1,6 +1,5 @@
 """`collections.deque` in a workflow. The evaluator's own tests compare each operation with Python."""
 
-import json
 from collections import deque
 from decimal import Decimal
 from random import Random
@@ -54,12 +53,6 @@ def test_a_deque_gives_pythons_result(name):
 def test_a_deque_is_an_argument_of_a_task():
     flow = flow_of(PRELUDE, "n: int", "return str(total(deque([n, 1]), list(deque([n]))))")
     assert assert_same(flow, [(3,)]) == ["7"]
-
-
-def test_members_with_the_same_names_and_patterns_need_no_later_language_version():
-    compiled = flow_of(PRELUDE, "k: Key", "for i in parallel([1]):\n  k.rotate()\nreturn shape([k.key])").compiled
-    assert compiled.needs == {}
-    assert "deque" not in json.dumps(json.loads(compiled.request.module)["functions"])
 
 
 CHANGES = [

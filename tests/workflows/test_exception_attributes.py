@@ -152,7 +152,6 @@ def test_a_report_without_readable_attributes_is_not_mistaken_for_the_class(repo
 def test_the_fields_of_a_built_in_exception_arrive():
     flow = flow_of(PRELUDE, "", "try:\n  missing()\nexcept OSError as e:\n  return f'{e.errno} {e.filename}'")
     assert assert_same(flow, [()]) == ["2 a.txt"]
-    assert flow.compiled.needs == {"an attribute of an exception": 3}
 
 
 def test_a_worker_reports_public_attributes_up_to_a_limit_and_calls_no_property():
@@ -180,27 +179,6 @@ def test_a_worker_reports_public_attributes_up_to_a_limit_and_calls_no_property(
 )
 def test_other_uses_are_refused(body, marked, message):
     assert_refused(flow_of(PRELUDE, "", body), marked, message)
-
-
-def test_a_class_that_was_compiled_without_its_hook_stays_so():
-    prelude = """
-@dataclasses.dataclass
-class Order:
-    n: int
-
-    def __post_init__(self):
-        if self.n < 0:
-            raise NotFound("order")
-"""
-    compiled = flow_of(PRELUDE + prelude, "order: Order", "return str(order.n)").compiled.as_of(5)
-    assert (compiled.needs, json.loads(compiled.request.module)["functions"].keys()) == ({}, {"%language"})
-
-
-def test_the_content_of_a_business_error_needs_no_later_language_version():
-    prelude = "class Short(Failure):\n    content: int\n    message = 'unused'"
-    body = "try:\n  pause()\nexcept Short as e:\n  return f'{e.content} {e.message}'"
-    compiled = flow_of(prelude, "", body).compiled
-    assert (compiled.needs, "attributes" in compiled.request.module) == ({}, False)
 
 
 @pytest.mark.parametrize("raiser", ["in_task", "in_child"])

@@ -31,9 +31,10 @@ from konik.sdk import (
 )
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.client.recordings import record
-from konik.sdk.errors import PermissionDenied, WorkflowError, WorkflowSyntaxError
+from konik.sdk.errors import PermissionDenied, WorkflowSyntaxError
 from konik.statemachine.storage import keys
 from konik.testing import Cluster, rehearse, replay
+from tests.earlier_versions import sdk_of_any_version
 from tests.workflows.retracing.library import DAY, HOUR, check, deploy, findings, moved, note, paid, started
 from tests.workflows.test_language_versions import activate, cluster_of_version
 
@@ -511,16 +512,16 @@ def test_a_switch_keeps_the_answers_that_count():
 
 
 @pytest.mark.slow
-def test_only_code_with_the_options_needs_version_6():
+@pytest.mark.usefixtures("any_version")
+def test_a_form_has_a_due_time_from_version_6_on():
     @workflow
     def plain() -> None:
         with timeout(DAY):
             ask(Vote, group="credit", deadline=2 * DAY)
 
     cluster = cluster_of_version(5)
-    cluster.deploy(plain)
-    with pytest.raises(WorkflowError, match="needs Konik 0.6.0"):
-        cluster.deploy(checked)
+    with sdk_of_any_version("-old"):
+        cluster.deploy(plain)
     assert not cluster.start(plain).read().started_by and not stored(cluster).HasField("due_time")
     activate(cluster, 6)
     cluster.deploy(plain)

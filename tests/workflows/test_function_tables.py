@@ -104,11 +104,6 @@ def test_printing_a_function_is_unsupported():
     assert outcome_of(Cluster(flow).start(flow, "a")).startswith("Unsupported: printing a function")
 
 
-def test_a_constant_key_needs_no_later_language_version():
-    assert flow_of(PRELUDE, "n: int", "return str(HANDLERS['a'](n))").compiled.needs == {}
-    assert flow_of(PRELUDE, "k: str", "return str(RULES[k](1))").compiled.needs == {"a table of functions": 3}
-
-
 def test_a_run_keeps_its_function_when_it_migrates_to_a_larger_table():
     def old(kind: str) -> str:
         chosen = {"note": note, "check": check}[kind]

@@ -7,10 +7,9 @@ import pytest
 
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import parse_block, parse_functions
-from konik.sdk.compiler import catalog
 from konik.sdk.compiler.constructs.python import blocks, calls, operators
 from konik.sdk.compiler.translation import translator
-from konik.sdk.resources.machine_version import LANGUAGE
+from konik.sdk.resources.modules import LANGUAGE
 from konik.statemachine.programs.library.attributes import TYPES
 from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker import linking
@@ -43,6 +42,16 @@ def test_every_kind_of_syntax_and_every_name_is_written(texts):
     assert names - {getattr(node, "attr", getattr(node, "id", "")) for node in nodes} == set()
 
 
+def name_of(node):
+    match node:
+        case tree.BuiltInCall(name):
+            return f"{name}()"
+        case tree.MethodCall(_, name):
+            return f".{name}()"
+        case tree.Attribute(_, name):
+            return f".{name}"
+
+
 @pytest.mark.slow
 def test_every_form_and_operation_of_the_evaluator_is_compiled(texts):
     """The compiler may compute what is written, so that it never reaches the evaluator."""
@@ -52,7 +61,7 @@ def test_every_form_and_operation_of_the_evaluator_is_compiled(texts):
         programs = (node.nop.program for thread in request.thread_specs.values() for node in thread.nodes.values())
         code += [parse_functions(json.loads(request.module)), *map(parse_block, programs)]
     wanted = {f"{each}()" for each in FUNCTIONS} | {f".{each}()" for each in LIBRARY.methods}
-    assert (wanted | {f".{each}" for each in LIBRARY.attributes}) - set(catalog.features_of(code)) == set()
+    assert (wanted | {f".{each}" for each in LIBRARY.attributes}) - set(map(name_of, walker.walk(code))) == set()
     tags = {each.__struct_config__.tag for each in walker.walk(code)}
     tables = (linking.EXPRESSIONS, linking.TARGETS, linking.STATEMENTS)
     assert {form for each in tables for form in each.linkers[LANGUAGE]} - tags == set()

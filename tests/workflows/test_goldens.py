@@ -6,7 +6,7 @@ import pytest
 
 from konik.sdk import restart, task, workflow
 from konik.sdk.drawing import drawing
-from konik.sdk.resources.machine_version import RESTARTS
+from konik.sdk.resources.modules import RESTARTS
 from tests.workflows.goldens import DIRECTORY, workflows
 
 

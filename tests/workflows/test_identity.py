@@ -5,6 +5,7 @@ from datetime import timedelta
 
 import pytest
 
+from konik.api.programs import tree
 from konik.sdk import WorkflowSyntaxError
 from konik.testing import Cluster
 from tests.samples import sample
@@ -16,6 +17,7 @@ from collections import defaultdict
 from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar, NamedTuple
 import attrs, pydantic
+from konik.api.programs import tree
 from konik.sdk import parallel, task, workflow
 
 @dataclass(frozen=True)
@@ -145,8 +147,8 @@ def test_each_mention_gives_the_same_object(body):
         "account = Account(GOLD)\naccount.limit = 2\nreturn account is account",
     ],
 )
-def test_a_workflow_that_cannot_tell_copies_apart_compiles_as_before(body):
-    assert module_of(source_of(body)).flow.compiled.needs == {}
+def test_a_workflow_that_cannot_tell_copies_apart_shares_no_constant(body):
+    assert tree.SharedConstant.__struct_config__.tag not in str(module_of(source_of(body)).flow.compile())
 
 
 @pytest.mark.parametrize(

@@ -235,6 +235,7 @@ def test_a_page_reads_as_much_with_many_forms_as_with_few(monkeypatch):
     assert 0 < cost(range(5)) == cost(range(5, 20))
 
 
+@pytest.mark.usefixtures("any_version")
 def test_earlier_forms_are_listed_at_every_moment_of_an_upgrade(monkeypatch):
     monkeypatch.setattr(limits, "INDEXED_LOOKUPS_PER_BATCH", 2)
     cluster = cluster_of_version(5)

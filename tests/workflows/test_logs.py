@@ -139,12 +139,3 @@ def test_a_masked_field_stays_masked(body):
 def test_any_other_use_of_a_logger_is_shown_the_form_that_works(body):
     with pytest.raises(WorkflowSyntaxError, match=r"log = logger\.bind"):
         flow_of(body).compile()
-
-
-def test_only_fields_change_what_an_earlier_release_has_compiled():
-    plain, with_fields = (flow_of(f"plain.info('%s', n{more})").compiled for more in ("", ", extra={'n': n}"))
-    programs = [
-        {name: node.nop.program for name, node in each.request.thread_specs["entrypoint"].nodes.items()}
-        for each in (plain, with_fields.as_of(4))
-    ]
-    assert plain.as_of(4).request == plain.request and programs[0] == programs[1]

@@ -5,10 +5,6 @@ from rich.console import Console
 
 from konik.sdk import Limit, WorkflowError, undo, workflow
 from konik.sdk.cli.commands.incidents import _incident_table
-from konik.sdk.registration.workflows import register_workflows
-from konik.statemachine.version.release import THIS
-from konik.testing.client import EngineClient, finish
-from konik.testing.engine import Engine
 from tests.workflows.test_limits import HOUR, Desk, fail_on, go, note
 
 
@@ -77,12 +73,6 @@ def test_the_incident_of_a_held_lock_names_the_option(capsys):
     desk, *_ = after_a_jam(printing(lock=None, hold=HOUR))
     Console(width=300).print(_incident_table(desk.incidents()))
     assert "lock=False" in capsys.readouterr().out
-
-
-def test_a_cluster_that_would_drop_the_option_is_refused():
-    client = EngineClient(Engine(THIS._replace(known=4), active_version=4))
-    with pytest.raises(WorkflowError, match=r"lock=False in the workflow flow needs Konik 0\.5\.0"):
-        finish(register_workflows(client, [printing(lock=False).compiled]))
 
 
 def test_only_a_limit_of_one_can_be_a_lock():

@@ -190,6 +190,7 @@ def test_any_other_batch_returns(name):
 
 
 @pytest.mark.parametrize(("began", "ends", "billed"), [(3, 5, 2), (4, 5, 2), (4, 4, 0)])
+@pytest.mark.usefixtures("any_version")
 def test_the_active_version_decides_also_for_earlier_code(began, ends, billed):
     cluster, run = with_two_events(name := "time: each round of a loop", began)
     cluster.engine.view.put(version.KEY, keys.number(ends))

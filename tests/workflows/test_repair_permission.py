@@ -9,10 +9,8 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.runs_pb2 import FailWfRunRequest, RetryCompensationsRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import FailedPrecondition, PermissionDenied, WorkflowError, undo, workflow
+from konik.sdk import FailedPrecondition, PermissionDenied, undo, workflow
 from konik.statemachine.rejection import Code
-from konik.statemachine.version.release import THIS
-from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine, Refused
 from tests.engine.python import specs
 from tests.engine.workshop import Cluster as Workshop
@@ -47,7 +45,7 @@ ACTIONS = {
     "fail": (saga, lambda desk: desk.kit.fail()),
     "fail the incident": (saga, lambda desk: desk.fail_incident(*desk.incidents(saga))),
     "repair the incident": (saga, lambda desk: desk.repair_incident(*desk.incidents(saga), migrate=True)),
-    "retry compensations": (owing, lambda desk: desk.kit.retry_compensations()),
+    "retry compensations": (owing, lambda desk: desk.kit.rescue(compensations=True)),
     "retry their incident": (owing, lambda desk: desk.rescue_incident(compensations(desk))),
     "skip their incident": (owing, lambda desk: desk.rescue_incident(compensations(desk), skip=True)),
     "dismiss their incident": (owing, lambda desk: desk.abort_incident(compensations(desk))),
@@ -89,12 +87,12 @@ def test_the_failed_compensations_of_one_run_are_retried_as_the_same_calls():
     other = desk.start(owing)
     keys = bank.keys[:2]
     desk.fix()
-    desk.kit.retry_compensations()
+    desk.kit.rescue(compensations=True)
     assert (desk.kit.read().compensations_failed, other.read().compensations_failed) == (0, 2)
     assert (sorted(bank.keys[4:]), desk.incident_runs(compensations(desk))) == (sorted(keys), [other.id.id])
     assert [each.kind for node_run in desk.kit._node_runs() for each in node_run.repairs] == [Repair.RESCUE] * 2
     with pytest.raises(FailedPrecondition, match="WfRun run has no failed compensation"):
-        desk.kit.retry_compensations()
+        desk.kit.rescue(compensations=True)
 
 
 def test_repair_cannot_be_granted_before_version_3():
@@ -116,9 +114,3 @@ def test_version_2_knows_neither_the_option_nor_its_actions():
     for action in ({"action": "FAIL"}, {"action": "REPAIR", "repair": {"rewind": {"position": 1}}}):
         refusal = engine.answer("ResolveIncident", ResolveIncidentRequest(wf_spec_name="held", id="1", **action))
         assert refusal.message == "action must be RESCUE, SKIP or ABORT"
-
-
-def test_the_sdk_refuses_the_option_for_a_cluster_that_would_drop_it():
-    engine = Engine(THIS._replace(known=2), active_version=2)
-    with pytest.raises(WorkflowError, match="hold_failures in the workflow saga needs Konik 0.3.0"):
-        finish(saga.register(EngineClient(engine)))

@@ -3,6 +3,8 @@
 from datetime import timedelta
 from typing import Annotated
 
+import pytest
+
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
@@ -67,6 +69,7 @@ def test_the_first_value_of_a_reassigned_input_is_kept():
     assert kept(cluster) == [(3, False), (None, True)]
 
 
+@pytest.mark.usefixtures("any_version")
 def test_a_later_value_is_not_mistaken_for_the_first_in_a_run_of_the_last_release():
     cluster = Cluster()
     cluster.engine.view.put(version.KEY, keys.number(2))

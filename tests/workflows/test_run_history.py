@@ -1,9 +1,7 @@
 """A run's history names who did what to it, when and why."""
 
 import json
-from contextlib import nullcontext
 from dataclasses import dataclass
-from functools import partial
 
 import pytest
 from google.protobuf.empty_pb2 import Empty
@@ -16,9 +14,8 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.sdk import ask, restart, sleep, task, to_value, undo, workflow
 from konik.sdk.client.open_forms import FormId
-from konik.sdk.errors import FailedPrecondition, WorkflowError
+from konik.sdk.errors import FailedPrecondition
 from konik.sdk.export import webhook_messages
-from konik.sdk.resources import machine_version
 from konik.statemachine import limits
 from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.storage import keys
@@ -35,7 +32,7 @@ from tests.engine.test_incidents import incidents
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, note, started
 from tests.workflows.test_changes import unread
-from tests.workflows.test_language_versions import activate, cluster_of_version
+from tests.workflows.test_language_versions import cluster_of_version
 
 WHY = "ticket 7"
 
@@ -349,45 +346,7 @@ def test_listed_kinds_are_only_those_that_released_clients_know(monkeypatch):
     assert "action" in konik("subscription", "list").stdout
 
 
-def started_at_version_5(monkeypatch, cents):
-    """The version is lowered last, because the form's title needs 6."""
-    cluster = connect(monkeypatch, Cluster(longer_loan))
-    cluster.deploy(loan)
-    run = cluster.start(loan.options(id="r"), cents)
-    activate(cluster, 5)
-    machine_version._ACTIVE.clear()
-    monkeypatch.setattr(machine_version, "_ACTIVATION_WAIT_S", 0)
-    return cluster, run
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("cents", "kind", "act"), [x[1:] for x in ACTIONS if x[2] not in ("cancelled", "migrated")])
-def test_version_5_takes_only_the_reasons_that_it_was_released_with(monkeypatch, cents, kind, act):
-    cluster, run = started_at_version_5(monkeypatch, cents)
-    is_released = kind in ("aborted", "terminated", "dismissed")
-    with nullcontext() if is_released else pytest.raises(WorkflowError, match="a reason needs"):
-        act(cluster, run)
-
-
-@pytest.mark.slow
-def test_version_5_refuses_a_reason_before_anything_changes(monkeypatch):
-    cluster, run = started_at_version_5(monkeypatch, 1)
-    run.pause()
-    client, before = cluster.sync_client(), list(cluster.engine.view.scan(keys.WF_SPEC, keys.after(keys.WF_SPEC)))
-    rollouts = f"deploy {__name__}:longer_loan --migrate -y", "rollback loan --from-now-on -y"
-    for command in ("pause r", "resume r", "rescue r", *rollouts):
-        assert "a reason needs" in konik(*command.split(), "--reason", WHY, code=1).stderr
-    for act in (
-        partial(client.deploy, longer_loan, migrate=True),
-        partial(client.rollback, loan, from_now_on=True),
-        partial(client.delete_runs, loan, status="paused", until=cluster.now),
-        partial(client.migrate, "loan"),
-    ):
-        with pytest.raises(WorkflowError, match="a reason needs"):
-            act(reason=WHY)
-    assert list(cluster.engine.view.scan(keys.WF_SPEC, keys.after(keys.WF_SPEC))) == before
-
-
+@pytest.mark.usefixtures("any_version")
 def test_version_5_stores_no_name_and_no_reason():
     cluster = cluster_of_version(5)
     cluster.deploy(parent)

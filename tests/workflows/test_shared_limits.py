@@ -8,9 +8,9 @@ import pytest
 from konik.api.pb.internal_pb2 import LoseNode, ReturnAttempts
 from konik.api.pb.limits_pb2 import ClaimList, LimitRate, ListClaimsRequest, RateWindow
 from konik.sdk import DeployError, Limit, Rate, RunFailed, WorkflowError, parallel, sleep, workflow
-from konik.sdk.resources import machine_version
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.runs.permits import windows
+from tests.earlier_versions import sdk_of_any_version
 from tests.engine import permits
 from tests.engine.scheduling.stories import Story
 from tests.samples import sample
@@ -23,8 +23,8 @@ crm = Limit("crm", rate=Rate(10, per=HOUR, strict=True))
 def desk_of_version_3(flow, **options):
     desk = Desk(**options)
     activate(desk, 3)
-    machine_version._ACTIVE.clear()
-    desk.deploy(flow)
+    with sdk_of_any_version():
+        desk.deploy(flow)
     return desk
 
 
@@ -196,11 +196,9 @@ def test_a_window_of_many_starts_stays_small_and_nearly_full():
     assert min(spans) >= rate.period_ms and sum(spans) / len(spans) < 1.05 * rate.period_ms
 
 
-def test_a_strict_rate_has_no_burst_and_needs_version_4():
+def test_a_strict_rate_has_no_burst():
     with pytest.raises(WorkflowError, match="has no burst"):
         Rate(10, timedelta(seconds=1), 5, strict=True)
-    with pytest.raises(WorkflowError, match="a strict Rate in the workflow calls needs Konik 0.4.0"):
-        desk_of_version_3(calls)
 
 
 # Declarations
@@ -218,6 +216,7 @@ def user(name, concurrent):
 
 
 @pytest.mark.parametrize("make", sample([Desk, desk_of_version_3], every=2))
+@pytest.mark.usefixtures("any_version")
 def test_a_second_workflow_cannot_change_a_limit_unasked(make):
     desk, second = make(user("books", 1)), user("reports", 50)
     for register in (desk.deploy, desk.api.register):

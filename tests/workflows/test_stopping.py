@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import copy
 from dataclasses import dataclass
 from datetime import timedelta
 
@@ -23,7 +22,6 @@ from konik.sdk import (
     undo,
     workflow,
 )
-from konik.sdk.registration.workflows import fingerprints, nodes_of
 from konik.statemachine import limits
 from konik.testing import Cluster
 from tests.workflows.test_language_versions import activate, cluster_of_version
@@ -169,6 +167,7 @@ def cleans_up_as_in_0_2() -> None:
         raise
 
 
+@pytest.mark.usefixtures("any_version")
 def test_a_second_abort_spares_the_clean_up_of_a_run_from_before_the_upgrade():
     cluster = cluster_of_version(2)
     cluster.deploy(cleans_up_as_in_0_2, serve)
@@ -184,17 +183,6 @@ def test_a_second_abort_spares_the_clean_up_of_a_run_from_before_the_upgrade():
     cluster.abort(cleaning)
     cluster.send(done, "desk", "")
     assert (serving.failure, cleaning.failure, notes(cluster)) == ("aborted", "aborted", ["released", "cleaned up"])
-
-
-def test_the_marks_of_clean_up_and_deadline_do_not_change_a_fingerprint():
-    for flow in (cleans_up_as_in_0_2, held_by_handler):
-        unmarked = copy.copy(flow.compiled)
-        object.__setattr__(unmarked, "request", copy.deepcopy(unmarked.request))
-        unmarked.request.thread_specs["entrypoint"].ClearField("deadline")
-        for node in nodes_of(unmarked.request):
-            node.ClearField("shielded_if")
-        assert unmarked.request != flow.compiled.request
-        assert fingerprints([unmarked]) == fingerprints([flow.compiled])
 
 
 @workflow

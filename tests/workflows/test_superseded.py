@@ -82,11 +82,10 @@ def test_the_rollback_of_release_0_2_still_works():
     assert registry.put(_request_of(first)) == registry.current != first
 
 
+@pytest.mark.usefixtures("any_version")
 def test_version_2_makes_the_earlier_version_current_again():
     registry = Registry(active_version=2)
     registry.put(plain(1))
-    registry.deploy()
-    assert not run_blocking(registry.client.rollback("order")).fingerprint
     registry.deploy()
     assert registry.put(plain(1)) == registry.current
     marked = plain(1)

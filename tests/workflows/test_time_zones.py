@@ -73,17 +73,6 @@ def test_a_misspelled_key_is_refused(key):
     assert_refused(flow_of(PRELUDE, "", f"return str(ZoneInfo({key!r}))"), f"ZoneInfo({key!r})", "'Europe/Berlin'?")
 
 
-def test_a_zone_that_only_the_compiler_uses_needs_no_later_language_version():
-    body = "zone = BERLIN\nreturn f'{zone} {datetime(2026, 1, 1, tzinfo=zone)}'"
-    assert flow_of(PRELUDE, "", body).compiled.as_of(4).needs == {}
-
-
-def test_a_format_that_release_0_5_wrote_at_compile_time_still_works():
-    flow = flow_of(PRELUDE, "", "zone = BERLIN\nreturn datetime(2026, 1, 1, tzinfo=zone).strftime('%c')")
-    with pytest.warns(UserWarning, match="'%c'.* compiled as in Konik 0.5.0"):
-        assert outcome_of(Cluster(flow).start(flow)) == "Thu Jan  1 00:00:00 2026"
-
-
 def test_a_run_sleeps_until_the_same_local_time():
     def flow() -> list[str]:
         woken, zone = [], zoneinfo.ZoneInfo("America/New_York")

@@ -262,7 +262,7 @@ def test_before_version_4_no_filter_and_no_workflow_is_stored(monkeypatch):
     finish(client.run_wf("old"))
     assert [(each.kind, each.workflow) for each in feed.read()] == [(CHANGE_DEFINITION, ""), (CHANGE_WF_RUN, "")]
     assert [Change(each, None).workflow for each in Feed(engine).read()] == [None, "old"]
-    with pytest.raises(WorkflowError, match=r"needs Konik 0\.4\.0"):
+    with pytest.raises(WorkflowError, match=r"needs Konik 0\.7"):
         finish(client.subscribe("feed", statuses=["failed"]))
 
 

@@ -1,6 +1,5 @@
 """A pydantic model keeps its `model_fields_set` through clients, workflows and workers."""
 
-import json
 import textwrap
 from datetime import timedelta
 
@@ -14,7 +13,6 @@ from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.testing import Cluster
 from konik.testing.client import finish
 from tests.workflows.python import module_of
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 pytestmark = pytest.mark.slow
 
@@ -254,14 +252,6 @@ def test_an_answer_can_set_a_field_to_its_default():
     assert run.result == '{"note":null}'
 
 
-def test_set_fields_change_no_restart_digest_of_release_0_4():
-    body = "kept = Patch(email='e'); row = {'patch': given}; "
-    body += "restart(Order(**row).patch, CLEAR, Envelope(note=kept.name))"
-    compiled = program(body).flow.compiled
-    new, old = (json.loads(each.request.module)["restarts"] for each in (compiled, compiled.as_of(4)))
-    assert new == old
-
-
 def test_other_readers_get_all_fields():
     shop = program()
     sent = to_value(shop.Patch(name="Ada"))
@@ -276,15 +266,3 @@ def test_a_wrong_bitmap_changes_no_value(bitmap):
     sent = to_value(patch := shop.Patch(name="Ada", labels=["x"]))
     sent.unset = bitmap
     assert Cluster(shop.flow).start(shop.flow, sent).result == f"{patch} {patch}"
-
-
-def test_an_earlier_version_keeps_its_result_and_its_runs_can_move():
-    shop, cluster = program("save([CLEAR]); sleep(timedelta(hours=1)); return save([CLEAR])"), cluster_of_version(4)
-    cluster.sync_client().register(shop.flow)
-    activate(cluster, 5)
-    cluster.sync_client().register(shop.flow)
-    staying, moving = (cluster.start(shop.flow, shop.Patch()) for _ in range(2))
-    cluster.deploy(shop.flow)
-    assert moving.migrate().moved == 1
-    cluster.skip(HOUR)
-    assert (staying.result, moving.result) == ("[['email', 'labels', 'name']]", "[['email']]")

@@ -9,21 +9,23 @@ from konik.sdk.cli.differences import workflow_difference
 from konik.sdk.client.deployment import plans
 from konik.statemachine import version
 from konik.testing.client import finish
+from tests.earlier_versions import sdk_of_any_version
 from tests.releases import history
 from tests.workflows.branches.library import flow_of
 from tests.workflows.generated.comparison import load
 from tests.workflows.test_language_versions import activate, cluster_of_version
-from tests.workflows.test_targets import STORED
+from tests.workflows.test_translations import STORED
 
 pytestmark = pytest.mark.slow
 
 CREATED = "made = asyncio.create_task(after(9, 9))\nreturn await made"
 
 
-def upgraded(flow, release=5):
+def upgraded(flow, release=7):
     cluster = cluster_of_version(release)
     cluster._retries = True  # The kit would store other options than the plan has.
-    cluster.deploy(flow)
+    with sdk_of_any_version("-old"):
+        cluster.deploy(flow)
     cluster.start(flow)
     activate(cluster, version.KNOWN)
     return cluster
@@ -35,33 +37,17 @@ def shown(cluster, flow, capsys):
     return capsys.readouterr().out.splitlines()
 
 
-@pytest.mark.parametrize("release", [4, 5])
 @pytest.mark.parametrize("body", [STORED, CREATED])
-def test_unchanged_source_has_no_diff(body, release, capsys):
-    _, note, language = shown(upgraded(flow := flow_of(body), release), flow, capsys)
-    assert "the compiler differs" in note and f"from {release} to" in language
-
-
-def test_the_version_of_live_runs_has_none_either(capsys):
-    cluster = upgraded(flow := flow_of(CREATED))
-    cluster.deploy(flow)
-    _, heading, note = shown(cluster, flow, capsys)
-    assert "1 live run" in heading and "the compiler differs" in note
+def test_unchanged_source_has_no_diff(body, capsys):
+    _, language = shown(upgraded(flow := flow_of(body)), flow, capsys)
+    assert "from 7 to" in language
 
 
 def test_an_edit_shows_without_the_compilers_helpers(capsys):
     body = f"async with asyncio.Semaphore(2): await asyncio.create_task(fetch('c'))\n{STORED}"
     lines = shown(upgraded(flow_of("return 1")), flow_of(body), capsys)
     assert [line[1:].strip() for line in lines if line.startswith("+ ")] == body.splitlines()
-    assert "the compiler differs" not in str(lines) and "PORTION" not in str(lines)
-
-
-def test_a_rollback_names_the_compiler_as_a_possible_cause():
-    compiled = flow_of(STORED).compiled
-    earlier = finish(plans.plan_deploy(cluster_of_version(5).client(), [flow_of(STORED)])).changes[-1].request
-    for pair in ((earlier, compiled.request), (compiled.request, earlier)):
-        heading, *lines = workflow_difference(*pair)
-        assert "compiler" in heading and "def " not in str(lines) and "asyncio_objects" not in str(lines)
+    assert "PORTION" not in str(lines)
 
 
 NAMESAKE = """

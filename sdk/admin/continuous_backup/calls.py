@@ -21,6 +21,7 @@ from konik.sdk.admin.continuous_backup.segment_file import SegmentWriter
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import RequestError, Unavailable
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.transport.statuses import from_status
 
 SERVICE: Final = "/konik.v1.Cluster/"
@@ -59,10 +60,8 @@ async def read_segment(
 
 
 async def forget_continuous_backup(client: Client, destination: str = "") -> None:
-    # An earlier version ignores the destination, and would forget all.
-    if destination and not any(each.HasField("backups") for each in (await cluster_status(client)).reachable):
-        reason = "destinations are recorded from machine version 6 on; name none to forget all continuous backups"
-        raise from_status("ForgetContinuousBackup", grpc.StatusCode.UNIMPLEMENTED, reason)
+    if destination:  # An old cluster ignores it, and would forget all.
+        await require_konik(client, "forgetting one destination")
     request = ForgetContinuousBackupRequest(destination=destination)
     await _call(client, "ForgetContinuousBackup", request.SerializeToString())
 
@@ -101,6 +100,4 @@ async def _call(client: Client, name: str, request: bytes = b"") -> bytes:
 
 
 def _refusal(name: str, address: str, error: grpc.aio.AioRpcError) -> RequestError:
-    if error.code() is grpc.StatusCode.UNIMPLEMENTED:
-        return from_status(name, error.code(), "this needs Konik 0.5.0 or later on all nodes; see `konik status`")
     return from_status(name, error.code(), f"{address}: {error.details()}")

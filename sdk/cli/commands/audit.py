@@ -26,7 +26,6 @@ def audit(
     run: Annotated[
         str | None, typer.Option("--run", metavar="ID", help="Only commands on this run and its children.")
     ] = None,
-    wf_run: Annotated[str | None, typer.Option("--wf-run", hidden=True)] = None,
     principal: Annotated[str | None, typer.Option(metavar="NAME", help="Only commands of this principal.")] = None,
     since: Annotated[
         str | None,
@@ -45,7 +44,7 @@ def audit(
     All members are read, and one that does not respond is named on stderr. The exit code is 1 if none responds.
     """
     start, end = period(since, until, UTC)  # The trail is printed in UTC.
-    wanted = AuditRequest(wf_run_id=run or wf_run, principal=principal, since_ms=_ms(start), until_ms=_ms(end))
+    wanted = AuditRequest(wf_run_id=run, principal=principal, since_ms=_ms(start), until_ms=_ms(end))
 
     async def print_records(client: Client) -> None:
         async for record in read_audit(client, wanted, _on_member_failure):

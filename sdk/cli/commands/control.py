@@ -28,7 +28,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, NotFound
 from konik.sdk.ids import wf_run_id
 from konik.sdk.resources import job_states
-from konik.sdk.resources.machine_version import KILLS, require_history, require_version
+from konik.sdk.resources.machine_version import require_history, require_konik
 from konik.sdk.resources.runs import Run
 
 Id = Annotated[str, typer.Argument(metavar="RUN", help="The run's id.")]
@@ -68,7 +68,7 @@ def _end(
     async def end(client: Client) -> None:
         run = await existing(client, id)
         if kill:
-            await require_version(client, "--kill", needed=KILLS)
+            await require_konik(client, "--kill")
         is_stopped = run.failure.failure_name in ("aborted", "terminated")
         if run.status in (COMPLETED, ERROR, EXCEPTION) and not (kill and is_stopped):
             typer.echo(f"{id} has already finished with {LHStatus.Name(run.status)}; nothing was changed", err=True)

@@ -42,9 +42,10 @@ from konik.sdk.registration.specs import nodes_of, task_calls, version_text
 from konik.sdk.registration.tasks import TaskChange
 from konik.sdk.registration.zone_rules import changed_zones
 from konik.sdk.resources import migrations
-from konik.sdk.resources.machine_version import STANDALONE_TASKS, language_of, require_history, require_version
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.migrations import Destination
+from konik.sdk.resources.modules import language_of
 from konik.sdk.resources.searches import count_runs
 from konik.sdk.workflow_function import all_with_children
 
@@ -57,7 +58,6 @@ DryRun = Annotated[bool, typer.Option("--dry-run", help="Show the change and che
 
 _COLOURS = {"+": typer.colors.GREEN, "-": typer.colors.RED}
 _COMPARED_VERSIONS_MAX = 3
-_RECOMPILED = "Its source is the same, and the version of the compiler differs."
 _SAME_SOURCE = "Its source is the same. A task's signature, a child workflow, a form or the version of Konik differs."
 
 
@@ -109,10 +109,7 @@ def deploy(
 
     async def show(client: Client) -> tuple[DeployPlan, list[JobChange]]:
         if not found:
-            await require_version(client, "deploying a task without a workflow", needed=STANDALONE_TASKS)
-        if reached:
-            await migrations.require_migrations(client, from_now_on=not migrate)
-        await require_history(client, reason)
+            await require_konik(client, "deploying a task without a workflow")
         plan = await plans.plan_deploy(client, found) if found else DeployPlan([], [], [], [], {})
         for name, spec in plan.declared.items():
             typer.echo(f"{name} is only a declaration, so {version_text(spec.id)} stays current")
@@ -240,9 +237,6 @@ def rollback(
     switch = partial(_move, server, certificates, consents, reason, from_now_on=True)
 
     async def show(client: Client) -> tuple[str, WorkflowChange]:
-        if from_now_on:
-            await migrations.require_migrations(client, from_now_on=True)
-        await require_history(client, reason)
         target, change = await plans.plan_rollback(client, workflow, version)
         await _show_workflow(client, change, None, migrates=from_now_on)
         await _show_needed_workers(client, change)
@@ -289,7 +283,7 @@ def undeploy(
 
     async def count_live(client: Client) -> int:
         search = SearchWfRunRequest(wf_spec_name=TASK_PREFIX * task + name, statuses=(RUNNING, HALTING, HALTED))
-        await require_version(client, "checking a deletion")
+        await require_konik(client, "checking a deletion")
         if task:
             await client.call("GetTaskDef", TaskDefId(name=name), TaskDef)
         else:
@@ -380,9 +374,6 @@ async def _show_earlier_versions(
         heading = f"{change.name} {version_text(id)} still has {_runs(count)}"
         if spec is None or plans.has_same_code(spec, change.request):
             typer.echo(heading if spec is None else f"{heading}, with the same code")
-        elif plan is not None and await plans.only_recompiles(client, plan, spec):
-            typer.echo(heading)
-            _show_lines(workflow_difference(spec, change.request, is_recompiled=True) or [f"# {_RECOMPILED}"])
         else:
             typer.secho(f"{heading}, and this code differs from it", bold=True)
             _show_lines(workflow_difference(spec, change.request) or [f"# {_SAME_SOURCE}"])
@@ -393,10 +384,8 @@ async def _show_earlier_versions(
 async def _show_change(client: Client, change: WorkflowChange, plan: DeployPlan | None) -> None:
     assert change.current is not None
     typer.secho(f"{change.name} changes from {version_text(change.current.id)}", bold=True)
-    is_recompiled = plan is not None and await plans.only_recompiles(client, plan, change.current)
-    _show_lines(lines := workflow_difference(change.current, change.request, is_recompiled=is_recompiled))
-    notes = [_RECOMPILED] if is_recompiled and not lines else []
-    notes += _restored_children(change) if plan is None else _changed_callees(change, plan)
+    _show_lines(lines := workflow_difference(change.current, change.request))
+    notes = _restored_children(change) if plan is None else _changed_callees(change, plan)
     before, after = language_of(change.current.module), language_of(change.request.module)
     if before != after and change.current.module and change.request.module:
         notes.append(f"Its language version changes from {before} to {after}. The changelog lists the differences.")

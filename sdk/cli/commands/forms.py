@@ -111,7 +111,7 @@ async def _asked(client: Client, id: str, user: str | None = None) -> Asked:
 
 
 async def _schema_of(client: Client, asked: Asked) -> str:
-    with suppress(RequestError):  # An earlier release has no schemas, and an answer needs none.
+    with suppress(RequestError):  # An answer needs no schema.
         return asked.schema or (await open_forms.get(client, FormId.of(asked.task))).schema
     return ""
 
@@ -135,7 +135,7 @@ async def _default_user(client: Client, asked: Asked) -> str:
 
 async def _person(client: Client, asked: Asked) -> str | None:
     """The caller's name, or None for a backend."""
-    with suppress(Unimplemented, PermissionDenied):  # From an earlier release, or from a proxy that lists its methods.
+    with suppress(Unimplemented, PermissionDenied):  # A proxy may list its methods.
         caller = await client.call("GetCaller", Empty(), Caller)
         if not any(_makes_backend(acl, asked.task.user_task_def_id.name) for acl in caller.acls.acls):
             return caller.name

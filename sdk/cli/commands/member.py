@@ -107,7 +107,7 @@ async def _is_listed(client: Client, node: str) -> bool:
     found = await cluster_status(client)
     if any(member.node == node for member in found.members):
         return True
-    with suppress(KonikError):  # Earlier releases lack the call, and the removal reports any other cause itself.
+    with suppress(KonikError):  # The removal reports the cause itself.
         return bool(found.leader) and any(each.node == node for each in (await plan_rebalance(client)).nodes)
     return False
 

@@ -22,7 +22,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError
 from konik.sdk.language.calendars import CalendarOptions
 from konik.sdk.resources import schedule_ids, time_zones
-from konik.sdk.resources.machine_version import require_version
+from konik.sdk.resources.machine_version import is_konik, require_konik
 from konik.sdk.resources.schedules import Schedule, Timing, list_schedules, put_schedule, schedule_owner, status_of
 from konik.sdk.values.transfers import owned_by
 
@@ -87,13 +87,11 @@ def start(
             run = await request_of(client, workflow, [*(inputs or ()), *placeholder], complete=True)
         run.variables.pop(time_input, None)
         request = timing.request(run, id, time_input)
-        try:
-            await require_version(client, "a schedule with options")
-        except WorkflowError:
-            if timing != Timing(cron) or time_input:
-                raise
+        if timing != Timing(cron) or time_input:
+            await require_konik(client, "a schedule with options")
+        elif not await is_konik(client):
             request.ClearField("options")
-            typer.echo("The cluster is older than Konik 0.2.0. After an outage it starts every missed run.", err=True)
+            typer.echo("The server is LittleHorse. After an outage it starts every missed run.", err=True)
         if request.HasField("options") and schedule_ids.may_change(request):
             with suppress(PermissionDenied):
                 if schedule_ids.keep_rounded(request, await list_schedules(client, request.wf_spec_name)):
@@ -242,9 +240,6 @@ def refresh(
 def delete(schedule: Id, server: Server = None, certificates: Certificates = None) -> None:
     """Delete a schedule. Runs that have already started continue."""
     _control(server, certificates, schedule, Schedule[object].delete)
-
-
-app.command("stop", hidden=True)(delete)
 
 
 def _control(server: Server, certificates: Certificates, id: str, act: Callable[[Schedule[object]], Awaitable[T]]) -> T:

@@ -208,7 +208,7 @@ def send(
 
 
 async def _check_event(client: Client, event: str, value: VariableValue, is_required: bool) -> None:
-    """Unless the check is required, a refusal is only a warning, and an older cluster need not support it."""
+    """Unless the check is required, a refusal is only a warning."""
     request = CheckEventRequest(external_event_def_id=ExternalEventDefId(name=event), content=value)
     try:
         await client.call("CheckEvent", request, Empty)

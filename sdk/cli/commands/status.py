@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from typing import Annotated, Any
+from typing import Any
 
 import typer
 from rich.console import Group, RenderableType
@@ -24,7 +24,7 @@ from konik.sdk.cli.errors import FAILED
 from konik.sdk.cli.output import Format, Output, Watch, print_one, watch
 from konik.sdk.cli.values import duration
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import Unavailable, Unimplemented
+from konik.sdk.errors import Unavailable
 
 COLUMNS = {
     "node": "node",
@@ -52,7 +52,6 @@ def status(
     certificates: Certificates = None,
     watched: Watch = False,
     output: Output = Format.TABLE,
-    as_json: Annotated[bool, typer.Option("--json", hidden=True, help="Deprecated: use --output json.")] = False,
 ) -> None:
     """Show a cluster's members, its leader, and each member's commit and applied index.
 
@@ -61,9 +60,6 @@ def status(
     the problems that `konik health` lists, and the tenant's calls that no worker can serve. The exit code is 1 if a
     partition is unavailable, or no server responds.
     """
-    if as_json:
-        typer.echo("konik status: --json is deprecated; use --output json instead", err=True)
-        output = Format.JSON
     if watched:
         watch(lambda: _tables(*ask(server, certificates, _look)))
         return
@@ -74,9 +70,9 @@ def status(
 
 
 async def _look(client: Client) -> tuple[ClusterStatus, HealthReport | None, list[Incident] | None]:
-    """The report is None if no node can check, as in an earlier release."""
+    """The report is None if no node answers the check."""
     found, report = await cluster_status(client), None
-    with suppress(Unavailable, Unimplemented):
+    with suppress(Unavailable):
         report = await health_of(client, found)
     if _unavailable(found, None) != _unavailable(found, report):
         found = await cluster_status(client)  # A leader was lost or elected during the check, which can take seconds.

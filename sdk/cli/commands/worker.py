@@ -4,7 +4,7 @@ import asyncio
 import os
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import StrEnum
@@ -27,6 +27,7 @@ from konik.sdk.language.tasks import Task
 from konik.sdk.outbox.base import BaseOutbox
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.registration.workflows import register_workflows
+from konik.sdk.resources.machine_version import await_upgrade, is_upgrading
 from konik.sdk.worker.processes.application import Served
 from konik.sdk.worker.signals import SIGNALS
 from konik.sdk.worker.worker import CLOSING_S, LAST_REPORTS_S, Worker
@@ -163,11 +164,21 @@ def worker(
             _work(options)
 
 
-async def _register(client: Client, workflows: Sequence[WorkflowFunction[..., Any]]) -> None:
+async def _register(client: Client, workflows: Sequence[WorkflowFunction[..., Any]], options: _Options) -> None:
     """Registers them together, so that a limit that they share can change. Children with one name cannot be."""
+    if options.deploys:
+        await client.deploy(*workflows)  # Registering would not bring back the code of an edit that was undone.
+        return
     every = families.in_order(workflows)
     for group in [every] if len({each.name for each in every}) == len(every) else map(with_children, workflows):
         await register_workflows(client, [each.compiled for each in group])
+
+
+async def _register_after_upgrade(
+    client: Client, workflows: Sequence[WorkflowFunction[..., Any]], options: _Options
+) -> None:
+    await await_upgrade(client)
+    await _register(client, workflows, options)
 
 
 def _load(options: _Options) -> tuple[list[loader.Loaded], list[WorkflowFunction[..., Any]], Served]:
@@ -211,29 +222,39 @@ def _work(options: _Options) -> None:
         if worker is not None:
             await worker.register()  # This waits for a cluster that is not up yet.
             await worker._start_children(load_in_child)  # pyright: ignore[reportPrivateUsage]
-        if options.registers and options.deploys and workflows:
-            await client.deploy(*workflows)  # Registering would not bring back the code of an edit that was undone.
-        elif options.registers and workflows:
-            await _register(client, workflows)
+        registration = None
+        if options.registers and workflows:
+            if await is_upgrading(client):
+                typer.echo("the workflows are registered once the cluster's upgrade is finished")
+                registration = partial(_register_after_upgrade, client, workflows, options)
+            else:
+                await _register(client, workflows, options)
         doing = [f"working on {', '.join(x.name for x in tasks)}"] if tasks else []
         if outboxes:
             doing.append("relaying the outbox")
         if declared:
             doing.append(f"leaving {', '.join(declared)} (only declared) to other workers")
         typer.echo(f"{'; '.join(doing)}; stop it with Ctrl-C")
-        await _run(client, worker, outboxes)
+        await _run(client, worker, outboxes, registration)
 
     ask(options.server, options.certificates, serve)
 
 
-async def _run(client: Client, worker: Worker | None, outboxes: Sequence[BaseOutbox]) -> None:
+async def _run(
+    client: Client,
+    worker: Worker | None,
+    outboxes: Sequence[BaseOutbox],
+    registration: Callable[[], Coroutine[Any, Any, None]] | None,
+) -> None:
     """The relays stop last, since the tasks that finish meanwhile may add rows."""
     try:
         async with asyncio.TaskGroup() as group:
-            relays = [group.create_task(outbox.relay(client)) for outbox in outboxes]
+            background = [group.create_task(outbox.relay(client)) for outbox in outboxes]
+            if registration is not None:
+                background.append(group.create_task(registration()))
             await (_until_signalled() if worker is None else worker.run())
-            for relay in relays:
-                relay.cancel()
+            for task in background:
+                task.cancel()
     except ExceptionGroup as failures:
         raise failures.exceptions[0] from None
 

@@ -44,7 +44,7 @@ from konik.sdk.cli.run_page.history import (
 )
 from konik.sdk.cli.values import shortened
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import FailedPrecondition, InvalidArgument, NotFound, PermissionDenied, Unimplemented
+from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied, Unimplemented
 from konik.sdk.names import TASK_OPTIONS, is_generated_variable, step_label
 from konik.sdk.resources import job_states, repairs, run_history
 from konik.sdk.resources.failures import read_sealed_compensations
@@ -162,7 +162,7 @@ async def read_page(client: Client, run: WfRun) -> Page:
 async def _read_actions(client: Client, run: WfRun) -> RunActionList:
     try:
         return await run_history.read(client, run.id)
-    except (NotFound, Unimplemented):  # The run was deleted meanwhile, or the node has an earlier release.
+    except (NotFound, Unimplemented):  # The run was deleted meanwhile, or the server is LittleHorse.
         return RunActionList()
 
 
@@ -227,7 +227,7 @@ class _Reader:
 
     async def _read_queue(self, step: Step, task: TaskRun) -> None:
         wanted = QueueSelection(task=task.task_def_id.name, queue=task.queue or "default")
-        with suppress(Unimplemented, InvalidArgument, FailedPrecondition):  # The cluster has an earlier release.
+        with suppress(Unimplemented):  # The server is LittleHorse.
             tasks = await self.get("ListTaskQueues", ListTaskQueuesRequest(task=wanted.task), TaskQueueList)
             queues = (queue for each in (tasks or TaskQueueList()).results for queue in each.queues)
             step.queue = next((each for each in queues if each.name == wanted.queue), None)

@@ -7,13 +7,12 @@ from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.registration.specs import nodes_of, pinned_children, readable, version_text
-from konik.sdk.resources.machine_version import SWITCHES, active_language
 from konik.sdk.transport.interfaces import ApiClient
 
 
 async def refusals(client: ApiClient, restored: WfSpec, current: WfSpec) -> list[str]:
     """A child's rule also covers the runs that start later. Other parents may need it, so a rollback leaves it."""
-    if not pinned_children(restored) or await active_language(client) < SWITCHES:
+    if not pinned_children(restored):
         return []
     unchanged, found = await _descendants(client, current), list[str]()
     for version, child in reversed((await _descendants(client, restored)).items()):

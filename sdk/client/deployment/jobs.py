@@ -15,6 +15,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration import specs, standalone
 from konik.sdk.registration.tasks import TaskChange, has_only_jobs, task_change
+from konik.sdk.resources.machine_version import is_konik
 from konik.sdk.resources.schedules import list_schedules
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
@@ -51,7 +52,7 @@ class JobChange:
 async def plan(client: ApiClient, tasks: Sequence[Task[Any]], called: Collection[str]) -> list[JobChange]:
     """Changes nothing. It leaves out the tasks that are `called` by the deployed workflows and have no jobs."""
     changes = list[JobChange]()
-    for task in tasks if tasks and await standalone.is_possible(client) else ():
+    for task in tasks if tasks and await is_konik(client) else ():
         name, current, has_jobs, live, schedules = TASK_PREFIX + task.name, None, False, 0, list[str]()
         with suppress(PermissionDenied):
             if (current := await specs.latest_version(client, name)) is not None:

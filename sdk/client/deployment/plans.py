@@ -14,7 +14,6 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, DeleteWfSpecRequest, PutWfSpecRequest
-from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.notes import NOTES
 from konik.sdk.client.deployment import child_rules, families, shared_types, unchecked_values
@@ -36,22 +35,19 @@ from konik.sdk.registration.specs import (
 from konik.sdk.registration.tasks import TaskChange, task_change
 from konik.sdk.registration.workflows import (
     candidate,
-    fingerprints_in,
-    for_cluster,
-    is_earlier_output,
+    fingerprints,
     limits_of,
     register_workflows,
     require_sound_limits,
     stored_module,
 )
 from konik.sdk.registration.zone_rules import Zones, with_latest
-from konik.sdk.resources.machine_version import FACTORIES, FACTORY_SYNTAX, MASKS, STRICT, language_of, require_version
+from konik.sdk.resources.machine_version import require_konik, require_language
 from konik.sdk.resources.migrations import Destination
+from konik.sdk.resources.modules import FACTORIES, FACTORY_SYNTAX, MASKS
 from konik.sdk.resources.schedules import list_schedules
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 from konik.sdk.workflow_function import WorkflowFunction, with_children
-
-_PROTECTS_DEPLOYS_VERSION = 3
 
 _BESIDE_THE_CODE = (MASKS, FACTORIES, FACTORY_SYNTAX, NOTES)
 """The keys of a module that are no part of the fingerprint, and whose change still makes a new version."""
@@ -123,22 +119,24 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
     """
     if not (every := families.in_order(workflows)):
         raise DeployError("there is nothing to deploy; name at least one workflow")
-    declared = await declarations.look_up(client, [each.compiled for each in every])
+    given = [each.compiled for each in every]
+    await require_language(client)
+    declared = await declarations.look_up(client, given)
     every = [each for each in every if each.name not in declared.skipped]
     names = [each.name for each in every]
     if twice := [name for name in names if names.count(name) > 1]:
         raise DeployError(f"two workflows are named {twice[0]}. Give one another name: @workflow(name='…')")
-    language, compiled = await for_cluster(client, [each.compiled for each in every])
+    compiled = [each.compiled for each in every]
     refuse(await shared_types.conflicts(client, compiled), force=False)
     await require_sound_limits(client, compiled)
-    marks, changes = await fingerprints_in(client, compiled), list[WorkflowChange]()
-    for each, fitting in zip(every, compiled, strict=True):
+    marks, changes = fingerprints(compiled), list[WorkflowChange]()
+    for each in every:
         current = await latest_version(client, each.name)
-        request = copy.deepcopy(fitting.request)
-        request.module, request.fingerprint = stored_module(fitting, language, current), marks[each.name]
+        request = copy.deepcopy(each.compiled.request)
+        request.module, request.fingerprint = stored_module(each.compiled, current), marks[each.name]
         request.module = with_latest(request.module, current)
         is_changed = current is None or not has_same_code(current, request)
-        is_changed |= current is not None and _pins_older_child(current, fitting, changes, declared.deployed)
+        is_changed |= current is not None and _pins_older_child(current, each.compiled, changes, declared.deployed)
         changes.append(await _change(client, request, current, is_changed, each.function))
         if current is not None and each not in workflows and current.fingerprint != request.fingerprint:
             await _warn_if_older(client, request, current)
@@ -156,21 +154,12 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
     unrefused = ([task for task in each.tasks if task.name not in refused] for each in compiled)
     values += await declared_tasks.refusals(client, zip(unrefused, (x.current for x in changes), strict=True), names)
     values += await limit_settings.refusals(client, limits_of(compiled), names)
-    for fitting, planned in zip(compiled, changes, strict=True):
+    for code, planned in zip(compiled, changes, strict=True):
         if not planned.is_changed:
-            await meanings.warn_of_registered(client, candidate(fitting, planned.current, compiled, refused))
+            await meanings.warn_of_registered(client, candidate(code, planned.current, compiled, refused))
         else:
-            is_strict = STRICT in fitting.needs
-            unchecked_values.warn_of_workflow(planned.name, fitting.exchanged, fitting.tasks, is_strict=is_strict)
+            unchecked_values.warn_of_workflow(planned.name, code.exchanged, code.tasks, is_strict=code.is_strict)
     return DeployPlan(every, changes, changed_tasks, [*declared.refusals.values(), *values], declared.deployed)
-
-
-async def only_recompiles(client: ApiClient, plan: DeployPlan, stored: WfSpec) -> bool:
-    """Whether the deploy has the code of a stored version, for a newer language version."""
-    number = [each.name for each in plan.changes].index(stored.id.name)
-    if language_of(stored.module) >= language_of(plan.changes[number].request.module):
-        return False
-    return await is_earlier_output(client, stored, [each.compiled for each in with_children(plan.workflows[number])])
 
 
 def _pins_older_child(
@@ -216,13 +205,13 @@ def destinations(
 
 async def plan_rollback(client: ApiClient, name: str, to: str | None = None) -> tuple[WfSpecId, WorkflowChange]:
     """Returns the version that a rollback restores, and the change. Without `to`, it is the one before the current."""
-    await require_version(client, "a rollback")
+    await require_konik(client, "a rollback")
     *earlier, latest = await stored_versions(client, name)
     if to is None and not earlier:
         raise DeployError(f"{name} has only the version {version_text(latest)}, so there is none to roll back to")
     target = earlier[-1] if to is None else _chosen([*earlier, latest], to)
     restored, current = [await client.call("GetWfSpec", id, WfSpec) for id in (target, latest)]
-    if current.fingerprint and not restored.fingerprint and await _protects_deploys(client):
+    if current.fingerprint and not restored.fingerprint:
         # Without one, the cluster would take the copy for the restart of an old process, and ignore it.
         restored.fingerprint = f"copy-of-{version_text(target)}"
     is_changed = target != latest and not has_same_code(current, restored)
@@ -242,11 +231,6 @@ def _restored_limits(change: WorkflowChange) -> list[PutLimitRequest]:
     return [each for each in limit_settings.declared_by(change.request) if each not in current]
 
 
-async def _protects_deploys(client: ApiClient) -> bool:
-    """Whether the cluster recognises old processes. An earlier version refuses a fingerprint without a module."""
-    return (await client.call("GetMachineVersion", Empty(), MachineVersion)).active >= _PROTECTS_DEPLOYS_VERSION
-
-
 async def roll_back(client: MetadataClient, change: WorkflowChange, *, force: bool = False) -> WfSpec:
     """Registers the earlier version again as the latest one, which is the one that every client starts."""
     refuse(change.refusals, force)
@@ -259,7 +243,7 @@ async def roll_back(client: MetadataClient, change: WorkflowChange, *, force: bo
 
 async def undeploy(client: ApiClient, name: str, version: str | None = None, *, force: bool = False) -> list[WfSpecId]:
     """Deletes one version of a workflow, or all from the oldest on. Returns their ids. Raises FailedPrecondition."""
-    await require_version(client, "checking a deletion")
+    await require_konik(client, "checking a deletion")
     deleted = await stored_versions(client, name, version)
     if not force:
         await _require_no_stranded_schedule(client, name, deleted)
@@ -307,9 +291,8 @@ def has_same_code(one: WfSpec, other: WfSpec | PutWfSpecRequest) -> bool:
     is_same_source = bool(one.fingerprint) and one.fingerprint == other.fingerprint
     modules = json.loads(one.module or "{}"), json.loads(other.module or "{}")
     is_same_source &= all(modules[0].get(key) == modules[1].get(key) for key in _BESIDE_THE_CODE)
-    is_same_language = language_of(one.module) == language_of(other.module)
     has_same_zones = Zones.of(one.module) == Zones.of(other.module)
-    return is_same_source and is_same_language and has_same_zones and Contract.of(one) == Contract.of(other)
+    return is_same_source and has_same_zones and Contract.of(one) == Contract.of(other)
 
 
 async def _change(

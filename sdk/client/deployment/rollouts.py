@@ -10,7 +10,6 @@ from konik.sdk.errors import PermissionDenied, WorkflowError
 from konik.sdk.logs import logger
 from konik.sdk.registration import added_limits, crossings
 from konik.sdk.resources import migrations
-from konik.sdk.resources.machine_version import require_history
 from konik.sdk.resources.migration_reports import MigrationReport, stays
 from konik.sdk.resources.migrations import Destination, OnProgress
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
@@ -76,9 +75,7 @@ async def deploy(
 ) -> list[WfSpec] | MigrationReport:
     """Raises before anything has changed if the options are malformed, or the cluster is too old."""
     consents = options.consents("migrate=True or from_now_on=True")
-    await require_history(client, options.reason)
-    if names := reached(workflows, is_asked=options.has_report):
-        await migrations.require_migrations(client, from_now_on=not options.migrate)
+    names = reached(workflows, is_asked=options.has_report)
     plan = await plans.plan_deploy(client, workflows)
     plans.refuse(plan.refusals, options.force)
     if options.dry_run:
@@ -105,9 +102,6 @@ async def roll_back(
 ) -> WfSpec | MigrationReport:
     """Raises like `deploy`."""
     consents = options.consents("from_now_on=True")
-    if options.from_now_on:
-        await migrations.require_migrations(client, from_now_on=True)
-    await require_history(client, options.reason)
     _, change = await plans.plan_rollback(client, workflow if isinstance(workflow, str) else workflow.name, to)
     plans.refuse(change.refusals, options.force)
     if options.dry_run:

@@ -13,17 +13,13 @@ from konik.api.programs import tree, walker
 from konik.api.programs.serialization import dump
 from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.codegen import decimals, graph
-from konik.sdk.compiler.constructs.steps import forms
 from konik.sdk.compiler.source import parameter_at
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation import zones
 from konik.sdk.compiler.translation.module import unique
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.translation.uses import Operation, classes_in
 from konik.sdk.compiler.types import unwrapped
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
-from konik.sdk.language.tasks import needed_versions
-from konik.sdk.resources.machine_version import CASES
 from konik.sdk.values import marked_fields, schema
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.typedefs import type_definition
@@ -35,7 +31,6 @@ STATEMENT_CHARACTERS_MAX = 300
 class Assembler:
     def __init__(self, to: Translator) -> None:
         self.places: dict[str, str] = {}
-        self.needs: dict[str, int] = {}
         self.has_masks = False
         """Whether a program or the argument of a step is masked."""
         self.programs: dict[str, walker.Code] = {}
@@ -59,19 +54,17 @@ class Assembler:
             hidden = (self._used[thread] | thread.forgotten) - {each.name for each in thread.variables}
             spec.temporaries.extend(sorted(hidden))
         request.thread_specs[threads[0].name].interrupt_defs.extend(self._to.interrupts)
-        self.needs |= sorted(self._to.needs.items())
         types = {each.name: self._to.describe(each.type, parameter_at(self._tree, each.name)) for each in self._inputs}
         module, context = self._to.module, decimal.getcontext()
         parts: dict[str, walker.Code] = {"classes": module.classes, "functions": module.functions, "variables": types}
         parts["inputs"] = list(types)
         request.module = self._json(parts, [])
-        if self._has_decimals and module.target.has(Feature.CORRECTIONS):
+        if self._has_decimals:
             if not context.capitals:
                 problem = "the decimal context has capitals=0, but a workflow always writes exponents as `E`"
                 raise self._to.refuse(self._tree, f"{problem}. Leave capitals at 1")
             if described := decimals.described(context):
                 request.module = self._json(parts := parts | {"decimal": described}, [])
-        self.needs |= {each: catalog.SINCE[each] for each in catalog.features_of_module(parts)}
         return request
 
     def _name_variables(self) -> None:
@@ -105,8 +98,6 @@ class Assembler:
         definition.type_def.masked = self._to.masking.is_masked(variable)
         if parameter is not None and definition.type_def.masked and self._to.masking.is_only_declared(variable):
             declared.readable.extend(marked_fields.readable_paths(variable.type))
-        if declared.readable:
-            self.needs["Masked"] = CASES
         return declared
 
     def _check_default(self, variable: ir.Variable, default: object, stored: VariableValue) -> None:
@@ -122,7 +113,6 @@ class Assembler:
             spec.deadline.program = self._json(tree.Encode(thread.deadline, "datetime"), [])
         if thread.awaited is not None:
             spec.awaited.program = self._json(tree.Encode(thread.awaited, "bool"), [])
-            self.needs["a rescuable asyncio task"] = 6
         for name, each in graph.nodes_of(thread).items():
             node, places = each.node, [each.place] if each.place else []
             self.programs[f"{thread.name}/{name}"] = each.program or [argument.code for argument in each.arguments]
@@ -142,17 +132,6 @@ class Assembler:
             elif each.place is not None and (not node.HasField("exit") or node.exit.HasField("restart")):
                 self.places[name] = f'File "{each.place.file}", line {each.place.line}'
                 node.source = each.place.text[:STATEMENT_CHARACTERS_MAX]
-            if node.exit.HasField("restart"):
-                self.needs["restart()"] = 3
-            if node.external_event.gives_way:
-                self.needs["collect()"] = 3
-            if node.external_event.drops_earlier:
-                self.needs["before_run=False"] = 4
-            for call in (node.task, *(action.task.task for action in node.user_task.actions)):
-                self.needs |= needed_versions(call)
-            self.needs |= forms.needs(node.user_task)
-            if node.run_child_wf.prefers_current:
-                self.needs["options(version='current')"] = 3
             self.has_masks |= node.nop.masked or any(argument.field.masked for argument in each.arguments)
             node.places.extend(f"{PurePath(place.file).name}:{place.line}" for place in places)
             spec.nodes[name].CopyFrom(node)
@@ -179,5 +158,4 @@ class Assembler:
             raise self._to.refuse(self._tree, message)
         self._has_decimals |= decimals.has_decimals(code)
         self.zones.update(zones.keys_in(code))
-        self.needs |= {each: catalog.SINCE[each] for each in catalog.features_of(code) if each in catalog.SINCE}
         return text

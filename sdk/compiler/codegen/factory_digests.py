@@ -23,7 +23,7 @@ from types import FunctionType
 from typing import Any, cast
 
 from konik.sdk.compiler.translation.module import Module
-from konik.sdk.resources.machine_version import FACTORIES, FACTORY_SYNTAX
+from konik.sdk.resources.modules import FACTORIES, FACTORY_SYNTAX
 from konik.sdk.source_files import SourceLost, definitions_of
 from konik.sdk.values.narrowing import is_list
 from konik.sdk.values.records import record_of

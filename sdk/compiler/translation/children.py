@@ -32,7 +32,7 @@ def is_for_parent() -> bool:
     return bool(_compiling.get())
 
 
-def descendants(children: Iterable[Callee], release: int) -> Iterator[Traits]:
+def descendants(children: Iterable[Callee]) -> Iterator[Traits]:
     """Compiles the children and theirs. One that is refused is skipped, because its parent cannot be registered."""
     pending, seen = list[Any](children), set(_compiling.get())
     while pending:
@@ -41,7 +41,7 @@ def descendants(children: Iterable[Callee], release: int) -> Iterator[Traits]:
             seen.add(child.function)
             with suppress(WorkflowError):
                 pending += child.compiled.children
-                yield child.compiled.as_of(release).traits
+                yield child.compiled.traits
 
 
 def refusals_below(function: object, children: Iterable[Callee]) -> list[WorkflowSyntaxError]:

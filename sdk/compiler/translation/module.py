@@ -17,7 +17,6 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs import tree
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.ir import DISPLAYS, Constant, as_json, call
-from konik.sdk.compiler.target import CURRENT, Feature, Target
 from konik.sdk.compiler.types import IMMUTABLE, Annotation
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.language.class_paths import RAISED_BY_CLUSTER, STANDARD, class_path
@@ -56,13 +55,8 @@ class Module:
     """What becomes `WfSpec.module`."""
 
     def __init__(
-        self,
-        target: Target = CURRENT,
-        qualified: Container[str] = (),
-        changing: Container[int] = (),
-        added: Iterable[type] = (),
+        self, qualified: Container[str] = (), changing: Container[int] = (), added: Iterable[type] = ()
     ) -> None:
-        self.target = target
         self.added = added
         """Those of `ADDED_SUBCLASSES` that the workflow uses."""
         self.changing = changing
@@ -98,8 +92,7 @@ class Module:
                 if issubclass(kind, BaseException):
                     self.classes[id] = self._exception(kind)
                 else:
-                    keeps_unset = self.target.has(Feature.UNSET_FIELDS)
-                    self.classes[id] = schema.describe_class(kind, self.class_id, keeps_unset, self.added)
+                    self.classes[id] = schema.describe_class(kind, self.class_id, self.added)
             except (TaskSignatureError, UnreadableAnnotation):
                 del self.class_ids[kind]
                 raise
@@ -184,12 +177,12 @@ class Module:
         with transfers.defining():
             defined = to_value(value, declared)
         sent = to_value(value, declared)
-        return sent if sent != without_unset(sent) and self.target.has(Feature.UNSET_FIELDS) else defined
+        return sent if sent != without_unset(sent) else defined
 
     def with_unset(self, fields: dict[str, tree.Expression], given: Container[str]) -> dict[str, tree.Expression]:
         """Returns the fields for a new pydantic model, in which only those that are `given` count as set."""
         unset = " ".join(name for name in fields if name not in given)
-        return {**fields, tree.UNSET_KEY: unset} if unset and self.target.has(Feature.UNSET_FIELDS) else fields
+        return {**fields, tree.UNSET_KEY: unset} if unset else fields
 
     def _instance(self, value: object) -> tree.Expression:
         kind = type(value)
@@ -201,12 +194,12 @@ class Module:
             return self._record(value)
         if type(value) is bytes:
             return tree.Bytes(value.hex())
-        if type(value) is ZoneInfo and value.key in time_zones.names() and self.target.has(Feature.EXTENSIONS):
+        if type(value) is ZoneInfo and value.key in time_zones.names():
             return call("zoneinfo.ZoneInfo", value.key)
         zone = value.tzinfo if isinstance(value, datetime | time) else None
         keywords = {"fold": 1} if isinstance(value, datetime | time) and value.fold else {}
         is_named = isinstance(zone, ZoneInfo) and zone.key in time_zones.names()
-        if type(value) is time and is_named and self.target.has(Feature.CORRECTIONS):
+        if type(value) is time and is_named:
             fields = [*_clock_fields(value)[:-1], call("zoneinfo.ZoneInfo", str(zone))]
             return tree.BuiltInCall("datetime.time", fields, keywords)
         if kind not in _CONSTRUCTORS or isinstance(zone, ZoneInfo):  # It is stored as it travels, with its fold.
@@ -231,8 +224,7 @@ class Module:
         has_place_for_mark = shape.form == "object" and kind not in STRUCTS
         is_final = record.validator is not None and has_place_for_mark and shape.would_change(value)
         # `new` validates a model, which could change or refuse the fields that this object already has.
-        is_checked = self.target.has(Feature.CORRECTIONS)
-        if is_final or (is_model and (record.validator is not None or (is_checked and not _is_valid(value)))):
+        if is_final or (is_model and (record.validator is not None or not _is_valid(value))):
             return tree.Restore(id, fields, is_final)
         return tree.New(id, fields)
 

@@ -28,7 +28,6 @@ from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression, Statement
 from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.source import Source, heading_of
-from konik.sdk.compiler.target import Target
 from konik.sdk.compiler.translation.call_flows import CallFlows, Region, Regions
 from konik.sdk.compiler.translation.envelopes import Envelopes, check_use, mismatch
 from konik.sdk.compiler.translation.masking import Masking
@@ -224,8 +223,6 @@ class Translator:
     """The class of each argument that a worker validates."""
     tested: dict[str, type] = field(default_factory=dict)
     """The exception classes that the code tests for, by path."""
-    needs: dict[str, int] = field(default_factory=dict)
-    """The constructs that the first language version lacks, each with the version that has it."""
     has_shared_objects: bool = False
     """Whether the code so far lets concurrent branches change each other's objects. Read it with `shares_objects`."""
     assumes_no_sharing: bool = False
@@ -238,10 +235,6 @@ class Translator:
     """Each expression with its type, by its `id`."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
-
-    @property
-    def target(self) -> Target:
-        return self.module.target
 
     @contextmanager
     def within(self, **changes: Any) -> Generator[None]:

@@ -86,6 +86,7 @@ def revisions_after_rule(cluster, runs=RUNS):
     ("versions", "new", "expected"), [((4, 5), in_four_parts, 1), ((5, 4), in_four_parts, 0), ((5, 4), paying(12), 1)]
 )
 @in_simulated_time
+@pytest.mark.usefixtures("any_version")
 async def test_the_version_of_partition_0_decides_what_a_rule_means(versions, new, expected):
     start_and_deploy(cluster := with_versions(*versions), new)
     await store_plans(cluster, "PutSwitchRule", RULE)
@@ -93,6 +94,7 @@ async def test_the_version_of_partition_0_decides_what_a_rule_means(versions, ne
 
 
 @in_simulated_time
+@pytest.mark.usefixtures("any_version")
 async def test_a_rule_works_if_the_version_rises_while_it_is_on_its_way():
     start_and_deploy(cluster := with_versions(4, 4), paying(12))
     await store_plans(cluster, "PutSwitchRule", RULE)
@@ -102,6 +104,7 @@ async def test_a_rule_works_if_the_version_rises_while_it_is_on_its_way():
 
 
 @pytest.mark.parametrize("home", [0, 1])
+@pytest.mark.usefixtures("any_version")
 def test_version_5_checks_the_consents_of_a_rule_without_plans(home):
     cluster, (old, new, consent) = with_versions(5, 5), CROSSINGS["in a child"]
     deploy(cluster, old)

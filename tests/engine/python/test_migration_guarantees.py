@@ -99,6 +99,7 @@ def test_the_timer_of_a_branch_that_ended_before_the_migration_does_nothing():
     assert upgrade.has_migrated and (upgrade.run.status, upgrade.cluster.calls) == ("COMPLETED", [])
 
 
+@pytest.mark.usefixtures("any_version")
 def test_before_version_3_that_timer_fails_as_it_does_on_a_replica_of_the_last_release(monkeypatch):
     monkeypatch.setattr("konik.testing.cluster.Engine", partial(Engine, THIS._replace(known=2), active_version=2))
     upgrade = migrated_with_a_late_reminder()

@@ -55,12 +55,12 @@ def konik(konik_server, tmp_path, monkeypatch):
 def test_inputs_are_converted_by_their_types_and_other_values_on_request(konik, konik_server, tmp_path):
     patient = json.dumps({"name": "Ada", "ssn": SECRET, "scan": "x-ray"})
     marked = json.dumps({"$stored+sealed": {"value": SECRET}})
-    run = konik("run", "intake", f"patient={patient}", f"ssn={SECRET}", "born=1815-12-10", "scan=first")
+    run = konik("start", "intake", f"patient={patient}", f"ssn={SECRET}", "born=1815-12-10", "scan=first")
 
     assert konik("request", run, "asked", marked) == SECRET
     konik("set", run, "scan=second")
     konik("send", "noted", "ada", marked)
-    konik("complete", run, f"signature={marked}", "--user", "ada")
+    konik("answer", run, f"signature={marked}", "--user", "ada")
 
     assert json.loads(konik("result", run)) == [{"name": "Ada", "ssn": SECRET, "scan": "eC1yYXk="}, SECRET, SECRET]
     assert konik("variables", run, "ssn") == SECRET
@@ -77,8 +77,8 @@ def test_inputs_are_converted_by_their_types_and_other_values_on_request(konik, 
 
 def test_a_retry_has_its_own_copy_of_a_file_when_the_first_run_is_collected(konik, tmp_path, monkeypatch, caplog):
     (tmp_path / "scan").write_text("x" * 2_000_000)
-    first = konik("run", "echo", f"scan=@{tmp_path / 'scan'}")
-    second = konik("retry", first)
+    first = konik("start", "echo", f"scan=@{tmp_path / 'scan'}")
+    second = konik("rerun", first)
     konik("delete", first, "--yes")
     monkeypatch.setattr(object_names, "now", lambda: time.time() + 3 * 86_400)
 
@@ -91,7 +91,7 @@ def test_a_retry_has_its_own_copy_of_a_file_when_the_first_run_is_collected(koni
 
 def test_a_schedule_needs_an_id_and_a_file_must_exist(konik, tmp_path):
     assert "needs an id" in konik("schedule", "start", "echo", "0 8 1 1 *", "scan=a", exit_code=1)
-    assert "No such file" in konik("run", "echo", "scan=@/missing", exit_code=2)
+    assert "No such file" in konik("start", "echo", "scan=@/missing", exit_code=2)
 
     konik("schedule", "start", "echo", "0 8 1 1 *", "scan=a", "--id", "yearly")
 

@@ -6,9 +6,6 @@ import pytest
 
 from konik.api.pb.limits_pb2 import LimitList, ListLimitsRequest
 from konik.sdk import Limit, TaskContext, ValueConversionError, WorkflowError, task
-from konik.statemachine import version
-from konik.statemachine.machine import Machine
-from konik.statemachine.storage import keys
 from konik.testing import Cluster
 
 
@@ -28,14 +25,11 @@ def test_a_task_starts_with_its_options_once_the_row_is_relayed(app):
     assert ids[1] == "own" and [cluster.run(greet, id).result for id in ids] == ["Hello, Ada", "Hello, Bob"]
 
 
-@pytest.mark.parametrize(("active", "text"), [(3, "needs Konik 0.4.0"), (4, "no worker has registered the task greet")])
-def test_the_row_waits_for_an_upgrade_and_for_a_worker(app, active, text):
+def test_the_row_waits_for_a_worker(app):
     client = Cluster().client()
-    client._engine.view.put(version.KEY, keys.number(active))
-    client._engine.machine = Machine(client._engine.view, print)
     app.start(greet, "Ada")
     assert asyncio.run(app.outbox.flush(client)) == 0
-    assert app.rows() == [("task:greet", False)] and text in app.error()
+    assert app.rows() == [("task:greet", False)] and "no worker has registered the task greet" in app.error()
 
 
 def test_the_relay_declares_a_limit_that_only_a_start_names(app):

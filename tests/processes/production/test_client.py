@@ -151,7 +151,7 @@ def test_the_sync_client_gets_replies_exceptions_and_failures(sync):
 @pytest.mark.parametrize("id", ["cli/7/order_17", "_cli__-_"])
 def test_the_command_line(konik, id):
     for _ in range(2):
-        assert konik("run", "client-deliver", f"address={id}", "--id", id, "--if-exists", "use") == id
+        assert konik("start", "client-deliver", f"address={id}", "--id", id, "--if-exists", "use") == id
     assert json.loads(konik("request", id, "client-move", "Rome")) == {"address": "Rome", "moves": 1}
     assert "client-move raised Rejected" in konik("request", id, "client-move", "Atlantis", exit_code=1)
     assert json.loads(konik("variables", id))["key"] == konik("variables", id, "key") == id

@@ -169,6 +169,6 @@ def test_the_commands_show_what_changes_and_refuse_what_would_break(cluster, tmp
         konik("undeploy", "cli-buy", "0.1", "--yes", "--force")
         for run in (live, later):
             run.terminate()
-        schedule.end()
+        schedule.delete()
         client.undeploy(old.buy)
         assert konik("undeploy", "--task", "cli-charge", "--yes") == "deleted the task cli-charge\n"

@@ -178,10 +178,10 @@ def test_the_shell_queues_starts_with_an_event_and_follows(konik):
     assert "the event is stored" in konik("send", "events-added", "shell", "b").stdout
     assert "number 2 in the event queue" in konik("send", "events-added", "shell", "c").stdout
     start = ("events-cart", "user=shell", "size=4", "--id", "cart-shell", "--if-exists", "use")
-    assert konik("run", *start, "--event", "events-added=a=1").stdout == "cart-shell\n"
+    assert konik("start", *start, "--event", "events-added=a=1").stdout == "cart-shell\n"
     lines = [line.split("  ") for line in konik("events", "cart-shell", "events-grown").stdout.splitlines()]
     assert [json.loads(content) for _, _, content in lines] == [{"items": number} for number in (1, 2, 3)]
-    result = konik("run", *start, "--event", "events-added=d", "--wait").stdout
+    result = konik("start", *start, "--event", "events-added=d", "--wait").stdout
     assert json.loads(result) == ["a=1", "b", "c", "d"]
     rest = konik("events", "cart-shell", "events-grown", "--after", lines[-1][0], "--follow").stdout
     assert rest.endswith('  {"items": 4}\n') and rest.count("\n") == 1

@@ -69,7 +69,7 @@ async def test_a_daily_report_is_paused_resumed_triggered_and_backfilled(cluster
         assert await schedule.refresh_timezone() == status.timezone_version
         await schedule.resume()
         assert not (await schedule.status()).paused
-        await schedule.end()
+        await schedule.delete()
         with pytest.raises(NotFound, match="there is no schedule daily"):
             await schedule.pause()
 
@@ -83,7 +83,7 @@ async def test_programs_that_start_together_at_different_nodes_leave_one_schedul
 
     (id,) = set(await asyncio.gather(*map(program, cluster.addresses)))
     assert [each.id for each in sync.schedules(report) if each.cron == NEVER_SOON] == [id]
-    sync.schedule(report, id).end()
+    sync.schedule(report, id).delete()
 
 
 def test_the_blocking_client_controls_a_schedule(sync):
@@ -99,7 +99,7 @@ def test_the_blocking_client_controls_a_schedule(sync):
     assert (schedule.status.started, schedule.status.backfill_left, schedule.status.paused) == (2, 0, True)
     schedule.resume()
     assert schedule.refresh_timezone() is None
-    schedule.end()
+    schedule.delete()
 
 
 def test_the_command_line_controls_a_schedule(cluster, sync):
@@ -118,7 +118,7 @@ def test_the_command_line_controls_a_schedule(cluster, sync):
     assert f"{id}: Asia/Tokyo stays at 20" in konik(cluster, "refresh")
     konik(cluster, "resume", id)
     assert json.loads(konik(cluster, "show", id, "-o", "json"))["state"]["paused"] is False
-    konik(cluster, "stop", id)
+    konik(cluster, "delete", id)
 
 
 @pytest.mark.parametrize(
@@ -154,5 +154,5 @@ def test_the_clock_fires_and_a_stranded_schedule_leaves_a_failed_run(sync):
     assert sync.run(report, working.status.recent[0].run_id).result().endswith(":00+05:45")
     with pytest.raises(RunFailed, match="could not start this run: the required variable limit is missing"):
         sync.run(after, stranded.status.recent[-1].run_id).result()
-    working.end()
-    stranded.end()
+    working.delete()
+    stranded.delete()

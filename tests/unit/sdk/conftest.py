@@ -32,11 +32,15 @@ GRPC: Any = grpc
 """What its stubs leave open is not looked at."""
 
 
+async def unimplemented(request: bytes, context: Any) -> bytes:
+    await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+
+
 class Node:
     """One fake server. `answers` maps RPC names to coroutines; `calls` lists what came, with its metadata."""
 
     def __init__(self) -> None:
-        self.answers: dict[str, Unary] = {}
+        self.answers: dict[str, Unary] = {"GetMachineVersion": unimplemented}
         self.streams: dict[str, Any] = {}
         self.calls: list[tuple[str, bytes, dict[str, str]]] = []
         self.address = ""

@@ -6,10 +6,9 @@ from datetime import timedelta
 
 import pytest
 
-from konik.sdk import WorkflowError, WorkflowSyntaxError
+from konik.sdk import WorkflowSyntaxError
 from konik.testing import Cluster, rehearse
 from tests.workflows.python import locally, module_of, outcome_of
-from tests.workflows.test_language_versions import cluster_of_version
 
 HEAD = """\
 import asyncio
@@ -80,11 +79,15 @@ class _VirtualLoop(asyncio.BaseEventLoop):
         pass
 
 
-def flow_of(body, parameters=""):
+def source_of(body, parameters="", options=""):
     """The workflow is async if its body needs that."""
     body = textwrap.dedent(body).strip()
     keyword = "async def" if "await " in body or "async " in body else "def"
-    return module_of(f"{HEAD}\n@workflow\n{keyword} flow({parameters}) -> Any:\n{textwrap.indent(body, '    ')}\n").flow
+    return f"{HEAD}\n@workflow{options}\n{keyword} flow({parameters}) -> Any:\n{textwrap.indent(body, '    ')}\n"
+
+
+def flow_of(body, parameters=""):
+    return module_of(source_of(body, parameters)).flow
 
 
 def same_as_python(body):
@@ -114,8 +117,3 @@ def require_refusal(body, marked, message, parameters="card: Secret"):
         flow_of(body, parameters).compile()
     error = refusal.value
     assert (error.text[error.offset - 1 : error.end_offset - 1], message in error.msg) == (marked, True), error.msg
-
-
-def require_version_3(body, feature):
-    with pytest.raises(WorkflowError, match=f"{feature}.* needs Konik 0.3.0"):
-        cluster_of_version(2).deploy(flow_of(body))

@@ -9,7 +9,6 @@ from konik.testing import Cluster
 from tests.workflows.branches.library import flow_of, same_as_python
 from tests.workflows.generated.branches import module, outcomes
 from tests.workflows.python import module_of, outcome_of
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 pytestmark = pytest.mark.slow
 
@@ -90,18 +89,6 @@ def test_coroutines_that_take_turns_keep_their_own_timeouts():
         return [x is None for x in await asyncio.gather(*(work(n) for n in (2, 4, 2, 4)), return_exceptions=True)]
         """
     assert same_as_python(body) == [True, False, True, False]
-
-
-def test_the_guard_of_an_earlier_release_stays_until_a_deploy():
-    work = "async def work(each):\n    each.total += await slow(2)"
-    lines = ["one = Account()", work, "await asyncio.gather(*(work(x) for x in [one, one]))", "return str(one.total)"]
-    flow, cluster = module_of(module(lines) + SLOW).flow, cluster_of_version(4)
-    cluster.sync_client().register(flow)
-    activate(cluster, 5)
-    cluster.sync_client().register(flow)
-    assert cluster.start(flow, 0).result == "4"
-    cluster.deploy(flow)
-    assert cluster.start(flow, 0).result == "2"
 
 
 def test_a_coroutine_is_still_guarded_against_the_other_branches_of_parallel():

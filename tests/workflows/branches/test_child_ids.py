@@ -10,7 +10,6 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import (
     Event,
     InvalidChildId,
-    WorkflowError,
     parallel,
     restart,
     run_id,
@@ -23,14 +22,12 @@ from konik.sdk import (
 from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.testing import Cluster
 from tests.workflows.branches.library import (
-    cluster_of_version,
     flow_of,
     require_refusal,
-    require_version_3,
     same_as_python,
 )
 from tests.workflows.python import outcome_of
-from tests.workflows.test_language_versions import activate
+from tests.workflows.test_language_versions import activate, cluster_of_version
 
 pytestmark = pytest.mark.slow
 
@@ -245,6 +242,7 @@ def test_a_masked_argument_of_the_wrong_type_stays_masked():
 
 
 @pytest.mark.parametrize("call", MISTAKES)
+@pytest.mark.usefixtures("any_version")
 def test_version_4_keeps_the_class_of_a_mistake(call):
     cluster = cluster_of_version(4)
     cluster.deploy(flow := flow_of(call, "row: dict"))
@@ -287,14 +285,14 @@ def test_a_parent_notices_that_its_child_was_deleted_by_the_text_of_its_id(id):
     assert run.status == "ERROR"
 
 
+@pytest.mark.usefixtures("any_version")
 def test_version_4_keeps_its_rule():
     cluster = cluster_of_version(4)
     cluster.deploy(tolerant)
     assert cluster.start(tolerant.options(id="top"), ["eu:7", "a"]).result == ["top_a"]
-    with pytest.raises(WorkflowError, match="a child's id with punctuation .* needs Konik 0.5.0"):
-        cluster.deploy(flow_of(CASES["with punctuation"][0]))
 
 
+@pytest.mark.usefixtures("any_version")
 def test_code_of_language_version_4_catches_a_bad_id_except_in_version_5():
     cluster = cluster_of_version(4)
     cluster.deploy(tolerant)
@@ -318,7 +316,3 @@ REFUSED = [
 @pytest.mark.parametrize(("body", "marked", "message"), REFUSED)
 def test_an_id_that_cannot_work_is_refused(body, marked, message):
     require_refusal(body, marked, message)
-
-
-def test_a_chosen_id_needs_language_version_3():
-    require_version_3(CASES["spawned"][0], "for a child workflow")

@@ -8,7 +8,7 @@ from konik.sdk import Event
 from konik.sdk.drawing import drawing
 from konik.testing import Cluster
 from tests.samples import sample
-from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
+from tests.workflows.branches.library import flow_of, require_refusal, same_as_python
 
 paid = Event("paid", str)
 NAP = "def nap(n, unit='s'):\n  sleep(timedelta(seconds=n))\n  return f'{n} {unit}'\n"
@@ -70,9 +70,8 @@ def test_functions_that_a_run_cannot_keep_are_refused(body, marked, message):
     require_refusal(body, marked, message)
 
 
-def test_the_graph_shows_the_counts_and_they_need_language_version_3():
+def test_the_graph_shows_the_counts():
     assert "times parallel-1, 1 times parallel-2" in drawing(flow_of(ANY_KEY, "keys: str").compile())
-    require_version_3(CASES["partial"][0], "first")
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,6 @@ from konik.sdk.cli.outline import outline
 from konik.sdk.drawing import drawing
 from konik.testing import Cluster
 from tests.workflows.branches.library import flow_of
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 pytestmark = pytest.mark.slow
 
@@ -151,29 +150,3 @@ def test_a_switch_does_not_turn_a_collected_call_into_another():
     cluster.deploy(flow_of(loop % "fetch(text + '!')"), from_now_on=True)
     pay(cluster, queued, 0, 0)
     assert run.result == ["P0", "P0!", "P0!"]
-
-
-@pytest.mark.parametrize("form", ["comprehension", "tasks", pytest.param("semaphore", marks=pytest.mark.fuzz)])
-def test_a_fan_out_of_release_5_migrates_after_the_upgrade(form):
-    body = BOOK + FORMS.get(form, "calls = [book(n) for n in (1, 2, 3)]\nfound = await asyncio.gather(*calls)")
-    cluster, old = cluster_of_version(5), flow_of(f"{body}\nreturn found")
-    cluster.deploy(old)
-    run, paid = cluster.start(old), old.function.__globals__["paid"]
-    pay(cluster, paid, 2)
-    activate(cluster, 6)
-    cluster.deploy(flow_of(f"{body}\nreturn [*found, 0]"), migrate=True)
-    pay(cluster, paid, 1, 3)
-    assert (run.result, len(cluster.calls)) == (["P1", "P2", "P3", 0], 3)
-
-
-@pytest.mark.parametrize("migrate", [False, True])
-def test_a_list_of_calls_from_release_5_survives_a_deploy_of_the_same_source(migrate):
-    flow = flow_of(f"{BOOK}calls = [book(n) for n in (1, 2)]\nreturn await asyncio.gather(*calls)")
-    cluster, paid = cluster_of_version(5), flow.function.__globals__["paid"]
-    cluster.deploy(flow)
-    run = cluster.start(flow)
-    pay(cluster, paid, 2)
-    activate(cluster, 6)
-    cluster.deploy(flow, migrate=migrate)
-    pay(cluster, paid, 1)
-    assert (run.result, len(cluster.calls)) == (["P1", "P2"], 2)

@@ -11,7 +11,7 @@ from konik.sdk.cli.outline import outline
 from konik.sdk.client.recordings import record
 from konik.sdk.drawing import drawing
 from konik.testing import Cluster, rehearse, replay
-from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
+from tests.workflows.branches.library import flow_of, require_refusal, same_as_python
 from tests.workflows.python import outcome_of
 from tests.workflows.secrets.reader import answers
 
@@ -173,6 +173,5 @@ def test_an_event_that_cannot_be_sent_is_refused(body, marked, message):
     require_refusal(body, marked, message)
 
 
-def test_the_graph_shows_the_step_and_it_needs_language_version_3():
+def test_the_graph_shows_the_step():
     assert "send the event paid" in outline(pay.compile()) and "correlation_key=str(key)" in drawing(pay.compile())
-    require_version_3("paid.send(1, '')", "sending an event")

@@ -4,7 +4,7 @@ import pytest
 
 from konik.sdk import workflow
 from konik.testing import Cluster
-from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
+from tests.workflows.branches.library import flow_of, require_refusal, same_as_python
 from tests.workflows.values import with_slow
 
 pytestmark = pytest.mark.slow
@@ -174,7 +174,3 @@ KEPT = [
 @pytest.mark.parametrize("body", with_slow(KEPT, 2))
 def test_an_update_that_cannot_be_lost_is_accepted(body):
     same_as_python(body + "\nreturn [{str(key): each for key, each in t.items()}, ns]")
-
-
-def test_shared_updates_need_language_version_3():
-    require_version_3(LOOP, "changing a variable from concurrent branches")

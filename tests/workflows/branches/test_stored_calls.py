@@ -4,9 +4,8 @@ import pytest
 
 from konik.sdk import WorkflowSyntaxError
 from konik.testing import Cluster
-from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
+from tests.workflows.branches.library import flow_of, require_refusal, same_as_python
 from tests.workflows.python import outcome_of
-from tests.workflows.test_language_versions import cluster_of_version
 
 pytestmark = pytest.mark.slow
 
@@ -190,17 +189,6 @@ def test_a_call_cannot_be_gathered_twice_or_leave_the_run(end):
     flow = flow_of(f"call = fetch('a')\n{end}")
     run = Cluster(flow).start(flow)
     assert run.status == "ERROR", outcome_of(run)
-
-
-def test_a_cluster_of_version_4_still_takes_a_tested_list():
-    flow = flow_of("calls = [fetch(x) for x in 'a']\nif calls:\n  return await asyncio.gather(*calls)")
-    cluster = cluster_of_version(4)
-    cluster.deploy(flow)
-    assert cluster.start(flow).result == ["A"]
-
-
-def test_stored_calls_need_language_version_3():
-    require_version_3("call = fetch('a')\nawait call", "")
 
 
 def test_gathering_a_list_again_does_not_repeat_its_calls():

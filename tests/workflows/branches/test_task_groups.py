@@ -10,7 +10,7 @@ from konik.sdk import task, workflow
 from konik.sdk.cli.outline import outline
 from konik.sdk.drawing import drawing
 from konik.testing import Cluster
-from tests.workflows.branches.library import flow_of, require_refusal, require_version_3, same_as_python
+from tests.workflows.branches.library import flow_of, require_refusal, same_as_python
 from tests.workflows.python import outcome_of
 
 pytestmark = pytest.mark.slow
@@ -190,10 +190,9 @@ def test_a_masked_argument_masks_only_its_own_task_and_result():
     assert next(x.var_def for x in spec["entrypoint"].variable_defs if x.var_def.name == "secret").type_def.masked
 
 
-def test_the_graph_shows_a_task_group_and_it_needs_language_version_3():
+def test_the_graph_shows_a_task_group():
     body = CASES["results"][0]
     assert "for each task" in outline(request := flow_of(body).compile()) and "task group" in drawing(request)
-    require_version_3(body, "asyncio.TaskGroup")
 
 
 CAUGHT = "try:\n " + GROUP + "group.create_task(after(1, KeyError(1)))\nexcept ExceptionGroup as error:\n  "

@@ -1,12 +1,14 @@
-"""A run that release 0.5.0 has compiled migrates to the current compiler's output, wherever it waits."""
+"""A run that a release has compiled migrates to the current compiler's output, wherever it waits."""
 
 from datetime import timedelta
 
 import pytest
 
-from konik.sdk import workflow
-from tests.workflows.branches.library import flow_of
-from tests.workflows.test_language_versions import activate, cluster_of_version
+from konik.testing import Cluster
+from tests.releases.history import LAST_RELEASE, RELEASE_0_5
+from tests.releases.live_runs import left_by, upgraded
+from tests.workflows.branches.library import flow_of, source_of
+from tests.workflows.python import module_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:flow")]
 
@@ -51,21 +53,29 @@ SHAPES = {
 }
 
 
-@pytest.mark.parametrize(
-    "shape", [x if x in ("if", "try") else pytest.param(x, marks=pytest.mark.fuzz) for x in SHAPES]
-)
-def test_runs_of_release_5_migrate_to_the_same_source(shape):
-    flow = flow_of(f"{HELPER}{SHAPES[shape]}\nawait work(1)\nreturn [found, box.items]")
-    (cluster := cluster_of_version(5)).deploy(flow)
+AT_EVERY_SECOND = """
+def before_upgrade(cluster):
+    cluster.deploy(flow)
     runs = [cluster.start(flow)]
-    while runs[0].status == "RUNNING":  # Afterwards one run waits at each second of the workflow.
+    while runs[0].status == "RUNNING":
         cluster.skip(timedelta(seconds=1))
         runs.append(cluster.start(flow))
-    activate(cluster, 6)
+    return runs[0].result, [run.id.id for run in runs[1:]]
+"""
+
+
+@pytest.mark.parametrize("commit", [RELEASE_0_5, LAST_RELEASE])
+@pytest.mark.parametrize(
+    "shape", [x if x in ("try", "list") else pytest.param(x, marks=pytest.mark.fuzz) for x in SHAPES]
+)
+def test_runs_of_a_release_migrate_to_the_same_source(shape, commit):
+    source = source_of(f"{HELPER}{SHAPES[shape]}\nawait work(1)\nreturn [found, box.items]")
+    state, (result, ids) = left_by(commit, source + AT_EVERY_SECOND)
+    cluster = upgraded(state, (flow := module_of(source).flow).tasks)
     report = cluster.deploy(flow, migrate=True)
-    assert (report.moved, report.stayed) == (len(runs) - 1, 0), str(report)
+    assert (report.moved, report.stayed) == (len(ids), 0), str(report)
     cluster.skip(timedelta(minutes=1))
-    assert all(each.result == runs[0].result for each in runs)
+    assert [cluster.run(flow, id).result for id in ids] == [result] * len(ids)
 
 
 FAILURES = {
@@ -77,28 +87,35 @@ FAILURES = {
 }
 
 
-@pytest.mark.parametrize("hold", [timedelta(days=1), pytest.param(None, marks=pytest.mark.fuzz)])
-@pytest.mark.parametrize("failure", FAILURES)
-def test_a_task_that_has_failed_in_release_5_raises_at_its_await_after_a_migration(failure, hold):
-    async def unreachable(text: str) -> str:
-        raise ConnectionError
+WITH_A_FAILED_TASK = """
+async def unreachable(text: str) -> str:
+    raise ConnectionError
 
-    body = f"async def part():\n  await after(1); {FAILURES[failure]}\ntask = asyncio.create_task(part())\n"
-    flow = workflow(hold_failures=hold)(flow_of(f"{body}await after(7200)\nawait task").function)
-    (cluster := cluster_of_version(5)).deploy(flow)
-    cluster.replace(flow.function.__globals__["fetch"], unreachable)
+def before_upgrade(cluster):
+    cluster.deploy(flow)
+    cluster.replace(fetch, unreachable)
     twin = cluster.start(flow)
     cluster.skip(timedelta(days=2))
-    run = cluster.start(flow)
+    cluster.start(flow.options(id="run"))
     cluster.skip(timedelta(hours=1))
-    activate(cluster, 6)
+    return twin.read().failure.classes[:]
+"""
+
+
+@pytest.mark.parametrize("options", ["(hold_failures=timedelta(days=1))", pytest.param("", marks=pytest.mark.fuzz)])
+@pytest.mark.parametrize("failure", FAILURES)
+def test_a_task_that_has_failed_in_release_5_raises_at_its_await_after_a_migration(failure, options):
+    body = f"async def part():\n  await after(1); {FAILURES[failure]}\ntask = asyncio.create_task(part())\n"
+    source = source_of(f"{body}await after(7200)\nawait task", options=options) + WITH_A_FAILED_TASK
+    state, classes = left_by(RELEASE_0_5, source)
+    cluster = upgraded(state, (flow := module_of(source).flow).tasks)
     report = cluster.deploy(flow, migrate=True)
     assert (report.moved, report.stayed) == (1, 0), str(report)
     cluster.skip(timedelta(days=2))
-    assert run.read().failure.classes == twin.read().failure.classes
+    assert cluster.run(flow, "run").read().failure.classes == classes
 
 
 def test_a_run_migrates_to_code_that_adds_a_finally_around_its_task():
-    (cluster := cluster_of_version(6)).deploy(flow := flow_of(body := HELPER + SHAPES["try"]))
+    (cluster := Cluster()).deploy(flow := flow_of(body := HELPER + SHAPES["try"]))
     cluster.start(flow)
     assert cluster.deploy(flow_of(f"{body}\nfinally:\n  double(1)"), migrate=True).moved == 1

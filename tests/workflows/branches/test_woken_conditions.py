@@ -32,6 +32,7 @@ def waits_for_clock() -> None:
 
 
 @pytest.mark.parametrize("version", [4, 5])
+@pytest.mark.usefixtures("any_version")
 def test_a_growing_heap_does_not_wake_a_condition_since_version_5(version, monkeypatch):
     evaluated, evaluate = [], waits.condition
     monkeypatch.setattr(waits, "condition", lambda *given: evaluated.append(given) or evaluate(*given))
@@ -43,6 +44,7 @@ def test_a_growing_heap_does_not_wake_a_condition_since_version_5(version, monke
     assert bool(evaluated) == (version == 4)
 
 
+@pytest.mark.usefixtures("any_version")
 def test_a_growing_heap_still_wakes_a_condition_that_reads_the_clock():
     cluster = Cluster(waits_for_clock)
     run = cluster.start(waits_for_clock)

@@ -339,7 +339,7 @@ class History:
 
     def unschedule(self):
         with suppress(NotFound):
-            self.cluster.schedule(self.root, "daily").end()
+            self.cluster.schedule(self.root, "daily").delete()
 
     def set(self):
         items, run = self.carry(), self.handle(self.some_run())

@@ -242,7 +242,7 @@ async def test_a_schedules_objects_stay_for_the_schedule_and_for_each_run_that_h
     assert await world.after(10 * DAY) == [b"newer", b"old"]  # The run of 15 January sleeps until 14 February.
     assert await world.after(15 * DAY) == [b"newer"]
 
-    schedule.end()
+    schedule.delete()
     assert await world.after(10 * DAY) == [b"newer"]
     assert await world.after(MONTH) == []
     assert world.cluster.calls == [("size", b"old"), ("size", b"newer")]

@@ -89,9 +89,9 @@ def cluster(monkeypatch):
             (("send", "decided", "17", [SECRET]), "decided[0] has a Stored or Sealed part"),
             (("request", "run", "asked", ADA), "asked is Sealed"),
             (("interrupt", "run", "named", {"a": SECRET}), "named is Sealed"),
-            (("complete", "run", f"patient={text(ADA)}"), "patient is Sealed"),
-            (("run", "intake", f"patient={text(ADA)}", "--event", f"named={SECRET}"), "named is Sealed"),
-            (("run", "intake", f"patient={text(ADA)}", f"codes={text({'a': SECRET})}"), "codes.a is Sealed"),
+            (("answer", "run", f"patient={text(ADA)}"), "patient is Sealed"),
+            (("start", "intake", f"patient={text(ADA)}", "--event", f"named={SECRET}"), "named is Sealed"),
+            (("start", "intake", f"patient={text(ADA)}", f"codes={text({'a': SECRET})}"), "codes.a is Sealed"),
             (("list", "intake", "--where", f"patient.ssn={SECRET}"), "patient.ssn is Sealed"),
         ],
         every=3,
@@ -102,7 +102,7 @@ def test_a_command_names_the_place_and_its_marker(cluster, arguments, message):
 
 
 def test_marked_values_are_sent(cluster):
-    konik("complete", "run", f"patient={text(sealed(ADA))}", "--user", "ada")
+    konik("answer", "run", f"patient={text(sealed(ADA))}", "--user", "ada")
     konik("send", "named", "17", text(sealed(SECRET)))
     konik("send", "decided", "17", text([{"reason": "no"}, {"by": sealed(SECRET)}]))
     konik("send", "signed", "17", text({"by": sealed(SECRET), "witness": None}))

@@ -78,6 +78,7 @@ def test_another_value_of_the_variable_is_refused(monkeypatch):
 
 
 @pytest.mark.parametrize("active", [5, 6])
+@pytest.mark.usefixtures("any_version")
 def test_the_setting_needs_version_6_and_can_be_turned_off(active):
     cluster = cluster_of_version(active)
     cluster.deploy(invoice)
@@ -105,7 +106,16 @@ def test_clients_and_the_command_line_follow_the_setting_of_the_node(tmp_path):
         nodes.nodes[0].start("--bootstrap")
         with SyncClient(nodes.addresses) as client:
             client.deploy(spawning, scanned)
-            command = [sys.executable, "-m", "konik.sdk.cli", "run", "scanned", "scan=a", "--server", *nodes.addresses]
+            command = [
+                sys.executable,
+                "-m",
+                "konik.sdk.cli",
+                "start",
+                "scanned",
+                "scan=a",
+                "--server",
+                *nodes.addresses,
+            ]
             for _ in range(3):
                 subprocess.run(command, env=os.environ | {"KONIK_OBJECTS": str(tmp_path / "objects")}, check=True)
             assert len({run.id[:8] for run in client.runs(scanned)}) == 3

@@ -66,6 +66,6 @@ def test_a_failed_compensation_is_retried_with_the_new_options(is_caught):
     deploy(cluster, compensating(retries=2, limit=bank))
     report = run.migrate()
     assert report.moved == 1 and "the failed compensation charge gets other options" in findings(report)
-    run.retry_compensations()
+    run.rescue(compensations=True)
     cluster.skip(DAY)
     assert (made(cluster).count("charge -1"), len(set(keys))) == (4, 2)

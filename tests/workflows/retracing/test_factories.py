@@ -108,6 +108,7 @@ def shop_with_run(version=5):
     ],
     ids=["layout", "space in a string", "released and unchanged", "released and changed"],
 )
+@pytest.mark.usefixtures("any_version")
 def test_only_the_code_of_a_factory_decides(version, text, moves):
     cluster, run = shop_with_run(version)
     for each in (SHOP.replace("upper", "title"), text):
@@ -115,6 +116,7 @@ def test_only_the_code_of_a_factory_decides(version, text, moves):
     assert findings(run.migrate()) == ([] if moves else ["value:Order.currency"])
 
 
+@pytest.mark.usefixtures("any_version")
 def test_comments_and_layout_make_no_new_version():
     (cluster, run), request = shop_with_run(4), GetLatestWfSpecRequest(name="flow")
     for text in (SHOP, REFORMATTED):
@@ -123,6 +125,7 @@ def test_comments_and_layout_make_no_new_version():
     assert findings(run.migrate()) == []
 
 
+@pytest.mark.usefixtures("any_version")
 def test_comments_and_layout_change_no_restart_digest():
     one, other = (json.loads(module_of(each).flow.compiled.request.module)["restarts"] for each in (SHOP, REFORMATTED))
     assert one == other

@@ -69,8 +69,8 @@ def test_every_way_of_starting_records_what_was_passed(way, passes):
 def test_the_command_line_starts_and_retries_with_the_passed_inputs_alone(monkeypatch, given, fee):
     cluster = Cluster(workflow(name="flow")(with_fee(50)))
     monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: cluster.client())
-    first = CliRunner().invoke(app, ["run", "flow", "order=key", *given]).stdout.strip()
-    second = CliRunner().invoke(app, ["retry", first]).stdout.strip()
+    first = CliRunner().invoke(app, ["start", "flow", "order=key", *given]).stdout.strip()
+    second = CliRunner().invoke(app, ["rerun", first]).stdout.strip()
     assert cluster.deploy(new := workflow(name="flow")(with_fee(5)), migrate=True).moved == 2
     assert [cluster.run(new, id).variables["fee"] for id in (first, second)] == [fee, fee]
 

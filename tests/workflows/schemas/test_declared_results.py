@@ -23,7 +23,6 @@ from konik.sdk import (
     RunFailed,
     TaskSignatureError,
     Var,
-    WorkflowError,
     ask,
     sleep,
     task,
@@ -291,11 +290,9 @@ def test_rival_declarations_keep_the_first_options_and_add_few_versions():
 
 
 @slow
+@pytest.mark.usefixtures("any_version")
 def test_version_5_keeps_its_results_and_keys():
     shop = Shop(5)
-    for is_job in (False, True):
-        with pytest.raises(WorkflowError, match="strict=True .* needs Konik 0.6.0"):
-            shop.start(declared(Receipt, True) if is_job else calling(declared(Receipt, True)), is_job)
     run = shop.start(calling(declared(Receipt)))
     assert shop.work('{"note":null,"isDeclined":true}') == "0-1" and run.result() == Receipt(None)
 

@@ -10,6 +10,7 @@ from konik.api.pb.task_run_pb2 import LHTaskException
 from konik.api.programs.notes import UNREAD, Notes
 from konik.sdk import RunFailed
 from konik.sdk.registration.workflows import fingerprints
+from konik.statemachine.version import KNOWN
 from tests.samples import sample
 from tests.workflows.python import module_of
 from tests.workflows.schemas.test_declared_results import Shop
@@ -117,7 +118,7 @@ def flow_of(body, result="Address", returns="str", strict=False):
     return module_of(source.replace("def charge", f"{kind} charge")).flow
 
 
-def outcome(flow, text=CAMEL, machine=7):
+def outcome(flow, text=CAMEL, machine=KNOWN):
     run = (shop := Shop(machine)).start(flow)
     shop.work(text)
     return run.result(timeout=1)
@@ -244,6 +245,7 @@ def test_a_business_errors_content_follows_the_same_rule():
     pytest.raises(RunFailed, caught, "label").match(ERROR)
 
 
+@pytest.mark.usefixtures("any_version")
 def test_version_6_keeps_its_error():
     with pytest.raises(RunFailed, match=ERROR):
         outcome(flow_of("return charge(order).city"), machine=6)

@@ -332,7 +332,7 @@ def test_each_failed_compensation_and_each_run_of_an_incident_is_read_only_with_
     assert "503 for a1" in listed() and "503 for b1" in listed()
 
     status = 504
-    runs[1].retry_compensations()
+    runs[1].rescue(compensations=True)
     assert texts(runs[1]) == ["503 for b2", "503 for b1"]  # The run lists the first failure, sealed or not.
 
     configure_values(keys={})

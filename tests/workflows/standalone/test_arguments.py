@@ -210,6 +210,7 @@ def test_a_search_by_an_indexed_argument_reads_no_other_job(where, monkeypatch):
     assert len(cluster.runs(notify, where=where)) == len(read) == 1
 
 
+@pytest.mark.usefixtures("any_version")
 def test_the_jobs_from_before_the_upgrade_are_found_too(monkeypatch):
     monkeypatch.setattr("konik.testing.cluster.Engine", partial(Engine, active_version=4))
     cluster = Cluster()

@@ -11,19 +11,15 @@ from functools import cached_property
 import pytest
 
 from konik.api.pb.ids_pb2 import TaskDefId
-from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk import AlreadyExists, InvalidArgument, NotFound, task
 from konik.sdk.registration.signatures import Signature
-from konik.sdk.registration.standalone import register_after_upgrade
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.registration.workflows import register_served
-from konik.statemachine import version
 from konik.statemachine.runs.tasks.revisions import Lane, can_serve
 from konik.testing import Cluster
 from konik.testing.client import EngineClient, finish
-from konik.testing.engine import Engine
 from tests.samples import sample
 from tests.workflows.standalone.test_registration import Site
 
@@ -148,19 +144,6 @@ def served(kind):
         print(color)
 
     return send
-
-
-def test_an_old_caller_is_refused_if_a_worker_has_changed_a_meaning_before_the_upgrade():
-    engine = Engine(active_version=version.STANDALONE_TASKS.version - 1)
-    before, after = IntEnum("Color", "RED GREEN"), IntEnum("Color", "GREEN RED")
-    for kind in (before, after):
-        revision = finish(register_task(EngineClient(engine), served(kind)))
-    assert not any(each.is_forced for each in engine.get("GetTaskDef", TaskDefId(name="send"), TaskDef).revisions)
-    engine.call("konik.RaiseVersion", RaiseVersion(version=version.STANDALONE_TASKS.version))
-    finish(register_after_upgrade(EngineClient(engine), [served(after)], [revision]))
-    assert engine.get("GetTaskDef", TaskDefId(name="send"), TaskDef).revisions[1].is_forced
-    with pytest.raises(NotFound, match="changed incompatibly since this caller's signature"):
-        finish(EngineClient(engine).start(served(before), before.RED))
 
 
 @pytest.mark.parametrize("is_by_earlier_release", [False, True])

@@ -15,9 +15,8 @@ from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Limit, Rate, TaskSignatureError, WorkflowSyntaxError, task, undo, workflow
 from konik.sdk.errors import InvalidArgument
 from konik.sdk.language.retries import CLASS_LISTS
-from konik.sdk.language.tasks import OPTION_FIELDS, StepOptions, needed_versions
+from konik.sdk.language.tasks import OPTION_FIELDS, StepOptions
 from konik.sdk.registration.workflows import register_served
-from konik.sdk.resources.machine_version import PROGRAMS
 from konik.statemachine.plan.nodes.task import check_limits
 from konik.statemachine.plan.task_options import CALL, CONVERTED, POLICY
 from konik.statemachine.rejection import Code, Rejection
@@ -109,11 +108,6 @@ class TestEachOption:
     def test_it_sets_the_fields_that_the_table_lists(self, name):
         plain, given = values_in(declaration().node()), values_in(self.node(name))
         assert {path for path in plain | given if plain.get(path) != given.get(path)} == set(OPTION_FIELDS[name])
-
-    def test_the_sdk_asks_for_the_version_that_has_its_fields(self, name):
-        since = max(PROGRAMS, *(FIELDS.get(field_at(path).full_name, 0) for path in OPTION_FIELDS[name]))
-        is_checked = since > PROGRAMS and name != "limit"  # The declaration of a Limit needs the same version.
-        assert needed_versions(self.node(name)) == ({f"{name}=": since} if is_checked else {})
 
     def test_the_server_refuses_a_negative_number(self, name):
         check_limits(self.node(name))

@@ -10,7 +10,6 @@ import pytest
 
 from konik.api.pb.ids_pb2 import ScheduledWfRunId, WfRunId
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
-from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.limits_pb2 import DeleteLimitRequest, LimitList, ListLimitsRequest
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, SearchWfSpecRequest, TaskRunList, WfSpecIdList
@@ -29,7 +28,6 @@ from konik.sdk import (
     StartsFailed,
     Var,
     Workflow,
-    WorkflowError,
     from_value,
     struct,
     task,
@@ -37,7 +35,6 @@ from konik.sdk import (
 )
 from konik.sdk.client.standalone import startable
 from konik.sdk.registration.workflows import register_served, register_worker
-from konik.statemachine import version
 from konik.statemachine.rejection import Code
 from konik.testing.client import EngineClient, finish
 from konik.testing.engine import Engine
@@ -351,25 +348,6 @@ def test_an_invalid_registration_is_refused(fields, text):
     assert text in site.engine.answer("PutStandaloneTask", PutStandaloneTaskRequest(**valid | fields)).message
 
 
-def test_an_older_cluster_keeps_its_workers_and_refuses_a_start_with_the_reason():
-    engine = Engine(active_version=version.STANDALONE_TASKS.version - 1)
-
-    class Clock:
-        now = 0.0
-        monotonic = lambda self: self.now  # noqa: E731
-
-        async def sleep(self, seconds):
-            self.now += 100
-
-    assert finish(register_served(EngineClient(engine, clock=Clock()), [old()])) == [1]
-    request = PutStandaloneTaskRequest(task={"task_def_id": {"name": "send"}})
-    assert engine.answer("PutStandaloneTask", request).code is Code.UNIMPLEMENTED
-    with pytest.raises(WorkflowError, match="starting the task send without a workflow needs Konik 0.4.0"):
-        finish(EngineClient(engine, clock=Clock()).start(old(), "ada"))
-    engine.call("konik.RaiseVersion", RaiseVersion(version=version.STANDALONE_TASKS.version))
-    assert finish(finish(EngineClient(engine).start(old(), "ada")).status()) == "RUNNING"
-
-
 def test_a_caller_with_a_parameters_earlier_name_gets_the_latest_options():
     secret = Annotated[str, Var(masked=True)]
 
@@ -441,23 +419,6 @@ def test_different_declarations_of_a_limit_cause_a_warning(caplog):
     assert "also for the tasks mail, news." in warnings(lambda: finish(flow.register(EngineClient(site.engine))))
     assert "keeps concurrent=7" in serve(limited("mail", 1))
     assert serve(limited("step", 8)) == ""  # The deploy of its workflow follows.
-
-
-def test_a_worker_that_would_misread_the_callers_of_earlier_jobs_is_refused_by_an_older_cluster():
-    def served(kind):
-        @task
-        def send(color: kind) -> None:
-            print(color)
-
-        return send
-
-    before, after = IntEnum("Color", "RED GREEN"), IntEnum("Color", "GREEN RED")
-    site = Site(active_version=version.JOB_DEPLOYS.version - 1)
-    site.serve(served(before))
-    site.start(served(before).options(id="job"), before.RED)
-    site.engine.call("TerminateWfRun", TerminateWfRunRequest(wf_run_id={"id": "job"}))
-    with pytest.raises(AlreadyExists, match="changed incompatibly"):
-        site.serve(served(after), by="anonymous")
 
 
 def test_a_schedule_reaches_only_workers_that_can_read_its_arguments():

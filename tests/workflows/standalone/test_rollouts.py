@@ -86,6 +86,7 @@ def test_a_deleted_version_is_not_chosen():
     assert site.timeout_of(NEW) == 10
 
 
+@pytest.mark.usefixtures("any_version")
 def test_a_released_worker_reverts_nothing_but_can_be_rolled_back_to():
     site = Site(Engine(active_version=version.JOB_DEPLOYS.version - 1))
     start_released_worker(site, OLD)
@@ -120,6 +121,7 @@ def test_a_released_worker_gets_no_incompatible_job_and_gateways_count_none_for_
     assert site.start(incompatible, "ada").id == site.engine.delivered(0).task_run_id.wf_run_id.id
 
 
+@pytest.mark.usefixtures("any_version")
 def test_jobs_from_before_the_upgrade_keep_an_incompatible_worker_from_starting():
     site = Site(Engine(active_version=version.JOB_DEPLOYS.version - 1))
     site.start(OLD)

@@ -3,7 +3,6 @@
 import asyncio
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
-from functools import partial
 from typing import Annotated
 
 import pytest
@@ -32,7 +31,7 @@ from konik.statemachine.execution.due_timers import DueTimers
 from konik.statemachine.storage import keys
 from konik.testing import Cluster, rehearse
 from konik.testing.client import finish
-from konik.testing.engine import NODE, NONCE, Engine
+from konik.testing.engine import NODE, NONCE
 
 pytestmark = pytest.mark.slow
 
@@ -298,21 +297,6 @@ def test_a_step_cannot_expire():
 
 def untyped(value):
     return value
-
-
-@pytest.mark.parametrize(
-    "started",
-    [
-        poll.options(expires=MINUTE),
-        poll.options(unless_waiting="k"),
-        poll.options(headers={"a": "b"}).every(MINUTE),
-        task(untyped),
-    ],
-)
-def test_a_cluster_that_would_ignore_a_feature_is_refused(started, monkeypatch):
-    monkeypatch.setattr("konik.testing.cluster.Engine", partial(Engine, active_version=4))
-    with pytest.raises(WorkflowError, match="needs Konik 0.5.0"):
-        asyncio.run(Cluster().client().start(started, "a"))
 
 
 @pytest.mark.parametrize(

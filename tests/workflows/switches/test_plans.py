@@ -93,6 +93,7 @@ def with_rule_of_version_4(started, active=version.KNOWN):
 
 
 @pytest.mark.parametrize(("active", "consents"), [(5, ["reset:charge"]), (6, [])])
+@pytest.mark.usefixtures("any_version")
 def test_a_rule_of_version_4_keeps_its_verdict_unless_version_5_sets_it_again(started, active, consents):
     cluster, run = with_rule_of_version_4(started, active)
     assert (plans(cluster), charged(cluster, 2)) == (0, [30, 30])

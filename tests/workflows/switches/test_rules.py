@@ -98,6 +98,7 @@ def test_a_run_of_a_deleted_version_switches(started):
     assert charged(cluster) == [12]
 
 
+@pytest.mark.usefixtures("any_version")
 def test_no_rule_is_stored_until_every_node_knows_rules():
     engine = Engine(active_version=version.SWITCHES.version - 1)
     finish(workflow(name="flow")(costing(10)).register(EngineClient(engine)))

@@ -67,7 +67,6 @@ def check(branches: Sequence[Branch], to: Translator, *, is_asyncio: bool = Fals
     if shared and not is_asyncio:
         _refuse_lost_updates(branches, shared, to)
     if shared:
-        to.needs["changing a variable from concurrent branches"] = 3
         to.has_shared_objects = True
     return shared
 

@@ -22,7 +22,6 @@ from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.shared_state.stale_writes import WHOLE, Flow, Part, Path, Read, Site, Write, code_of
 from konik.sdk.compiler.ir import Block, Thread, Variable
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.asyncio_objects import Unsupported
 from konik.sdk.compiler.translation.translator import Translator
 
@@ -61,7 +60,7 @@ def add_guards(to: Translator) -> None:
                 continue
             guarded.add(source)
             is_as_in_python = read.has_yielded and not _is_contested(source, flow, counts_coroutines=False)
-            if not (is_as_in_python and to.target.has(Feature.ASYNCIO_WRITES)):
+            if not is_as_in_python:
                 protected.add((write.site, write.path, source))
     watches: dict[_Source, _Watch] = {}
     for (site, path), found in sources.items():

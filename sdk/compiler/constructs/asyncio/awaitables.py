@@ -25,7 +25,6 @@ from konik.sdk.compiler.constructs.steps import bound_calls, concurrency
 from konik.sdk.compiler.constructs.steps.asyncio_waits import latest_waiter, wait_unless
 from konik.sdk.compiler.constructs.steps.deadlines import awaited
 from konik.sdk.compiler.ir import Thread, Variable
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.asyncio_objects import (
     PORTION,
     Awaitable,
@@ -174,7 +173,7 @@ def _new_task(site: TaskSite, fields: dict[str, Expression], to: Translator) -> 
     of_future: dict[str, Expression] = {
         "_previous": latest,
         "_started": tree.ListDisplay([]),
-        "_outcome": False if site.kind is Future and to.target.has(Feature.LEAN_TASKS) else tree.ListDisplay([]),
+        "_outcome": False if site.kind is Future else tree.ListDisplay([]),
         "_tallies": site.tallies,
         "_is_unawaited": False,
     }
@@ -190,7 +189,7 @@ def _new_task(site: TaskSite, fields: dict[str, Expression], to: Translator) -> 
 def _update(task: Expression, name: str, value: Expression, call: Expression, to: Translator) -> tree.Statement:
     """Returns the call of a method that only needs to assign this field, unless the task has tallies."""
     whole, shortcut = tree.Do(call), tree.Assign(tree.Attribute(task, name), value)
-    return ir.If(tree.Attribute(task, "_tallies"), [whole], [shortcut]) if to.target.has(Feature.LEAN_TASKS) else whole
+    return ir.If(tree.Attribute(task, "_tallies"), [whole], [shortcut])
 
 
 def _name(call: ast.expr, to: Translator) -> str:
@@ -207,7 +206,6 @@ def _name(call: ast.expr, to: Translator) -> str:
 
 
 def _new(kind: type, site: CallSite, fields: dict[str, Expression], to: Translator) -> Variable:
-    to.needs["a call that is awaited later"] = 3
     to.has_shared_objects = True  # The arguments of two calls may be one object.
     made, arguments = to.temporary(), tree.TupleDisplay([each.code for each in site.binder.values])
     fields = {"_site": tree.TableEntry(site.name), "_arguments": arguments, **fields}
@@ -243,8 +241,7 @@ def _translate_task(site: TaskSite, created: Variable, to: Translator) -> None:
 def _keep_outcome(site: TaskSite, task: Variable, pair: list[Expression], to: Translator) -> tree.Statement:
     own, kept = tree.Attribute(task, "_outcome"), tree.TupleDisplay(pair)
     filled = own if site.kind is Future else ir.method(tree.Attribute(task, "_unfilled"), "popleft")
-    is_replaced = filled is own and to.target.has(Feature.LEAN_TASKS)
-    return tree.Assign(own, kept) if is_replaced else tree.Do(ir.method(filled, "extend", kept))
+    return tree.Assign(own, kept) if filled is own else tree.Do(ir.method(filled, "extend", kept))
 
 
 def refuse_method(owner: Computed, name: str, node: ast.Call, to: Translator) -> None:
@@ -296,7 +293,7 @@ def after_listing(element: ast.expr, calls: Variable, to: Translator) -> ir.Bloc
 
 def _has_portions(to: Translator) -> bool:
     """The engine can pause a thread between two portions, and no asyncio task may start before its creator waits."""
-    return to.target.has(Feature.LONG_CALL_LISTS) and not any(isinstance(x, TaskSite) for x in to.call_flows.sites)
+    return not any(isinstance(x, TaskSite) for x in to.call_flows.sites)
 
 
 def _check_gathered(calls: Operand, node: ast.Call, to: Translator) -> None:
@@ -346,7 +343,7 @@ def await_value(node: ast.expr, to: Translator) -> Operand:
 def _is_lean(value: Expression, to: Translator) -> bool:
     """Code without tasks stays as released, because a run that cannot be retraced moves only to equal branches."""
     flows = to.call_flows
-    tasks = (each for each in flows.sites if isinstance(each, TaskSite) and to.target.has(Feature.LEAN_TASKS))
+    tasks = (each for each in flows.sites if isinstance(each, TaskSite))
     return any(each.is_being_translated or each in flows.sites_in(flows.read(value, ())) for each in tasks)
 
 
@@ -371,7 +368,7 @@ def _await_task(task: Expression, sites: list[TaskSite], result: Variable, node:
     to.masking.on_assignment(result, task)
     call = method(task, "result", node, to)
     shortcut = tree.Choose(tree.Compare("is", tree.Item(outcome, 1), None), tree.Item(outcome, 0), call)
-    to.emit(tree.Assign(result, shortcut if to.target.has(Feature.LEAN_TASKS) else call))
+    to.emit(tree.Assign(result, shortcut))
     return step
 
 

@@ -36,7 +36,6 @@ def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
     if not to.has_awaitables:
         advice = instead_of_block(kind) if kind is asyncio.Lock else "Write `for item in parallel(items, limit=3):`"
         raise to.refuse(node, f"asyncio.{kind.__name__} needs an `async def` workflow. {advice}")
-    to.needs[f"asyncio.{kind.__name__}"] = 3
     to.has_shared_objects = True
     main = to.threads[0]
     main.handover = main.handover or ir.Variable("%handover", main)

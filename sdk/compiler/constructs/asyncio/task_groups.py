@@ -93,7 +93,6 @@ def block(item: ast.withitem, translate_body: Callable[[], None], to: Translator
     scope = to.context.scope.owner_of(target.id) if isinstance(target, ast.Name) else None
     if call.args or call.keywords or not isinstance(target, ast.Name) or scope is None:
         raise to.refuse(call, "write `async with asyncio.TaskGroup() as group:`, with a local name")
-    to.needs["asyncio.TaskGroup"] = 3
     to.has_shared_objects = True  # The arguments of its tasks may be one object.
     calls, earlier = to.temporary(), scope.names.get(target.id)
     to.assign(calls, tree.ListDisplay([]))

@@ -33,7 +33,6 @@ from konik.sdk.compiler.constructs.steps.asyncio_waits import wait_unless
 from konik.sdk.compiler.constructs.steps.deadlines import DEADLINE_REACHED
 from konik.sdk.compiler.constructs.steps.waits import let_others_run
 from konik.sdk.compiler.ir import Block, Thread, Variable
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.asyncio_objects import Future
 from konik.sdk.compiler.translation.translator import Translator
 
@@ -57,7 +56,7 @@ def start_tasks(to: Translator) -> None:
     for scope in scopes:
         _set_rivals(scope, to)
         for site in scope.sites:
-            if not abandoned_tasks.warn_if_abandoned(site, scope, to) and to.target.has(Feature.DEFERRED_FAILURES):
+            if not abandoned_tasks.warn_if_abandoned(site, scope, to):
                 _defer_failure(site, scope, to)
         for branch in scope.branches if scope.tallies else ():
             abandoned_tasks.count_after_failed_groups(branch.body, branch, scope, to)
@@ -165,7 +164,7 @@ def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> TaskScope:
         to.emit(*(tree.Assign(each.queue, tree.ListDisplay([])) for each in sites))
         counted = tree.TupleDisplay(tallies)
         lean = tree.OrOp([counted, False])  # An empty tuple would be one more object for each task to load and count.
-        to.emit(*(tree.Assign(each.tallies, lean if to.target.has(Feature.LEAN_TASKS) else counted) for each in sites))
+        to.emit(*(tree.Assign(each.tallies, lean) for each in sites))
         _keep_order_of_starts(rest.body, first, to)
         jumps: list[_Jump] = []
         _defer_jumps(rest.body, rest, jumps, taken, in_loop=False)
@@ -177,7 +176,7 @@ def _rewrite(scope: Block, sites: list[TaskSite], to: Translator) -> TaskScope:
             to.announce()
             to.emit(tree.Assign(is_closed, True))
             has_returned = is_last or tree.Compare("in", taken, tree.TupleDisplay(ends))
-            if to.target.has(Feature.DEFERRED_FAILURES) and not is_last:
+            if not is_last:
                 to.emit(ir.If(tree.UnaryOp("not", has_returned), closing))
             to.emit(*(_end_tasks(each, has_returned, to) for each in sites))
         threads = [branch, *(_starter(each, is_closed, to) for each in sites)]

@@ -22,7 +22,6 @@ from konik.sdk.compiler.constructs.common.deep_refusals import naming_the_call
 from konik.sdk.compiler.constructs.common.names import declare, nested_hints
 from konik.sdk.compiler.constructs.common.stand_ins import stand_in
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.envelopes import mismatch
 from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
@@ -176,7 +175,7 @@ def define(syntax: Definition, to: Translator) -> Known:
     """Evaluates the defaults of a nested function or a lambda that are not constants."""
     defaults: dict[ast.expr, ast.expr] = {}
     for default in filter(None, (*syntax.args.defaults, *syntax.args.kw_defaults)):
-        if to.target.has(Feature.PORTED_CODE) and isinstance(found := expression(default, to), Computed):
+        if isinstance(found := expression(default, to), Computed):
             to.require_thread()
             defaults[default] = stand_in(to.save(found, is_lasting=True), default)
     return Known(Closure(syntax, to.context.scope, defaults))

@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from datetime import timedelta
 from typing import cast
 
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Known, Scope
 from konik.sdk.compiler.translation.translator import Translator, expression
 
@@ -28,7 +27,6 @@ def keywords_in(node: ast.expr, to: Translator) -> Keywords | None:
         case _:
             found = _of_constant(node, to)
             return _of_local(node, to) if found is None and isinstance(node, ast.Name) else found
-    to.target.require(Feature.EXTENSIONS)
     pairs: list[tuple[str, ast.expr]] = []
     for name, value in entries:
         if (added := keywords_in(value, to) if name is None else {name: value}) is None:
@@ -56,7 +54,6 @@ def _of_constant(node: ast.expr, to: Translator) -> Keywords | None:
     found = expression(node, to) if _is_constant(node, to) else None
     if not isinstance(found, Known) or not isinstance(found.value, Mapping):
         return None
-    to.target.require(Feature.EXTENSIONS)
     keys = list(cast("Mapping[object, object]", found.value))
     return {str(key): _item(node, str(key)) for key in keys} if all(type(key) is str for key in keys) else None
 
@@ -87,7 +84,6 @@ def _of_local(name: ast.Name, to: Translator) -> Keywords | None:
     for each in nodes:
         match each:
             case ast.Assign([target], value) | ast.AnnAssign(target, _, ast.expr() as value) if [target] == others:
-                to.target.require(Feature.EXTENSIONS)
                 with to.within(scope=scope):
                     found = keywords_in(value, to)
                 return found and {

@@ -19,7 +19,6 @@ from typing import Any, ClassVar, cast
 from konik.api.programs import tree, walker
 from konik.api.programs.tree import Expression
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.module import unique
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator
@@ -54,7 +53,6 @@ def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
     functions = [(path, each) for path, each in leaves if _is_function(each)]
     if not functions or not all(_is_function(each) or isinstance(each, IMMUTABLE) for _, each in leaves):
         return operand
-    to.target.require(Feature.EXTENSIONS)
     named = {_name(each, path, to): each for path, each in functions}
     if len(named) > _FUNCTIONS_MAX:
         raise to.refuse(

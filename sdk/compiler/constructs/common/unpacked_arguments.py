@@ -12,7 +12,6 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of
 from konik.sdk.compiler.constructs.common.known_keywords import keywords_in
 from konik.sdk.compiler.constructs.common.names import iterable_code
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand
 from konik.sdk.compiler.translation.translator import Translator
 
@@ -42,7 +41,6 @@ def arguments_for(signature: Signature, node: ast.Call, to: Translator) -> Argum
     is_unpacking = any(isinstance(each, ast.Starred) for each in node.args) or has_unknown_keys(node, to)
     if not is_unpacking or any(each.kind not in _PLAIN for each in signature.parameters.values()):
         return arguments_of(node, to)
-    to.target.require(Feature.PORTED_CODE)
     given, keywords = _by_name(signature, node, to), dict[str, Operand]()
     for name, parameter in signature.parameters.items():
         value: tree.Expression = tree.Item(given, name)

@@ -166,7 +166,3 @@ def _interrupt(
     added = InterruptDef(external_event_def_id={"name": event.name}, handler_spec_name=thread.name, replies=replies)
     added.drops_earlier, added.concurrent = not event.before_run, not pauses
     to.interrupts.append(added)
-    if not pauses:
-        to.needs["@interrupt(pauses=False)"] = 3
-    if not event.before_run:
-        to.needs["before_run=False"] = 4

@@ -18,7 +18,6 @@ from konik.sdk.compiler.constructs.common.names import iterable_code
 from konik.sdk.compiler.constructs.python import comprehensions
 from konik.sdk.compiler.constructs.python.operators import unpacking
 from konik.sdk.compiler.effects import DEQUE_MUTATORS, MUTATORS
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation import zones
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import NONE, Computed, Operand, Scope, is_none, maker_of, type_of
@@ -59,10 +58,6 @@ def name_of(function: object) -> str | None:
 
 
 def call_built_in(name: str, function: Any, node: ast.Call, to: Translator) -> Operand:
-    if name in catalog.EXTENSIONS:
-        to.target.require(Feature.EXTENSIONS)
-    if name == "itertools.repeat":
-        to.target.require(Feature.PORTED_CODE)
     keywords, allowed = keywords_of(node, to), catalog.FUNCTIONS[name]
     for keyword in keywords.keys() - allowed if allowed is not None else ():
         raise to.refuse(node, f"a workflow does not support `{keyword}=` of {name}(). Move this into a @task")

@@ -48,7 +48,6 @@ from konik.sdk.compiler.constructs.steps import (
     waits,
 )
 from konik.sdk.compiler.source import signature_of
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
@@ -94,7 +93,7 @@ def _(node: ast.Call, to: Translator) -> Operand:
     if (initialized := initializers.base_call(node, to)) is not None:
         return initialized
     # `_call_member` decides for a method, because reading a library's attribute can have effects.
-    is_member = isinstance(node.func, ast.Attribute) and to.target.has(Feature.DIRECT_AWAITS)
+    is_member = isinstance(node.func, ast.Attribute)
     if _is_stored(node, to) and not is_member and bound_calls.is_async(bound_calls.named_function(node.func, to)):
         return awaitables.coroutine(node, to)
     match node.func:

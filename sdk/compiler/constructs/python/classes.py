@@ -11,7 +11,6 @@ from konik.api.programs import tree
 from konik.sdk.compiler import catalog
 from konik.sdk.compiler.constructs.common.names import refuse_metaclass
 from konik.sdk.compiler.ir import call
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.values.records import is_record
@@ -77,6 +76,4 @@ def _class_name(kind: type[object], node: ast.AST, to: Translator) -> str:
         return to.class_id(kind, node)
     if kind not in built_in_classes():
         raise to.refuse(node, f"a workflow cannot test for {kind.__name__}. Name the concrete classes")
-    if built_in_classes()[kind] in catalog.EXTENSIONS:
-        to.target.require(Feature.EXTENSIONS)
     return built_in_classes()[kind]

@@ -19,7 +19,6 @@ from konik.sdk.compiler.constructs.asyncio import awaitables
 from konik.sdk.compiler.constructs.common.names import iterable_code, loop_target
 from konik.sdk.compiler.constructs.steps import concurrency
 from konik.sdk.compiler.source import bindings_of
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
@@ -112,7 +111,6 @@ def _(node: ast.ListComp | ast.SetComp | ast.DictComp, to: Translator) -> Operan
 
 @expression.register
 def _(node: stored_generators.Call, to: Translator) -> Operand:
-    to.target.require(Feature.PORTED_CODE)
     iterable = expression_or_generator(node.args[0], to)
     code = ir.call("iter", iterable_code(iterable, node, to))
     if ir.is_lazy(code):

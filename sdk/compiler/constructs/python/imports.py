@@ -3,13 +3,11 @@
 import ast
 from typing import Any
 
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.translator import Translator, statement
 
 
 @statement.register
 def _(node: ast.Import | ast.ImportFrom, to: Translator) -> None:
-    to.target.require(Feature.EXTENSIONS)
     scope, imported = to.context.scope, dict[str, Any]()
     source = scope.source
     function: Any = source.function

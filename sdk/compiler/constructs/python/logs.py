@@ -17,7 +17,6 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, keywords_of, saved
 from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
 from konik.sdk.compiler.constructs.python.operators import Keywords, arguments_with_dicts
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.envelopes import holds_envelope
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
@@ -76,8 +75,7 @@ def is_standard(called: Any) -> bool:
 def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
     arguments = arguments_of(node, to)
     has_fields = name == "exception" or not arguments.keywords.keys().isdisjoint({"extra", "exc_info"})
-    keeps_fields = has_fields and to.target.has(Feature.LOG_FIELDS)
-    unused = [each for keyword, each in arguments.keywords.items() if keyword in _FOR_STACKS or not keeps_fields]
+    unused = [each for keyword, each in arguments.keywords.items() if keyword in _FOR_STACKS or not has_fields]
     if to.has_effects(*unused) or any(map(_looks_up_or_computes, unused)):
         arguments = saved(arguments, to)
     keywords: Keywords = []
@@ -89,7 +87,7 @@ def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
         elif keyword not in _FOR_STACKS and not is_none(operand):
             keywords.append((None if keyword == "extra" else keyword, operand))
     level = _level(name, _LEVELS, arguments.positional, node, to)
-    entries = _entries(_with_exception(name, keywords), node, to) if keeps_fields else []
+    entries = _entries(_with_exception(name, keywords), node, to) if has_fields else []
     _write(level, arguments.positional, entries, None, node, to)
     return NONE
 
@@ -97,12 +95,11 @@ def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
 def _looks_up_or_computes(operand: Operand) -> bool:
     """Whether the operand has a subscript or an operator, which raise for ordinary data."""
     nodes = walker.walk(operand.code) if isinstance(operand, Computed) else ()
-    return any(tag in ("item", "binary") for node in nodes for tag, _ in ir.released_tags(node))
+    return any(isinstance(node, tree.Item | tree.BinaryOp) for node in nodes)
 
 
 def print_line(node: ast.Call, to: Translator) -> Operand:
     """`print` writes one line of the level INFO, so `end` and `flush` mean nothing."""
-    to.target.require(Feature.PORTED_CODE)
     options = {name: to.constant_at(each) for name, each in keywords_of(node, to).items()}
     separator, file = options.get("sep", NONE), options.get("file", NONE)
     if options.keys() - {"sep", "end", "file", "flush"} or not separator or not file or not all(options.values()):
@@ -142,7 +139,6 @@ def is_get_logger(called: object) -> bool:
 
 
 def get_logger(node: ast.Call, to: Translator) -> Operand:
-    to.target.require(Feature.EXTENSIONS)
     names, keywords = arguments_with_dicts(node, to)
     for each in names:
         to.discard(each)
@@ -150,7 +146,6 @@ def get_logger(node: ast.Call, to: Translator) -> Operand:
 
 
 def call_method(library: type[BoundLogger], logger: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
-    to.target.require(Feature.EXTENSIONS)
     levels, spelled = _LIBRARY_LEVELS[library], ast.unparse(node.func)
     is_async = library is StructlogLogger and name.startswith("a")
     name = name[1:] if is_async else name
@@ -180,7 +175,7 @@ def call_method(library: type[BoundLogger], logger: Operand, name: str, node: as
 
 def as_value(operand: Operand, node: ast.AST, to: Translator) -> Operand:
     """Makes a logger of the module a value of the run, so that its variable can be assigned in a branch."""
-    if isinstance(operand, Known) and to.target.has(Feature.EXTENSIONS) and (library := library_of(operand)):
+    if isinstance(operand, Known) and (library := library_of(operand)):
         return _logger(library, _bound_fields(library, operand, node, to), node, to)
     return operand
 
@@ -253,7 +248,7 @@ def _field(operand: Operand, node: ast.AST, to: Translator) -> tree.Expression:
 
 def _printable(code: Any, to: Translator) -> Any:
     """Replaces a printed class by `<class 'Name'>`. A run does not know its module, so only a log line can show it."""
-    if not to.target.has(Feature.LOGGED_CLASSES) or not any(map(ir.is_class, walker.walk(code))):
+    if not any(map(ir.is_class, walker.walk(code))):
         return code
     if ir.is_class(code):
         return tree.FString(["<class '", tree.FormatField(tree.Attribute(code, "__name__")), "'>"])

@@ -21,7 +21,6 @@ from konik.sdk.compiler.constructs.python import initializers, reflection, seque
 from konik.sdk.compiler.constructs.python.options import Options, add_default, is_assigned_by
 from konik.sdk.compiler.ir import Variable
 from konik.sdk.compiler.source import parameters_of, signature_of, source_of
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.module import NotData, content_type, has_private_class, own_members
 from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import MemberUse, Translator
@@ -95,7 +94,6 @@ def add_text_methods(kind: type, node: ast.AST, to: Translator) -> str | None:
     """Adds the `__str__` and `__repr__` of an exception that the workflow makes. Names one that a run cannot call."""
     if initializers.own_initializer(kind) is None and not inspect.isfunction(kind.__str__):
         return None
-    to.target.require(Feature.EXTENSIONS)
     for name in ("__str__", "__repr__"):
         if inspect.isfunction(method := inspect.getattr_static(kind, name)):
             if not is_users(method, to):
@@ -202,7 +200,6 @@ def _add(kind: type, name: str, to: Translator) -> None:
     elif isinstance(member, staticmethod | classmethod | FunctionType):
         entry.setdefault("methods", {})[name] = method_id(kind, member, to)
     elif isinstance(member, DynamicClassAttribute) and issubclass(kind, enum.Enum):
-        to.target.require(Feature.EXTENSIONS)
         entry.setdefault("properties", {})[name] = _enum_property(kind, name, member.fget, to)
     elif is_record(kind) and record_of(kind).validator is not None and is_assigned_by(kind, name):
         raise WorkflowError(

@@ -19,7 +19,6 @@ from konik.sdk.compiler.constructs.common.arguments import Arguments
 from konik.sdk.compiler.constructs.common.functions import call_function, is_users
 from konik.sdk.compiler.constructs.common.names import iterable_code, target
 from konik.sdk.compiler.constructs.python.classes import class_code
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, maker_of, type_of
 from konik.sdk.compiler.translation.translator import Consumer, Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
@@ -120,7 +119,6 @@ def _(node: ast.Dict, to: Translator) -> Operand:
     operands = to.operands(parts, consume=unpacking(kinds))
     known = [each.value for each in operands if isinstance(each, Known)]
     if len(known) == len(operands) and all(node.keys) and not all(map(to.module.is_data, known[1::2])):
-        to.target.require(Feature.EXTENSIONS)
         with to.inspecting(node):
             return Known(dict(zip(known[::2], known[1::2], strict=True)))  # a table of functions
     make = maker_of(operands, lambda each: dict(zip(each[::2], each[1::2], strict=True))) if all(node.keys) else None

@@ -18,7 +18,6 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks import class_options
 from konik.sdk.compiler.checks.class_options import COPYING, DUMPING, Difference, owner_of
 from konik.sdk.compiler.ir import Variable
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.module import NotData, is_same, own_members
 from konik.sdk.compiler.translation.operands import Known
 from konik.sdk.compiler.translation.translator import NeedsInlining, Translator
@@ -272,7 +271,7 @@ def _field_text(kind: type, name: str, custom: Any, instance: Variable, to: Tran
 
 def _add_resets(kind: Any, to: Translator) -> Iterator[Difference]:
     """`replace` calls the constructor, which gives the fields that it does not take their defaults."""
-    for entry in to.module.entry(kind).get("fields", ()) if to.target.has(Feature.CORRECTIONS) else ():
+    for entry in to.module.entry(kind).get("fields", ()):
         field = record_of(kind).fields[entry["name"]]
         # `replace` keeps a field that the constructor takes. One without a default has nothing to be reset to.
         if field.is_given or (field.default is MISSING and field.factory is None):
@@ -311,7 +310,7 @@ def _add_validation(kind: Any, to: Translator) -> list[Difference]:
     """What pydantic does when it builds the class, also as a part of another."""
     uses = (use for use in to.uses if use.operation is Operation.CONSTRUCTION)
     built, entry = [use.types for use in uses if use.reach(kind) is Reach.DECLARED], to.module.entry(kind)
-    is_nested = to.target.has(Feature.CORRECTIONS) and any(kind not in types for types in built)
+    is_nested = any(kind not in types for types in built)
     if is_nested and (setting := class_options.config_of(kind).get("revalidate_instances", "never")) != "never":
         entry["revalidate"] = setting
     for name, info in class_options.pydantic_fields(kind).items() if is_nested else ():

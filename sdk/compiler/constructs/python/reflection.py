@@ -21,7 +21,6 @@ from konik.sdk.compiler.constructs.common import names
 from konik.sdk.compiler.constructs.common.arguments import arguments_of
 from konik.sdk.compiler.constructs.python.classes import built_in_classes
 from konik.sdk.compiler.constructs.python.options import is_assigned_by
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import MemberUse, Translator
 from konik.sdk.compiler.types import class_of, is_exception_class
@@ -29,7 +28,6 @@ from konik.sdk.language.primitives import Failure
 
 
 def call(function: str, node: ast.Call, to: Translator) -> Operand:
-    to.target.require(Feature.REFLECTION)
     given = arguments_of(node, to)
     match function, given.positional, list(given.keywords):
         case "getattr", [owner, Known(str(name))], []:

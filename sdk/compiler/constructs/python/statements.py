@@ -6,10 +6,8 @@ from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.shared_state import sharing
 from konik.sdk.compiler.constructs.common import names
-from konik.sdk.compiler.constructs.common.arguments import keywords_of
 from konik.sdk.compiler.constructs.python import comprehensions, logs, operators
 from konik.sdk.compiler.constructs.steps import concurrency, races
-from konik.sdk.compiler.earlier import call_lists
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import MODULE_STATE, Translator, expression, statement
 from konik.sdk.compiler.types import Annotation, class_of, is_immutable, is_logger, item_of
@@ -30,8 +28,7 @@ def _(node: ast.Expr, to: Translator) -> None:
 
 @statement.register
 def _(node: ast.Assign, to: Translator) -> None:
-    calls = call_lists.translate(node.value, keywords_of, to)
-    found = calls or races.stored(node.value, to) or expression(node.value, to)
+    found = races.stored(node.value, to) or expression(node.value, to)
     if len(node.targets) > 1:
         found = to.save(Computed(to.code(found, node.value), type_of(found)))
     for each in node.targets:

@@ -12,7 +12,6 @@ from konik.sdk.compiler.constructs.python import records
 from konik.sdk.compiler.constructs.python.operators import arguments_with_dicts
 from konik.sdk.compiler.constructs.python.options import default_of
 from konik.sdk.compiler.source import signature_of
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Computed, Operand
 from konik.sdk.compiler.translation.translator import Translator
@@ -32,7 +31,6 @@ def _has_written_keys(node: ast.expr) -> bool:
 
 
 def construct(kind: type, node: ast.Call, to: Translator) -> Operand:
-    to.target.require(Feature.EXTENSIONS)
     if validation_of(kind) is not None:
         raise to.refuse(node, f"`**` is not supported for a pydantic dataclass such as {kind.__name__}. {_BY_NAME}")
     records.check_envelopes(kind, {}, node, to)  # Any field may be left out.

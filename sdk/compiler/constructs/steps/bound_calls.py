@@ -21,7 +21,6 @@ from konik.sdk.compiler.constructs.common.stand_ins import Name, stand_in
 from konik.sdk.compiler.constructs.common.unpacked_arguments import has_unknown_keys, keyword_values, late_star
 from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.source import bindings_of, parameters_of
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.fixed_names import is_fixed
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
@@ -308,10 +307,10 @@ def is_direct(node: ast.expr, to: Translator) -> bool:
             outer = to.context.scope
             with to.within(scope=Scope(outer.source, bindings_of([clause.target]), outer)):
                 return is_direct(each.elt, to)
-        case ast.Call(func=ast.Attribute(value=Name())) if to.target.has(Feature.DIRECT_AWAITS):
+        case ast.Call(func=ast.Attribute(value=Name())):
             return not returns_awaitable(node, to)
         case ast.Call(func=function):
-            if (called := named_function(function, to)) is None and to.target.has(Feature.DIRECT_AWAITS):
+            if (called := named_function(function, to)) is None:
                 # `calls.pop()` and `calls.get(key)` can give one call twice, which gather() checks only for values.
                 return not (to.call_flows.sites and getattr(function, "attr", None) in catalog.METHODS)
             return is_async(called) or isinstance(called, Task | Callee)  # The call refuses one that is not async.

@@ -25,7 +25,6 @@ from konik.sdk.compiler.constructs.common.arguments import bind_syntax, keywords
 from konik.sdk.compiler.constructs.steps import bound_calls, compensation
 from konik.sdk.compiler.constructs.steps.asyncio_waits import after_waiters
 from konik.sdk.compiler.constructs.steps.deadlines import awaited
-from konik.sdk.compiler.earlier.call_lists import CallList
 from konik.sdk.compiler.source import bindings_of
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
@@ -132,9 +131,6 @@ def gather(node: ast.Call, to: Translator) -> Operand:
     match node.args:
         case []:
             return Computed(tree.ListDisplay([]), list)
-        case [ast.Starred(value=ast.Name() as name)] if isinstance(stored := to.object_at(name), CallList):
-            with stored.as_comprehension(to) as each:
-                return _gather_each(each, outcome, to)
         case [ast.Starred(value=ast.ListComp() | ast.GeneratorExp() as each)]:
             if not bound_calls.active_parts_of_item(each, to):
                 return _gather_each(each, outcome, to)

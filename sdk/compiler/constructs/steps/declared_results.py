@@ -11,7 +11,6 @@ from typing import Any
 
 from konik.api.programs import tree
 from konik.sdk.compiler.source import Source, reads
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import Computed, Operand
 from konik.sdk.compiler.translation.translator import Activation, Translator
 from konik.sdk.compiler.types import named
@@ -22,7 +21,7 @@ from konik.sdk.values.annotations import may_be_none
 
 def checked(result: Operand, child: Callee, call: ast.Call, to: Translator) -> Operand:
     """Returns the result of a call, after a check if it may be the None of an empty body."""
-    if not to.target.has(Feature.DECLARATIONS) or not declares_workflow(child.function):
+    if not declares_workflow(child.function):
         return result
     if not isinstance(result, Computed) or result.type in (None, Any, object) or may_be_none(result.type):
         return result

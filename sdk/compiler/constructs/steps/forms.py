@@ -9,10 +9,8 @@ from types import FunctionType
 from typing import Any, Final, TypeGuard, TypeVar, cast, get_args
 
 from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
-from konik.api.pb.wf_spec_pb2 import Node, UserTaskNode
+from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree
-from konik.api.programs.steps.fields import FIELDS
-from konik.api.programs.steps.kinds import Kind
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, bind_for_step, for_step
@@ -24,7 +22,6 @@ from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language import primitives
 from konik.sdk.language import votes as vote_code
 from konik.sdk.language.forms import Answer, Assignment, Comment, CommentedAnswer, Escalation, form_definition
-from konik.sdk.resources.machine_version import CASES, FORM_OPTIONS
 from konik.sdk.values import marked_fields, schema
 from konik.sdk.values.records import is_record
 
@@ -135,18 +132,6 @@ def several(node: ast.Call, to: Translator) -> Operand:
 def _add_due(step: ir.Step, due: Operand, node: ast.AST, to: Translator) -> None:
     if not is_none(due):
         to.argument(step, step.node.user_task.due, deadlines.due(due, node, to), "datetime")
-
-
-def needs(task: UserTaskNode) -> dict[str, int]:
-    """Returns the node's part of `Compiled.needs`. An older cluster would drop these options, and with them a rule."""
-    options = {field.path: field for field in FIELDS[Kind.USER_TASK] if field.keyword}
-    used = (options[field.name] for field, _ in task.ListFields() if field.name in options)
-    needed = {f"ask({option.keyword}=…)": option.since for option in used}
-    if any(action.is_notification for action in task.actions):
-        needed["ask(notify=…)"] = FORM_OPTIONS
-    if task.fixed or task.secret_fields:
-        needed["a form with Fixed() or Masked"] = CASES
-    return needed
 
 
 def _string(step: ir.Step, field: VariableAssignment, given: Operand, name: str, node: ast.AST, to: Translator) -> None:

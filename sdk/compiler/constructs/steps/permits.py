@@ -60,7 +60,6 @@ def _plain(name: str, code: tree.Expression) -> tree.Expression:
 
 def _of_constant(permit: Permit, node: ast.AST, to: Translator) -> dict[str, tree.Expression]:
     """Returns the options that differ from their defaults, and adds the limit to the workflow's definitions."""
-    to.needs["a Limit"] = 3
     limit = permit.limit
     if to.definitions.limits.setdefault(limit.name, limit.definition()) != limit.definition():
         raise to.refuse(node, f"two limits are named {limit.name}, and their settings differ. Declare it once")

@@ -177,7 +177,6 @@ def _names_in(node: ast.expr) -> set[str]:
 
 def _computed_race(options: Sequence[ast.Call | Functions], node: ast.Call, to: Translator) -> Operand:
     """Each thread stores its result under its index in the group."""
-    to.needs["first(*functions)"] = 3
     to.has_shared_objects = True  # The bound values may be one object.
     results, counts = to.temporary(), [ir.call("len", x.values) if isinstance(x, Functions) else 1 for x in options]
     # Only if every option is a computed list can a run have no option at all.

@@ -12,7 +12,6 @@ from konik.sdk.compiler.constructs.steps import tasks, waits
 from konik.sdk.compiler.translation.operands import NONE, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.language.primitives import Event, Request
-from konik.sdk.resources.machine_version import STRICT_WORKFLOWS
 from konik.sdk.values import schema
 
 
@@ -49,12 +48,10 @@ def _step(event: Event[Any], content: Operand, needs_receiver: Operand, node: as
     if schema.holds_stored(event.content):
         reason = "its objects are removed with this run, and the receiver may live longer"
         raise to.refuse(node, f"{event.name} has Stored content: {reason}. Send it with a client, in a @task")
-    to.needs["sending an event from a workflow"] = 3
     sending = Node(send_event={"external_event_def_id": {"name": event.name}})
     if not isinstance(needs_receiver, Known):
         raise to.refuse(node, "needs_receiver must be a constant. Choose between two calls with `if`")
-    if needs_receiver.value:
-        sending.send_event.needs_receiver, to.needs["needs_receiver="] = True, STRICT_WORKFLOWS
+    sending.send_event.needs_receiver = bool(needs_receiver.value)
     step = to.step(f"send-{event.name}", sending, node)
     problem = f"this content is masked, and the type of {event.name} is not"
     shown = "" if schema.is_masked(event.content) else f"{problem}. Declare it with Annotated[…, Var(masked=True)]"

@@ -2,7 +2,6 @@
 
 import ast
 import inspect
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
@@ -22,7 +21,6 @@ from konik.sdk.compiler.constructs.common.refusals import ONLY_FOR_STARTS
 from konik.sdk.compiler.constructs.common.unpacked_arguments import arguments_for
 from konik.sdk.compiler.constructs.steps import permits
 from konik.sdk.compiler.source import signature_of
-from konik.sdk.compiler.target import Feature
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, hints_of, named
@@ -34,14 +32,12 @@ from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.rehearsal import NOT_IN_AN_ID, InvalidChildId, problem_of_child_id
 from konik.sdk.language.retries import CLASS_LISTS, InvalidOption
 from konik.sdk.language.tasks import StartOptions, StepOptions, Task, write_options
-from konik.sdk.names import is_a_name
 from konik.sdk.registration.standalone import public_default
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
 from konik.sdk.values.codec.messages import without_unset
 from konik.sdk.values.records import is_record
 
-_WIDE_IDS = {"a child's id with punctuation": 5}
 _ID_TYPES = "the id of a child workflow is a string or a UUID. Write str(…)"
 _NEVER_IDS = ("int", "float", "list", "tuple", "set", "dict")
 """A date or an enum is not among them, because it can be sent as a string."""
@@ -275,23 +271,19 @@ def _child_id(id: Operand, node: ast.Call, to: Translator) -> Expression:
             raise to.refuse(node, _ID_TYPES)
         if problem := problem_of_child_id(str(id.value)):
             raise to.refuse(node, problem)
-        if not is_a_name(str(id.value)):
-            to.needs |= _WIDE_IDS
         return str(id.value)
     if class_of(id.type) is not UUID:
         to.check_type(id, str, node, "the id of a child workflow")
-    if found := NOT_IN_AN_ID.search(fixed := _literal_parts(id.code)):
+    if found := NOT_IN_AN_ID.search(_literal_parts(id.code)):
         advice = "Use ASCII letters, digits and characters of - _ / . : @ + ="
         raise to.refuse(node, f"a child's id cannot contain {found[0]!a}. {advice}")
-    if re.search(r"[^-A-Za-z0-9]", fixed):
-        to.needs |= _WIDE_IDS
     given = to.local()
     text = tree.Choose(tree.IsInstance(given, ["uuid.UUID"]), ir.call("str", given), given)
     generated = tree.Attribute(ir.call("uuid.uuid4"), "hex")
     code = tree.Choose(tree.Compare("is", to.let(given, id.code), None), generated, text)
     saved = to.code(to.save(Computed(code, str), is_lasting=True), node)
     # The step itself would raise a TypeError, which `except Exception` takes for a failure of the child.
-    if class_of(id.type) not in (str, UUID) and to.target.has(Feature.CHECKED_CHILD_IDS):
+    if class_of(id.type) not in (str, UUID):
         to.raise_if(tree.IsInstance(saved, _NEVER_IDS), InvalidChildId, _ID_TYPES, node)
     return saved
 
@@ -354,8 +346,7 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
     hints: Mapping[str, Annotation] = hints_of(workflow.function)
     bound = bind(signature := signature_of(workflow.function), for_step(arguments, to), node, to)
     start, given = Node(), passed(bound, workflow.function, arguments)
-    if to.target.has(Feature.DECLARATIONS) and to.target.has(Feature.CORRECTIONS):
-        prefers_current |= declares_workflow(workflow.function)  # Its owner decides which code is current.
+    prefers_current |= declares_workflow(workflow.function)  # Its owner decides which code is current.
     if prefers_current:  # The other parameters get the defaults of the version that starts.
         bound, start.run_child_wf.prefers_current = given, True
     else:
@@ -373,7 +364,6 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
 
 
 def _set_id(start: ir.Step, id: Expression, to: Translator) -> None:
-    to.needs["options(id=…) for a child workflow"] = 3
     if ir.is_literal(id):
         to.option(start, start.node.run_child_wf.child_id, id, "str")
     else:

@@ -13,7 +13,7 @@ import pytest
 import pytest_asyncio
 from google.protobuf.message import Message
 
-from konik.api.pb.cluster_pb2 import BackupPart, BackupRequest, NodeStatus
+from konik.api.pb.cluster_pb2 import BackupPart, BackupRequest
 from konik.api.pb.continuous_backup_pb2 import BackupReport
 from konik.api.pb.enums_pb2 import TASK_TIMEOUT
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
@@ -251,31 +251,14 @@ async def test_a_backup_counts_when_the_client_has_stored_it(node: Replica, is_c
     assert node.status().last_backup_ms
 
 
-@pytest.mark.parametrize(
-    ("known", "code", "outcome"),
-    [
-        (7, grpc.StatusCode.UNIMPLEMENTED, "counted"),
-        (7, grpc.StatusCode.PERMISSION_DENIED, "counted"),
-        (None, grpc.StatusCode.UNIMPLEMENTED, "counted"),
-        (6, grpc.StatusCode.UNIMPLEMENTED, "warned"),
-        (5, grpc.StatusCode.UNIMPLEMENTED, "nothing"),
-    ],
-)
-async def test_a_report_passes_a_proxy_that_lacks_its_method(
-    node: Replica, known: int | None, code: grpc.StatusCode, outcome: str
-) -> None:
-    """`known` is the node's version, or None if the proxy lacks Status too. A node of 0.5.0 counts the download."""
+@pytest.mark.parametrize("code", [grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED])
+async def test_a_report_passes_a_proxy_that_lacks_its_method(node: Replica, code: grpc.StatusCode) -> None:
     admin, notes = gateway(node), list[str]()
 
     async def refuse(request: bytes, context: Any) -> None:
         await context.abort(code, "no such route")
 
-    async def status(request: bytes, context: Any) -> bytes:
-        return NodeStatus(machine_version_known=known).SerializeToString()
-
     async def backup(request: BackupRequest, context: Any) -> None:
-        if known in (5, 6):
-            request.ClearField("report")
         try:
             assert not [part async for part in admin.backup(request)]
         except Rejection as rejection:
@@ -283,7 +266,6 @@ async def test_a_report_passes_a_proxy_that_lacks_its_method(
 
     methods = {
         "ReportBackup": grpc.unary_unary_rpc_method_handler(refuse),
-        "Status": grpc.unary_unary_rpc_method_handler(status if known else refuse),
         "Backup": grpc.unary_stream_rpc_method_handler(backup, BackupRequest.FromString),
     }
     proxy = grpc.aio.server(handlers=[grpc.method_handlers_generic_handler("konik.v1.Cluster", methods)])
@@ -296,8 +278,7 @@ async def test_a_report_passes_a_proxy_that_lacks_its_method(
             await send_report(client, BackupReport(destination="/a", restorable_ms=1), notes.append)
     finally:
         await proxy.stop(None)
-    assert bool(node.status().last_backup_ms) == (outcome == "counted")
-    assert len(notes) == 2 * (outcome == "warned") and all("ReportBackup" in each for each in notes)
+    assert node.status().last_backup_ms and not notes
 
 
 async def test_an_abandoned_download_is_replaced_or_expires(node: Replica, monkeypatch: pytest.MonkeyPatch) -> None:

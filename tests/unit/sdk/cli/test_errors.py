@@ -97,7 +97,6 @@ ANY_TEXT = {
     "--to-user",
     "--user",
     "--version",
-    "--wf-run",
     "--workflow",
 }
 

@@ -139,4 +139,4 @@ def test_a_misspelt_field_exits_with_2_and_starts_no_run(cluster, monkeypatch):
     monkeypatch.setattr(Client, "call", call)
     monkeypatch.setattr(Client, "_serving_run_id", AsyncMock(return_value=None))
     monkeypatch.delattr(Connection, "channel")
-    assert "no field 'qyt'" in refusal("run", "takes", 'item={"qyt": 5}')
+    assert "no field 'qyt'" in refusal("start", "takes", 'item={"qyt": 5}')

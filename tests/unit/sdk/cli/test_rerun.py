@@ -30,4 +30,4 @@ def test_a_run_that_inherits_variables_keeps_its_parent(monkeypatch):
     cluster.engine.call("PutWfSpec", child)
     cluster.engine.call("RunWf", RunWfRequest(wf_spec_name="parent", id="p"))
     cluster.engine.call("RunWf", RunWfRequest(wf_spec_name="child", id="c", parent_wf_run_id={"id": "p"}))
-    assert konik("retry", "p_c").stdout.startswith("p_")
+    assert konik("rerun", "p_c").stdout.startswith("p_")

@@ -110,7 +110,7 @@ def result(cluster, flow, id):
 
 
 def started(*arguments):
-    return konik("run", *arguments).stdout.strip()
+    return konik("start", *arguments).stdout.strip()
 
 
 @pytest.mark.parametrize(
@@ -180,7 +180,7 @@ def test_a_command_of_release_0_2_finds_its_schedule_although_that_has_lost_digi
 @pytest.mark.parametrize(
     "arguments",
     [
-        ("run", "echo", f'line={{"notes": {{"a": {LONG}}}}}'),
+        ("start", "echo", f'line={{"notes": {{"a": {LONG}}}}}'),
         ("send", "closed", "key", f'{{"price": {LONG}}}'),
         ("call", "RunWf", "echo", f"variables.price={LONG}"),
         ("call", "RunWf", "echo", f"variables.prices=[{LONG}]"),

@@ -1,4 +1,4 @@
-"""An older cluster would drop these fields, and so list every run or lose the event. The client refuses first."""
+"""LittleHorse would drop these fields, and so list every run or lose the event. The client refuses first."""
 
 import asyncio
 
@@ -15,7 +15,7 @@ def buy(customer: str) -> int:
     return paid.wait(customer)
 
 
-class OldCluster(Client):
+class LittleHorse(Client):
     async def call(self, name, request, answer, **options):
         assert name == "GetMachineVersion", f"{name} was sent to a cluster that cannot apply it"
         raise Unimplemented(name, grpc.StatusCode.UNIMPLEMENTED, "")
@@ -32,13 +32,13 @@ class OldCluster(Client):
 )
 def test_a_feature_that_the_cluster_lacks_is_refused(use):
     async def attempt():
-        await use(OldCluster())
+        await use(LittleHorse())
 
-    with pytest.raises(WorkflowError, match="needs Konik 0.2.0 or later"):
+    with pytest.raises(WorkflowError, match="needs Konik 0.7 or later"):
         asyncio.run(attempt())
 
 
-class UpgradingCluster(Client):
+class OldCluster(Client):
     async def call(self, name, request, answer, **options):
         assert name.startswith("Get"), f"{name} was sent to a cluster that cannot finish the change"
         return answer(active=3, supported=3) if name == "GetMachineVersion" else answer()
@@ -54,9 +54,9 @@ class UpgradingCluster(Client):
     ],
     ids=["deploy", "option", "migrate", "rollback"],
 )
-def test_a_change_from_now_on_is_refused_before_anything_changes(use):
+def test_an_old_release_is_refused_before_anything_changes(use):
     async def attempt():
-        await use(UpgradingCluster())
+        await use(OldCluster())
 
-    with pytest.raises(WorkflowError, match="a change from now on needs Konik 0.4.0 or later on every node"):
+    with pytest.raises(WorkflowError, match="needs Konik 0.7 or later on every node"):
         asyncio.run(attempt())

@@ -72,6 +72,7 @@ async def test_an_attempt_can_also_become_late_inside_the_worker(nodes, serve, m
         worker._runners[0].on_task = lambda *arguments: (start(*arguments), time.sleep(0.02))
         stream.put("t")
         stream._tasks[0].is_supervised = True
+        stream._tasks[0].assigned_ms = 2 * int(NOW_MS)
         assert (await stream.next()).status == TASK_PENDING
 
 

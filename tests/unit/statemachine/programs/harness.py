@@ -11,7 +11,7 @@ import uuid
 import warnings
 
 from konik.sdk.compiler.translation.zones import with_zones
-from konik.sdk.resources.machine_version import LANGUAGE, with_language
+from konik.sdk.resources.modules import LANGUAGE
 from konik.statemachine.programs.errors import Error
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.module import link_module
@@ -20,6 +20,7 @@ from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
 from konik.statemachine.programs.values.classes import EnumMember, UserClass
 from konik.statemachine.programs.values.kinds import BuiltInClass, Deque, Expired, List, Record, Sequence, Uuid
 from konik.statemachine.programs.values.mappings import AnySet, Dict, DictView
+from tests.earlier_versions import with_language
 from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.memory import Run
 from tests.unit.statemachine.programs.samples import CLASSES, NAMES, RECORDS

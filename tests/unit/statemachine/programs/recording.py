@@ -17,7 +17,6 @@ from random import Random
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk import to_value
-from konik.sdk.resources.machine_version import with_language
 from konik.statemachine import programs
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.language import LANGUAGES
@@ -26,6 +25,7 @@ from konik.statemachine.programs.library.tables import LIBRARIES
 from konik.statemachine.programs.linker.linking import EXPRESSIONS, STATEMENTS, TARGETS
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.session import ProgramFailed, Session
+from tests.earlier_versions import with_language
 from tests.unit.statemachine.programs import cases
 from tests.unit.statemachine.programs.fingerprint import digest
 from tests.unit.statemachine.programs.harness import MODULE_TEXT

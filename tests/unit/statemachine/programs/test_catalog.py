@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from konik.sdk.compiler import catalog
-from konik.sdk.resources.machine_version import LANGUAGE
+from konik.sdk.resources.modules import LANGUAGE
 from konik.statemachine import programs, version
 from konik.statemachine.programs import meter
 from konik.statemachine.programs.language import LANGUAGES
@@ -26,22 +26,6 @@ def test_the_catalog_equals_the_tables():
     assert catalog.METHODS == {name: keywords(operations.values()) for name, operations in library.methods.items()}
     assert catalog.ATTRIBUTES == {*library.attributes, *ISO_CALENDAR_DATE.fields, "__class__"}
     assert catalog.TYPES == TYPES.keys()
-
-
-def features(library):
-    calls = {name: operation.keywords for name, operation in library.functions.items()}
-    calls |= {f".{name}": keywords(operations.values()) for name, operations in library.methods.items()}
-    with_keywords = {f"{name}({keyword}=)" for name, accepted in calls.items() for keyword in accepted or ()}
-    return {f"{name}()" for name in calls} | with_keywords | {f".{name}" for name in library.attributes}
-
-
-def test_the_catalog_knows_which_language_version_a_feature_needs():
-    for language in LANGUAGES[1:]:
-        added = features(LIBRARIES[language]) - features(LIBRARIES[language - 1])
-        # A keyword of a new function needs no row of its own.
-        own = {each for each in added if re.sub(r"\(\w+=", "(", each) not in added - {each}}
-        assert own - catalog.IMPLIED <= catalog.SINCE.keys()
-        assert all(catalog.SINCE.get(each, language) == language for each in added)
 
 
 def test_the_sdk_compiles_for_the_last_change_of_the_evaluator():

@@ -6,11 +6,11 @@ from random import Random
 
 import pytest
 
-from konik.sdk.resources.machine_version import with_language
 from konik.statemachine.programs.codec import forms, patterns
 from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.module import link_module
+from tests.earlier_versions import with_language
 from tests.unit.statemachine.programs import cases, recording
 from tests.unit.statemachine.programs.harness import MODULE_TEXT
 from tests.unit.statemachine.programs.lowering import lower

@@ -5,11 +5,12 @@ import json
 
 import pytest
 
-from konik.sdk.resources.machine_version import language_of, with_language
+from konik.sdk.resources.modules import language_of
 from konik.statemachine import version
 from konik.statemachine.programs.errors import InvalidProgram
 from konik.statemachine.programs.language import LANGUAGES
 from konik.statemachine.programs.module import link_module
+from tests.earlier_versions import with_language
 from tests.samples import sample
 from tests.unit.statemachine.programs import recording
 from tests.unit.statemachine.programs.harness import PythonRun, in_evaluator, in_python

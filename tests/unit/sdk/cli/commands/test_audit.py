@@ -88,7 +88,7 @@ async def test_a_cluster_that_refuses_to_tell_is_an_error(nodes: Any, run: Any) 
 
 async def test_what_is_asked_for_reaches_the_nodes(nodes: Any, run: Any) -> None:
     span = ("--since", "2023-11-14T22:13:20", "--until", "2023-11-15T00:13:20+01:00")
-    result = await run("--wf-run", "a_b", "--principal", "ada", *span)
+    result = await run("--run", "a_b", "--principal", "ada", *span)
     assert result.exit_code == 0, result.output
     wanted = AuditRequest(wf_run_id="a_b", principal="ada", since_ms=1_700_000_000_000, until_ms=1_700_003_600_000)
     assert nodes[2].streams["Audit"].asked == [wanted]

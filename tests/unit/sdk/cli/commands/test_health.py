@@ -2,7 +2,6 @@
 
 import json
 
-import grpc
 import pytest
 
 from konik.api.pb.cluster_pb2 import FOLLOWER, LEADER, HealthReport, Problem
@@ -14,7 +13,6 @@ OLD_BACKUP = Problem(kind="backup-old", message="the last backup [red] is old", 
 UNAVAILABLE = Problem(
     kind="partition-unavailable", severity=Problem.CRITICAL, message="down", partition=0, runbook="lost-partition"
 )
-EARLIER_RELEASE = grpc.StatusCode.UNIMPLEMENTED, "Method not found!"
 
 
 @pytest.fixture
@@ -68,23 +66,6 @@ async def test_status_shows_the_leader_from_after_the_check(pair, before, after,
     assert json.loads((await konik("status", "-o", "json", servers=pair)).stdout)["leader"] == shown
 
 
-async def test_during_an_upgrade_a_node_of_the_new_release_is_asked(pair):
-    serve(pair[1], EARLIER_RELEASE, "Health")
-    serve(pair[0], HealthReport(node="a", problems=[OLD_BACKUP]), "Health")
-    assert "as a sees it" in (await konik("health", servers=pair)).stdout
-
-
-async def test_an_earlier_release_is_never_called_healthy_but_has_a_status(pair):
-    for node in pair:
-        serve(node, EARLIER_RELEASE, "Health")
-    result = await konik("health", servers=pair)
-    assert result.exit_code == 1 and "earlier release" in result.output
-    result = await konik("status", "-o", "json", servers=pair)
-    assert result.exit_code == 0 and json.loads(result.stdout)["problems"] is None
-    await pair[1].stop()
-    assert (await konik("status", servers=pair)).exit_code == 1
-
-
 async def test_a_cluster_that_does_not_answer_is_a_problem_too(nodes):
     await nodes[0].stop()
     result = await konik("health", "-o", "json", servers=nodes[:1])
@@ -94,4 +75,4 @@ async def test_a_cluster_that_does_not_answer_is_a_problem_too(nodes):
 
 async def test_one_destination_is_not_forgotten_by_a_version_that_would_forget_all(pair):
     result = await konik("backups", "forget", "/a", servers=pair)
-    assert result.exit_code == 1 and "machine version 6" in result.stderr
+    assert result.exit_code == 1 and "needs Konik 0.7" in result.stderr

@@ -1,0 +1,106 @@
+"""Lets a test fill a state machine of an earlier version, whose rules the data of that release still needs.
+
+The SDK refuses such a cluster, and compiles only the newest language version. Most of its programs are also valid in
+earlier ones.
+"""
+
+import copy
+import json
+from collections.abc import Mapping
+from contextlib import contextmanager
+from unittest.mock import patch
+
+from google.protobuf.message import Message
+
+from konik.api.pb.bulk_migration_pb2 import PreviewMigrationRequest
+from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
+from konik.api.pb.overview_pb2 import MachineVersion
+from konik.api.programs.steps.fields import ANNOTATIONS
+from konik.sdk.registration import standalone
+from konik.sdk.resources import machine_version
+from konik.statemachine import version
+from konik.statemachine.programs import language
+from konik.statemachine.version.release import FIELDS
+from konik.testing.engine import Engine
+
+_KEYS_SINCE = {
+    "exceptions": 3,
+    "locals": 3,
+    "zones": 3,
+    "contract": 3,
+    "masks": 4,
+    "restarts": 4,
+    "factories": 4,
+    "limits": 4,
+    "factory_syntax": 5,
+    "notes": 5,
+}
+
+
+_DERIVED = {"shielded_if", "deadline", "passed", "defaulted", "starts_all", "only_if", "awaited", *ANNOTATIONS}
+"""The fields that the compiler adds by itself. A release without them had its own rules for the same code."""
+
+
+def dropped_fields(message, number):
+    """Returns the names of the fields, at any depth, that this version would drop although the code needs them."""
+    found = set()
+    for field, value in message.ListFields():
+        if field.name in _DERIVED:
+            continue
+        if FIELDS.get(field.full_name, 0) > number:
+            found.add(field.full_name)
+        parts = value.values() if isinstance(value, Mapping) else value if field.is_repeated else [value]
+        found.update(*(dropped_fields(part, number) for part in parts if isinstance(part, Message)))
+    return found
+
+
+def with_language(module, number):
+    """Returns the module in another language version, without the keys that it lacks."""
+    document = {key: part for key, part in json.loads(module).items() if _KEYS_SINCE.get(key, 0) <= number}
+    functions = document.setdefault("functions", {})
+    functions.pop(language.FUNCTION, None)
+    if number != language.FIRST:
+        functions[language.FUNCTION] = {"parameters": [], "body": [[language.STATEMENT, number]]}
+    return json.dumps(document, separators=(",", ":"))
+
+
+@contextmanager
+def sdk_of_any_version(fingerprint_suffix=""):
+    """The SDK accepts every version, and each engine gets workflows in the language version that it has now.
+
+    With a suffix, the same code counts as other code afterwards, as it does under a later SDK.
+    """
+
+    async def newest(client):
+        return MachineVersion(active=version.KNOWN, supported=version.KNOWN)
+
+    async def has_jobs(client):
+        return version.STANDALONE_TASKS.is_active(client._engine.view)
+
+    def lowering(method):
+        def lowered(engine, name, request, *rest, **named):
+            return method(engine, name, _for(engine, request, fingerprint_suffix), *rest, **named)
+
+        return lowered
+
+    with (
+        patch.object(machine_version, "_ask", newest),
+        patch.object(standalone, "is_konik", has_jobs),
+        patch.object(Engine, "call", lowering(Engine.call)),
+        patch.object(Engine, "get", lowering(Engine.get)),
+    ):
+        yield
+
+
+def _for(engine, request, fingerprint_suffix):
+    active = max(version.active(engine.view), language.FIRST)
+    if active == version.KNOWN or not isinstance(request, PutWfSpecRequest | PreviewMigrationRequest):
+        return request
+    request = copy.deepcopy(request)
+    specs = [request] if isinstance(request, PutWfSpecRequest) else [request.candidate, *request.child_candidates]
+    for spec in (each for each in specs if each.module):
+        stated, _ = language.split(json.loads(spec.module), version.KNOWN)
+        if stated > active:
+            spec.module = with_language(spec.module, active)
+            spec.fingerprint += fingerprint_suffix
+    return request
