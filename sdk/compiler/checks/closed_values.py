@@ -1,12 +1,13 @@
 """Finds operations on values that a run can only pass on, such as a `Path`, and those that need a class's operators."""
 
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import PurePath
 from typing import Any
 
 from konik.api.programs import tree, walker
-from konik.sdk.compiler import ir
+from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.checks.class_options import OPERATORS
 from konik.sdk.compiler.checks.sent_values import Values
 from konik.sdk.compiler.translation.translator import Translator
@@ -14,7 +15,7 @@ from konik.sdk.compiler.translation.uses import Operation, Use, classes_in
 from konik.sdk.compiler.types import Annotation, class_of, element_of
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.values import schema
-from konik.sdk.values.type_tree import Opaque, Type, walk
+from konik.sdk.values.type_tree import Marked, Opaque, Type, walk
 
 _ANY = OPERATORS - {"__format__", "__setattr__"}
 """A class that has one of these gets no arithmetic, no items and no iteration."""
@@ -26,6 +27,7 @@ _OF_FUNCTIONS = {
     **dict.fromkeys(("str", "repr", "format"), _NONE),
     "bool": frozenset({"__bool__", "__len__"}),
 }
+_ALWAYS_OPEN = {name.rpartition(".")[2] for name in catalog.TYPES} - {"deque"}
 _OF_AGGREGATES = {"sum": _ANY, "sorted": _ORDER, "min": _ORDER, "max": _ORDER}
 
 
@@ -97,4 +99,8 @@ def _only_passed_on(kind: type) -> str:
 
 
 def _opaque_names(types: list[Type]) -> set[str]:
-    return {each.name for each in walk(*types) if isinstance(each, Opaque)}
+    """Leaves out what is inside an envelope, and the built-in classes. Other values of those classes are open."""
+    found = Counter(each.name for each in walk(*types) if isinstance(each, Opaque))
+    envelopes = (each for each in walk(*types) if isinstance(each, Marked))
+    found -= Counter(each.name for each in walk(*envelopes) if isinstance(each, Opaque))
+    return found.keys() - _ALWAYS_OPEN

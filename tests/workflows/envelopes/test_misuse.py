@@ -1,9 +1,13 @@
 """A workflow can only pass a Stored or Sealed value on, and no plain value takes its place."""
 
+from typing import Annotated
+
 import pytest
 
 from konik.sdk import (
     InvalidArgument,
+    Sealed,
+    Stored,
     TaskSignatureError,
     ValueConversionError,
     WorkflowSyntaxError,
@@ -176,3 +180,22 @@ async def test_the_cluster_names_the_field_and_the_marker_of_a_plain_value():
 
     with pytest.raises(InvalidArgument, match=r"Patient.ssn: Sealed\[str\] is expected, not str"):
         await Cluster(flow).client().run_wf("flow", {"patient": {"name": "Ada", "ssn": "plain"}})
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_a_plain_value_of_the_same_class_as_an_envelope_is_open():
+    @task
+    def seal(patient: Patient) -> Annotated[Patient, Sealed()]:
+        return patient
+
+    @task
+    def render(name: str) -> Annotated[str, Stored()]:
+        return name
+
+    @workflow
+    def flow(patient: Patient) -> str:
+        seal(patient)
+        render(patient.name)
+        return "sent to " + patient.name
+
+    assert not flow.compiled.warnings
