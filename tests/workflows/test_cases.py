@@ -630,3 +630,15 @@ def test_a_users_own_subclass_of_answer_keeps_its_class():
     sent = Noted("yes", "ada", "ada", datetime(2030, 1, 1, tzinfo=UTC), ["why"])
     received = from_value(to_value(sent, Answer[str]), Answer[str])
     assert (type(received), received.comments) == (Noted, ["why"])
+
+
+def test_a_vote_without_until_waits_for_every_seat():
+    @workflow
+    def board() -> int:
+        return len(ask.several(Vote, group="board", count=2))
+
+    run = (kit := Cluster(board)).start(board)
+    kit.answer(Vote(False), "ada")
+    assert run.status == "RUNNING"
+    kit.answer(Vote(True), "bob")
+    assert run.result == 2

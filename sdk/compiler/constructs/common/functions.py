@@ -13,7 +13,7 @@ import sys
 import sysconfig
 from collections.abc import Mapping
 from types import FunctionType
-from typing import Any
+from typing import Any, TypeGuard
 
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
@@ -24,7 +24,7 @@ from konik.sdk.compiler.constructs.common.stand_ins import stand_in
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of, signature_of, source_of
 from konik.sdk.compiler.translation.envelopes import mismatch
 from konik.sdk.compiler.translation.masking import is_masked_whole
-from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, type_of
+from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, Scope, is_none, type_of
 from konik.sdk.compiler.translation.translator import Activation, Context, NeedsInlining, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation, hints_of, is_logger
 from konik.sdk.errors import WorkflowError
@@ -77,7 +77,7 @@ def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Tran
     for name, operand in bound.items():
         if hints.get(name) not in (Any, object) and (problem := mismatch(type_of(operand), hints.get(name))):
             raise to.refuse(node, f"{name!r} of {function.__name__} {problem}")
-    static = {name: each for name, each in bound.items() if to.is_static(each)}
+    static = {name: each for name, each in bound.items() if to.is_static(each) or _omits_callback(each, name, source)}
     # A closure reads the workflow's variables, which a function of the module cannot see.
     has_closure = any(isinstance(each.value, Closure) for each in static.values())
     # Only an inlined function knows which of its parameters stand for refused code.
@@ -93,6 +93,16 @@ def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Tran
         to.omissions.unknown.add(result := to.local())
         return Computed(result)
     return Computed(tree.FunctionCall(id, [], codes), hints.get("return"))
+
+
+def _omits_callback(argument: Operand, name: str, source: Source) -> TypeGuard[Known]:
+    """Whether the argument is None, and the function calls that parameter, which it never assigns."""
+    if not is_none(argument):
+        return False
+    nodes = list(ast.walk(source.tree))
+    uses = [node for node in nodes if isinstance(node, ast.Name) and node.id == name]
+    is_called = any(isinstance(node, ast.Call) and node.func in uses for node in nodes)
+    return is_called and all(isinstance(use.ctx, ast.Load) for use in uses)
 
 
 def function_id(source: Source, static: Mapping[str, Known], to: Translator) -> str | None:

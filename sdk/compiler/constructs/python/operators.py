@@ -19,7 +19,7 @@ from konik.sdk.compiler.constructs.common.arguments import Arguments
 from konik.sdk.compiler.constructs.common.functions import call_function, is_users
 from konik.sdk.compiler.constructs.common.names import iterable_code, target
 from konik.sdk.compiler.constructs.python.classes import class_code
-from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, maker_of, type_of
+from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, maker_of, type_of
 from konik.sdk.compiler.translation.translator import Consumer, Translator, expression
 from konik.sdk.compiler.translation.uses import Operation
 from konik.sdk.compiler.types import Annotation, class_of, common, element_of, generic, is_immutable
@@ -295,7 +295,8 @@ def _(node: ast.Compare, to: Translator) -> Operand:
 def _comparison(left: Operand, op: ast.cmpop, right: Operand, node: ast.Compare, to: Translator) -> Operand:
     symbol = _COMPARISONS[type(op)]
     if isinstance(left, Known) and isinstance(right, Known) and symbol in _FOLDED_COMPARISONS:
-        if to.is_static(left) or to.is_static(right):
+        # A helper tests its optional argument, and the other branch may be unable to use None.
+        if to.is_static(left) or to.is_static(right) or (symbol.startswith("is") and is_none(right)):
             with to.inspecting(node):
                 return Known(_FOLDED_COMPARISONS[symbol](left.value, right.value))
     if isinstance(right, Known) and isinstance(right.value, type) and symbol.endswith("in"):
@@ -338,6 +339,8 @@ def short_circuit(word: str, operands: Sequence[Deferred], node: ast.AST, to: Tr
                             if not result: result = fetch(key)
     """
     first = operands[0]()
+    if isinstance(first, Known) and isinstance(first.value, bool | None) and bool(first.value) == (word == "or"):
+        return first
     others = [to.conditional(each, node) for each in operands[1:]]
     hint = common([type_of(first), *(each.type for _, each in others)])
     if not any(steps for steps, _ in others):
