@@ -334,7 +334,10 @@ class SyncClient:
 
 
 class SyncRun(Generic[R]):
-    """The handle of one workflow run. `SyncClient.start` and `SyncClient.run` return it."""
+    """The handle of one workflow run. `SyncClient.start` and `SyncClient.run` return it.
+
+    `status` and `is_held` are properties, although they are methods in `Run`. Each read calls the cluster.
+    """
 
     def __init__(self, client: SyncClient, run: Run[R]) -> None:
         self._client, self._run = client, run
@@ -423,7 +426,10 @@ class SyncRun(Generic[R]):
 
 
 class SyncSchedule(Generic[R]):
-    """The blocking handle of a schedule. `Schedule` describes the errors of its methods."""
+    """The blocking handle of a schedule. `Schedule` describes the errors of its methods.
+
+    `status` is a property, although it is a method in `Schedule`. Each read calls the cluster.
+    """
 
     def __init__(self, client: SyncClient, schedule: Schedule[R]) -> None:
         self._client, self._schedule = client, schedule
