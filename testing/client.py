@@ -27,7 +27,6 @@ from konik.sdk import (
     DeadlineExceeded,
     Interceptor,
     InvalidArgument,
-    RequestError,
     SyncClient,
     Task,
     Unimplemented,
@@ -35,12 +34,10 @@ from konik.sdk import (
 from konik.sdk.clock import Clock, seconds
 from konik.sdk.errors import ClientClosed
 from konik.sdk.ids import wants_random_run_ids
-from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.tasks import is_stub
-from konik.sdk.transport.statuses import BY_STATUS
 from konik.statemachine.entry import ClientId
 from konik.statemachine.registry import METHODS, MethodKind
-from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.testing.engine import Endless, Engine, Refused
 from konik.testing.worker import ENDLESS, TIMERS_MAX, InProcessWorker, client_errors, outside_event_loop
@@ -306,29 +303,3 @@ class ApplicationSyncClient(SyncClient):
                 return loop.run_until_complete(call)
 
         return outside_event_loop(run)
-
-
-def finish(call: Coroutine[Any, Any, T]) -> T:
-    """Runs a call of an `EngineClient`. Its error is also a `Refused`, which released tests catch."""
-    try:
-        return run_blocking(call)
-    except RequestError as error:
-        refusal = _blank_refusal(type(error), error.args)
-        vars(refusal).update(vars(error), code=Code[error.code.name])  # A Refused has the state machine's `Code`.
-        raise refusal from None
-
-
-def _blank_refusal(base: type[RequestError], args: tuple[Any, ...]) -> RequestError:
-    kind = _ALSO_REFUSED[base]
-    return kind.__new__(kind, *args)  # The constructors of its two bases do not fit together.
-
-
-def _also_refused(base: type[RequestError]) -> type[RequestError]:
-    def reduce(error: RequestError) -> tuple[Any, ...]:
-        """Pickle cannot find the combined class by its name, so it is combined again."""
-        return _blank_refusal, (base, error.args), vars(error)
-
-    return type(base.__name__, (base, Refused), {"__module__": base.__module__, "__reduce__": reduce})
-
-
-_ALSO_REFUSED = {base: _also_refused(base) for base in BY_STATUS.values()}

@@ -58,7 +58,7 @@ from konik.sdk.values.codec.times import require_aware
 from konik.statemachine import meta
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import no_retries
-from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock, finish
+from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock
 from konik.testing.engine import Engine
 from konik.testing.handles import Run, Schedule, id_of
 from konik.testing.worker import InProcessWorker
@@ -73,9 +73,7 @@ OPEN = (ASSIGNED, UNASSIGNED)
 AnyRun = Run[Any] | sdk.Run[Any] | SyncRun[Any] | str
 """A handle of the test kit or of a client, or a run's id."""
 
-_call = Blocking(target=lambda self: self._client, runner=lambda _: finish)
-_plain_call = Blocking(target=lambda self: self._client, runner=lambda _: run_blocking)
-"""Unlike those of `_call`, its errors are not also `Refused`, and keep gRPC's status as their `code`."""
+_call = Blocking(target=lambda self: self._client, runner=lambda _: run_blocking)
 _command = Blocking(target=lambda self: self._client, runner=lambda self: self._do)
 _migration = Blocking(target=lambda self: self._client, runner=lambda self: self._run_migration)
 
@@ -120,7 +118,7 @@ class Cluster:
         self._clock = EngineClock(self.engine, self._worker)
         self._client = EngineClient(self.engine, clock=self._clock, adapt=self._adapt, interceptors=interceptors)
         flows = [each for each in workflows if not isinstance(each, Task)]
-        finish(self._register(flows, [*(each for each in workflows if isinstance(each, Task)), *tasks]))
+        run_blocking(self._register(flows, [*(each for each in workflows if isinstance(each, Task)), *tasks]))
 
     async def _register(
         self, workflows: Sequence[WorkflowFunction[..., Any] | Workflow], tasks: Iterable[Task[Any]]
@@ -211,14 +209,14 @@ class Cluster:
         run_blocking(register_served(self._client, list(self._worker.tasks.values())))
         options = rollouts.Options(force, from_now_on, accept, dry_run, migrate, on_progress, reason=reason)
         deploying = rollouts.deploy(self._client, workflows, options, restart_workers)
-        result = finish(deploying) if options.has_report else run_blocking(deploying)
+        result = run_blocking(deploying)
         self._finish_switches()
         return result if isinstance(result, MigrationReport) else None
 
     migrate = _migration(Client.migrate)
 
     def _run_migration(self, migrating: Coroutine[Any, Any, T]) -> T:
-        report = finish(migrating)
+        report = run_blocking(migrating)
         self._finish_switches()
         return report
 
@@ -254,7 +252,7 @@ class Cluster:
         """Unlike a client, the kit waits for the job of a change from now on, so that a test need not."""
         self._do(jobs.finish_switches(self._client))
 
-    undeploy = _plain_call(Client.undeploy)
+    undeploy = _call(Client.undeploy)
 
     def replace(self, task: Task[Callable[P, R]], by: Callable[P, R]) -> None:
         """Replaces a task's function, for example with a mock, for all later calls."""
@@ -320,7 +318,7 @@ class Cluster:
         """Starts one run for each tuple of arguments, like `Client.start_many`, and advances them."""
         self._prepare(workflow)
         try:
-            runs: list[sdk.Run[Any]] = finish(self._client.start_many(workflow, items))
+            runs: list[sdk.Run[Any]] = run_blocking(self._client.start_many(workflow, items))
         finally:
             self._work()  # After StartsFailed, some runs exist.
         typed = workflow_of(workflow)
@@ -331,7 +329,7 @@ class Cluster:
         if (task := standalone.task_in(started)) is not None:
             if (served := self._worker.tasks.get(task.name)) is None or is_stub(served):
                 self._worker.serve(task.declared)
-            finish(standalone.prepare(self._client, started))
+            run_blocking(standalone.prepare(self._client, started))
             self._worker.withdraw()
 
     @overload
@@ -341,7 +339,7 @@ class Cluster:
     def run(self, workflow: async_client.Runnable[Any], id: str | UUID) -> "Run[Any]":
         """Returns the handle of a workflow's run. Raises NotFound if none has the id, or WorkflowError."""
         require_workflow(typed := standalone.typed(workflow))
-        return self._handle(typed, require_run_of(typed, finish(self._client.get_wf_run(id))).id)
+        return self._handle(typed, require_run_of(typed, run_blocking(self._client.get_wf_run(id))).id)
 
     @overload
     def schedule(self, workflow: async_client.Runnable[Coroutine[Any, Any, R]], id: str) -> Schedule[R]: ...
@@ -349,7 +347,7 @@ class Cluster:
     def schedule(self, workflow: async_client.Runnable[R], id: str) -> Schedule[R]: ...
     def schedule(self, workflow: async_client.Runnable[Any], id: str) -> Schedule[Any]:
         """Returns the handle of a workflow's schedule."""
-        finish(warn_of_other_workflow(self._client, id, typed := standalone.typed(workflow)))
+        run_blocking(warn_of_other_workflow(self._client, id, typed := standalone.typed(workflow)))
         return self._schedule(typed, typed.name, id)
 
     schedules = _call(Client.schedules)
@@ -388,7 +386,7 @@ class Cluster:
             found = self._client.runs(workflow, **filters)
             return [self._handle(standalone.typed(workflow), id_of(run)) async for run in found]
 
-        return finish(search())
+        return run_blocking(search())
 
     @overload
     def send(
@@ -433,11 +431,11 @@ class Cluster:
         Raises TimeoutError if the handler waits, or the run is paused. The same `id` then fetches the reply later.
         """
         content = content_for(request, content)
-        message = finish(owners.for_run(self._client, run.id, lambda: put_request(run.id, request, content, id)))
+        message = run_blocking(owners.for_run(self._client, run.id, lambda: put_request(run.id, request, content, id)))
         sent = self._do(self._client.call("PutRequest", message, ExternalEvent))
         repetitions.on_requested(message, sent)
         try:
-            handler = finish(self._client.call("AwaitReply", sent.id, ThreadRun))
+            handler = run_blocking(self._client.call("AwaitReply", sent.id, ThreadRun))
         except DeadlineExceeded as error:
             raise TimeoutError(error.message) from None
         return reply_of(handler, request, namespace_of(run.workflow))
@@ -460,7 +458,7 @@ class Cluster:
     ) -> list[OpenForm]:
         """Returns the open forms, like `Client.forms`."""
         remote = None if run is None else self._remote(run)
-        return finish(self._client.forms(remote, user=user, group=group, children=children))
+        return run_blocking(self._client.forms(remote, user=user, group=group, children=children))
 
     def answer(self, form: object, user: str = "somebody", *, id: str | None = None) -> None:
         """Completes the form with this `id` as `user`, like `Client.answer`.
@@ -469,7 +467,7 @@ class Cluster:
         """
         if id is None:
             request = SearchUserTaskRunRequest(user_task_def_name=form_name(type(form)))
-            found = finish(every_page(self._client, "SearchUserTaskRun", request, UserTaskRunIdList))
+            found = run_blocking(every_page(self._client, "SearchUserTaskRun", request, UserTaskRunIdList))
             asked = (self.engine.get("GetUserTaskRun", each, UserTaskRun) for each in found)
             if (oldest := next((each for each in asked if each.status in OPEN), None)) is None:
                 raise LookupError(f"no run has an open form {type(form).__name__}")
@@ -511,7 +509,7 @@ class Cluster:
 
     def _do(self, command: Coroutine[Any, Any, T]) -> T:
         """Runs a command of the client, and then the tasks that it has made ready."""
-        answer = finish(command)
+        answer = run_blocking(command)
         self._work()
         return answer
 
@@ -521,7 +519,7 @@ class Cluster:
     resume_queue = _command(Client.resume_queue)
     abort_queue = _call(Client.abort_queue)
     move_queue = _command(Client.move_queue)
-    incidents = _plain_call(Client.incidents)
+    incidents = _call(Client.incidents)
     incident_runs = _call(Client.incident_runs)
     rescue_incident = _call(Client.rescue_incident)
     abort_incident = _call(Client.abort_incident)

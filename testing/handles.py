@@ -24,6 +24,7 @@ from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import RunFailed, ScheduleStatus, WorkflowEvent, from_value
 from konik.sdk.client.blocking import Blocking
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.streams import Stream, decode
 from konik.sdk.names import step_label
 from konik.sdk.resources.failures import message_of
@@ -33,7 +34,7 @@ from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.runs import TypedWorkflow
 from konik.sdk.resources.searches import every_page
 from konik.statemachine.runs.incidents.steps import is_held
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 
 R = TypeVar("R")
@@ -43,7 +44,7 @@ PAGE = 1_000
 EMPTY: Mapping[str, str] = MappingProxyType({})
 
 _run_command = Blocking(target=lambda self: self._run, runner=lambda self: self._do)
-_run_query = Blocking(target=lambda self: self._run, runner=lambda self: finish)
+_run_query = Blocking(target=lambda self: self._run, runner=lambda self: run_blocking)
 _schedule_command = Blocking(target=lambda self: self._schedule, runner=lambda self: self._do)
 
 
@@ -51,11 +52,11 @@ class Variables(dict[str, Any]):
     """The current variables of a run. Calling it reads them like a client: `run.variables(at=charge)`."""
 
     def __init__(self, run: sdk.Run[Any]) -> None:
-        super().__init__(finish(run.variables()))
+        super().__init__(run_blocking(run.variables()))
         self._run = run
 
     def __call__(self, *, at: "Step | None" = None) -> dict[str, Any]:
-        return finish(self._run.variables(at=at))
+        return run_blocking(self._run.variables(at=at))
 
     def __reduce__(self) -> tuple[Any, ...]:
         """A copy is a plain dict, because the run cannot be copied."""
@@ -89,12 +90,12 @@ class Run(Generic[R]):
     @property
     def status(self) -> str:
         """The run's status, such as RUNNING or COMPLETED. `konik.sdk.Run.status` describes each."""
-        return finish(self._run.status())
+        return run_blocking(self._run.status())
 
     @property
     def is_held(self) -> bool:
         """Whether the run holds a failure, as `@workflow(hold_failures=…)` asks. Its status does not change."""
-        return finish(self._run.is_held())
+        return run_blocking(self._run.is_held())
 
     abort = _run_command(sdk.Run[Any].abort)
     terminate = _run_command(sdk.Run[Any].terminate)
@@ -107,7 +108,7 @@ class Run(Generic[R]):
     def result(self) -> R:
         """The workflow's result. Raises RunFailed with the original cause and the run's `lines`."""
         try:
-            return finish(self._run.result(timeout=0))
+            return run_blocking(self._run.result(timeout=0))
         except TimeoutError:
             failed = RunFailed(self._run.id, self.status, self._why_unfinished())
         except RunFailed as error:
@@ -136,7 +137,7 @@ class Run(Generic[R]):
     migrate = _run_command(sdk.Run[Any].migrate)
 
     def _do(self, command: Coroutine[Any, Any, T]) -> T:
-        answer = finish(command)
+        answer = run_blocking(command)
         self._work()
         return answer
 
@@ -161,7 +162,7 @@ class Run(Generic[R]):
         async def read() -> list[Published[T]]:
             return [each async for each in self._run.events(event, after=after, follow=False)]
 
-        return finish(read())
+        return run_blocking(read())
 
     def stream(self, stream: Stream[T]) -> list[T]:
         """Returns the pieces that the run's tasks have written so far, without those that a retry has reset."""
@@ -189,7 +190,7 @@ class Run(Generic[R]):
 
     def read(self) -> WfRun:
         """Returns the stored WfRun."""
-        return finish(self._client.get_wf_run(self.id))
+        return run_blocking(self._client.get_wf_run(self.id))
 
     def _why_unfinished(self) -> str:
         if (run := self.read()).is_delayed:
@@ -204,7 +205,7 @@ class Run(Generic[R]):
 
     def _all(self, method: str, request: Any, page_type: type[Message]) -> list[Any]:
         request.limit = PAGE
-        return finish(every_page(self._client, method, request, page_type))
+        return run_blocking(every_page(self._client, method, request, page_type))
 
 
 class Schedule(Generic[R]):
@@ -221,13 +222,13 @@ class Schedule(Generic[R]):
     @property
     def status(self) -> ScheduleStatus:
         """The schedule's settings, its next time, its counts and its latest firings."""
-        return finish(self._schedule.status())
+        return run_blocking(self._schedule.status())
 
     @property
     def runs(self) -> list[Run[R]]:
         """The runs that it has started or has failed to start, in the order of their scheduled times."""
         request = SearchWfRunRequest(wf_spec_name=self._workflow, limit=PAGE)
-        runs = map(self._handle, finish(every_page(self._client, "SearchWfRun", request, WfRunIdList)))
+        runs = map(self._handle, run_blocking(every_page(self._client, "SearchWfRun", request, WfRunIdList)))
         own = [run for run in runs if run.read().scheduled_by.schedule_id.id == self.id]
         return sorted(own, key=lambda run: run.read().scheduled_by.time.ToMilliseconds())
 
@@ -243,7 +244,7 @@ class Schedule(Generic[R]):
     delete = _schedule_command(sdk.Schedule[Any].delete)
 
     def _do(self, command: Coroutine[Any, Any, T]) -> T:
-        answer = finish(command)
+        answer = run_blocking(command)
         self._work()
         return answer
 

@@ -13,6 +13,7 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, ScheduleWfRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.sdk import (
     SCHEDULED_TIME,
+    RequestError,
     RunFailed,
     ValueConversionError,
     Var,
@@ -152,7 +153,7 @@ class TestRegistration:
     def test_the_id_does_not_depend_on_a_masked_input(self, cluster):
         schedule = cluster.start(login.every(HOURLY), "ada", "hunter2")
         assert cluster.start(login.every(HOURLY), "ada", "hunter2").id == schedule.id
-        with pytest.raises(Refused, match="differs from this one in its masked inputs"):
+        with pytest.raises(RequestError, match="differs from this one in its masked inputs"):
             cluster.start(login.every(HOURLY), "ada", "other")
         schedule.delete()
         assert cluster.start(login.every(HOURLY), "ada", "other").id == schedule.id
@@ -309,7 +310,7 @@ class TestControls:
     def test_a_trigger_that_would_overlap_is_refused(self, cluster):
         schedule = cluster.start(tidy.every(HOURLY, overlap="skip"))
         run = schedule.trigger()
-        with pytest.raises(Refused, match=f"its run {run.id.id} has not finished"):
+        with pytest.raises(RequestError, match=f"its run {run.id.id} has not finished"):
             schedule.trigger()
 
     def test_a_backfill_gives_each_run_its_time_in_the_zone(self, cluster):
@@ -328,7 +329,7 @@ class TestControls:
     def test_a_backfill_can_be_cancelled_and_only_then_repeated(self, cluster):
         schedule = cluster.start(slow.every("0 8 * * *"), 20)
         schedule.backfill(START - 3 * DAY)
-        with pytest.raises(Refused, match="has 2 times left"):
+        with pytest.raises(RequestError, match="has 2 times left"):
             schedule.backfill(START - DAY)
         schedule.cancel_backfill()
         cluster.skip(HOUR)
@@ -340,7 +341,7 @@ class TestControls:
     )
     def test_a_bad_period_is_refused(self, cluster, start, message):
         schedule = cluster.start(report.every(HOURLY))
-        with pytest.raises(Refused, match=message):
+        with pytest.raises(RequestError, match=message):
             schedule.backfill(start)
         assert schedule.status.backfill_left == 0
 
@@ -376,7 +377,7 @@ class TestFiringsThatCannotStart:
         assert reason in schedule.status.recent[-1].error
         with pytest.raises(RunFailed, match=f"Schedule daily could not start this run: .*{reason}"):
             _ = schedule.runs[0].result
-        with pytest.raises(Refused, match=reason):
+        with pytest.raises(RequestError, match=reason):
             schedule.trigger()
 
     def test_registering_it_with_the_new_inputs_fixes_it(self, cluster):
@@ -406,7 +407,7 @@ class TestFiringsThatCannotStart:
 
 def test_the_id_of_another_workflows_schedule_is_refused(cluster):
     schedule = cluster.start(report.every(HOURLY, id="it"), "north")
-    with pytest.raises(Refused, match="schedule it starts the workflow report; choose another id"):
+    with pytest.raises(RequestError, match="schedule it starts the workflow report; choose another id"):
         cluster.start(slow.every(HOURLY, id="it"), 5)
     assert schedule.trigger().result == "north"
 

@@ -12,6 +12,7 @@ from konik.api.pb.limits_pb2 import GetLimitKeyRequest, LimitKeyDetails
 from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine import limits
 from konik.statemachine.limits import budget
@@ -19,7 +20,7 @@ from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DEFINITIONS, WF_RUNS
 from konik.statemachine.topology import slots
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Endless, Engine, MemoryView
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
@@ -72,7 +73,7 @@ class OnePartition:
             self.home.view.write = self._write_and_keep_replaced
         for version in filter(None, (program.revised, program)):
             workflows = [library.next_waiter.compiled, *version.workflows]
-            finish(register_workflows(EngineClient(self.engines[0]), workflows, is_deploy=True))
+            run_blocking(register_workflows(EngineClient(self.engines[0]), workflows, is_deploy=True))
         self._settle()
         self.start_worker()
 
@@ -81,7 +82,7 @@ class OnePartition:
 
     def deploy(self, version):
         """Makes a version of the program current again, under the next revision. Returns its WfSpecs."""
-        specs = finish(register_workflows(EngineClient(self.engines[0]), version.workflows, is_deploy=True))
+        specs = run_blocking(register_workflows(EngineClient(self.engines[0]), version.workflows, is_deploy=True))
         self._settle()
         return specs
 

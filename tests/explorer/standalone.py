@@ -28,9 +28,10 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import task, workflow
 from konik.sdk.client import standalone
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_served
 from konik.statemachine.storage.keys import TICKET
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Refused
 from tests.explorer.library import slot
 
@@ -68,7 +69,7 @@ class Side:
     def __init__(self, kind, is_standalone, has_options):
         self.cluster = cluster = kind(_PROGRAM)
         cluster._queue_of = lambda scheduled: ""
-        finish(register_served(EngineClient(cluster.engines[0]), [job]))
+        run_blocking(register_served(EngineClient(cluster.engines[0]), [job]))
         cluster._settle()
         own = job.options(retries=1, limit=slot(cluster.key)) if has_options else job
         started = standalone.startable(own) if is_standalone else limited_twin if has_options else plain_twin

@@ -12,10 +12,9 @@ from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import workflow
+from konik.sdk import RequestError, workflow
 from konik.statemachine.rejection import Code
 from konik.testing import Cluster as Kit
-from konik.testing.engine import Refused
 from tests.engine.workshop import Cluster, compiled, value, works
 from tests.limits.cost import measure
 from tests.limits.examples import world
@@ -32,7 +31,7 @@ def ping() -> str:
 
 
 def test_the_kit_refuses_a_long_cron_expression():
-    with pytest.raises(Refused, match="cron_expression has 10,007 bytes; the limit is 2,048"):
+    with pytest.raises(RequestError, match="cron_expression has 10,007 bytes; the limit is 2,048"):
         Kit(ping, now=datetime(2027, 1, 1, tzinfo=UTC)).start(ping.every(LONG_CRON))
 
 

@@ -46,7 +46,7 @@ from konik.statemachine.runs import ids
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import TASK_QUEUE, wf_spec_key, wf_spec_prefix
 from konik.statemachine.version import KNOWN
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine, MemoryView, Refused
 from tests.earlier_versions import dropped_fields, sdk_of_any_version
 from tests.migrations.records import Records
@@ -165,7 +165,7 @@ class Cluster:
             raise WorkflowError(f"the workflow needs a later version for {lacking}")
         with patch.object(registration.log, "disabled", True), sdk_of_any_version():
             client = EngineClient(self.engine)
-            specs = finish(registration.register_workflows(client, workflows, force=True, **options))
+            specs = run_blocking(registration.register_workflows(client, workflows, force=True, **options))
         for task in (task for each in workflows for task in each.tasks):
             if task.name not in self._tasks:
                 self._offer([task.name] * TICKETS)

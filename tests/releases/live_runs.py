@@ -3,11 +3,11 @@
 import pickle
 import subprocess
 
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_served
 from konik.statemachine import meta, version
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from konik.testing.client import finish
 from tests.releases.history import release
 
 _LAUNCHER = """
@@ -40,5 +40,5 @@ def upgraded(state, tasks):
     engine.machine.replaced()
     engine.index = engine.number = 100_000
     engine.begin_term(meta.term(engine.view) + 1)
-    finish(register_served(cluster.client(), tasks))
+    run_blocking(register_served(cluster.client(), tasks))
     return cluster

@@ -18,7 +18,7 @@ from typing import Annotated
 from konik.sdk import Event, TaskFailed, Var, spawn, task, workflow
 from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
-from konik.testing.client import finish
+from konik.sdk.language.attempts import run_blocking
 
 month = Event("month", str, queue=10)
 

@@ -8,13 +8,13 @@ from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_PENDING, TASK_RUNNING
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Workflow, task, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.limits.names import TASK_OPTIONS, TASK_PREFIX
 from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import routing, slots
-from konik.testing.client import finish
 from konik.testing.engine import NODE, NONCE
 from tests.earlier_versions import sdk_of_any_version
 from tests.engine.partitions.splitting import Splitting
@@ -413,7 +413,7 @@ def rescue(site):
 
 @at(RUNNING, of=PYTHON)
 def assignment(site):
-    finish(site.cluster._remote(site.run_id.id).set(text="bob"))
+    run_blocking(site.cluster._remote(site.run_id.id).set(text="bob"))
 
 
 @at(RUNNING)
@@ -541,7 +541,7 @@ def later_sequence(text: str) -> None:
 
 @at(QUEUED, RUNNING)
 def new_signature(site):
-    finish(site.cluster._register([], [later_echo]))
+    run_blocking(site.cluster._register([], [later_echo]))
     site.revision = 2
     site.start()
     site.cluster.start(later_echo, "bob")

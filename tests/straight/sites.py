@@ -6,11 +6,11 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.sdk import RequestError, Workflow
 from konik.sdk.client import standalone
 from konik.sdk.language import attempts
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import version
 from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import keys, tables
 from konik.testing import Cluster
-from konik.testing.client import finish
 from konik.testing.engine import Refused
 from tests.engine.workers import fleet
 from tests.straight import programs
@@ -38,9 +38,9 @@ class Site:
 
     def register(self):
         if (task := standalone.task_in(self.program)) is not None:
-            finish(self.cluster._register([], [task.declared]))
+            run_blocking(self.cluster._register([], [task.declared]))
         else:
-            finish(self.cluster._register([self.program], [programs.echo] * isinstance(self.program, Workflow)))
+            run_blocking(self.cluster._register([self.program], [programs.echo] * isinstance(self.program, Workflow)))
 
     def start(self):
         """An edited request may be refused."""

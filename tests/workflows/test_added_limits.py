@@ -5,9 +5,10 @@ from datetime import timedelta
 import pytest
 
 from konik.sdk import Limit, sleep, task, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 
 DAY = timedelta(days=1)
 crm = Limit("crm", concurrent=1)
@@ -102,5 +103,5 @@ def test_the_first_worker_with_a_new_limit_warns_of_unfinished_jobs(delay, warni
     cluster = Cluster(sync)
     cluster.start(sync.options(delay=delay))
     for _ in range(2):
-        finish(register_served(EngineClient(cluster.engine), [limited_sync]))
+        run_blocking(register_served(EngineClient(cluster.engine), [limited_sync]))
     assert caplog.text.count("Jobs of sync that were started without the limit crm") == warnings

@@ -13,6 +13,7 @@ from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest, MigrateWfSpecRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA, PutPrincipalRequest
 from konik.sdk import Event, Limit, NotFound, PermissionDenied, WorkflowError, task, to_value, undo, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.runs import deletion
@@ -21,7 +22,7 @@ from konik.statemachine.runs.jobs import progress
 from konik.statemachine.runs.permits import sweeps
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Refused
 
 pytestmark = pytest.mark.slow
@@ -111,10 +112,10 @@ class Shop:
         ).id.id
 
     def job(self, id):
-        return next(job for job in finish(self.client.bulk_jobs()) if job.id == id)
+        return next(job for job in run_blocking(self.client.bulk_jobs()) if job.id == id)
 
     def cancel(self, id):
-        return finish(self.client.cancel_bulk_job(id))
+        return run_blocking(self.client.cancel_bulk_job(id))
 
     def step(self, entries=1):
         """Applies the next entries that are due. Internal errors collect in `engine.unexpected`."""
@@ -142,13 +143,13 @@ def shop():
     yield shop
     assert not shop.engine.unexpected
     rows = [key for key in shop.engine.view.pairs if key.startswith(keys.BULK_QUEUE)]
-    assert len(rows) == sum(job.state == "running" for job in finish(shop.client.bulk_jobs()))
+    assert len(rows) == sum(job.state == "running" for job in run_blocking(shop.client.bulk_jobs()))
 
 
 STOPS = {
     "rollback": lambda shop, id: shop.cluster.rollback(bad),
     "deploy": lambda shop, id: shop.cluster.deploy(newer),
-    "undeploy": lambda shop, id: finish(shop.client.undeploy("order", "0.1", force=True)),
+    "undeploy": lambda shop, id: run_blocking(shop.client.undeploy("order", "0.1", force=True)),
     "cancel": Shop.cancel,
 }
 
@@ -219,7 +220,7 @@ def test_a_migration_returns_to_a_failed_run_that_is_rescued_after_its_turn(shop
 
 def test_a_migration_does_not_take_other_code_with_its_versions_numbers(shop):
     id = shop.migrate()
-    finish(shop.client.undeploy("order", "0.1"))
+    run_blocking(shop.client.undeploy("order", "0.1"))
     shop.cluster.deploy(newer)
     assert (shop.overcharged(), shop.job(id).state) == (0, "cancelled")
 
@@ -373,7 +374,7 @@ def test_a_failed_sweep_is_tried_again():
     second = cluster.start(locked, "second")
     cluster.send(go, "second", "")
     with patch.object(sweeps, "_portion", side_effect=RuntimeError), pytest.raises(RuntimeError):
-        finish(EngineClient(cluster.engine).set_limit(lock, concurrent=2))
+        run_blocking(EngineClient(cluster.engine).set_limit(lock, concurrent=2))
     cluster.skip(timedelta(minutes=1))
     assert second.result == "second"
 

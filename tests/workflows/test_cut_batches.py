@@ -8,10 +8,11 @@ import pytest
 
 from konik.sdk import Aborted, Event, first, interrupt, parallel, sleep, task, timeout, workflow
 from konik.sdk.client.recordings import record
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import version
 from konik.statemachine.storage import keys
 from konik.testing import Cluster, replay
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from tests.samples import sample
 from tests.workflows.python import module_of
 
@@ -189,7 +190,7 @@ def test_a_replay_sends_a_returned_event_once():
         cluster.skip(0.75 * MINUTE)
     cluster.skip(HOUR)
     assert stored(cluster) == ["a", "b", "c"]
-    assert replay(tries_twice, finish(record(EngineClient(cluster.engine), run.id))) == []
+    assert replay(tries_twice, run_blocking(record(EngineClient(cluster.engine), run.id))) == []
 
 
 @pytest.mark.sampled(1)

@@ -7,9 +7,9 @@ import pytest
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.sdk import AlreadyExists, DeployError, Var, Worker, from_value, task, to_value, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.tasks import register_task
 from konik.testing import Cluster
-from konik.testing.client import finish
 from tests.samples import sample
 
 Masked = Annotated[str, Var(masked=True)]
@@ -38,13 +38,13 @@ def implemented(parameter, result):
 def with_foreign_task(served):
     """LittleHorse's SDKs register a task without a fingerprint."""
     cluster = Cluster()
-    finish(cluster.client().put_task_def(served.definition()))
+    run_blocking(cluster.client().put_task_def(served.definition()))
     return cluster
 
 
 def with_python_task(served):
     cluster = Cluster()
-    finish(register_task(cluster.client(), served))
+    run_blocking(register_task(cluster.client(), served))
     return cluster
 
 
@@ -145,13 +145,13 @@ def test_a_declaration_with_a_further_parameter_may_precede_its_python_worker(ca
     cluster.sync_client().deploy(greet)
     assert revisions(cluster) == 2
 
-    finish(register_task(cluster.client(), newer))
+    run_blocking(register_task(cluster.client(), newer))
     assert revisions(cluster) == 2
 
 
 def test_a_revision_that_an_earlier_release_gave_a_declaration_is_not_called():
     cluster, greet = with_foreign_task(implemented(str, Any)), declared(str, str)
-    assert finish(register_task(cluster.client(), *greet.tasks)) == 2
+    assert run_blocking(register_task(cluster.client(), *greet.tasks)) == 2
 
     assert served_by_first_revision(cluster, greet, "Ada", "Hello")[1].result == "Hello"
 

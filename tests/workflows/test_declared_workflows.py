@@ -13,10 +13,10 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import AlreadyExists, DeployError, Failure, RunFailed, Var, Workflow, first, parallel, task, workflow
 from konik.sdk.client.deployment import plans
 from konik.sdk.errors import ValueConversionError
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration import declarations
 from konik.sdk.registration import workflows as registration
 from konik.testing import Cluster
-from konik.testing.client import finish
 from tests.samples import sample
 from tests.workflows.python import module_of
 
@@ -103,16 +103,16 @@ def test_it_is_never_registered_over_the_owners_code(way):
 def test_a_parent_starts_the_owners_current_code_with_its_defaults():
     cluster = Cluster(owned, buy)
     parent = current(cluster, "buy").id
-    assert not finish(plans.plan_deploy(cluster.client(), [buy])).changes[0].is_changed
+    assert not run_blocking(plans.plan_deploy(cluster.client(), [buy])).changes[0].is_changed
     cluster.deploy(improved)
     assert cluster.start(buy, "Bonn").result == "drone to Bonn"
-    assert finish(buy.register(cluster.client())).id == parent
+    assert run_blocking(buy.register(cluster.client())).id == parent
 
 
 def test_the_parents_next_deploy_releases_the_owners_old_version():
     cluster = Cluster(owned, buy)
     cluster.deploy(improved)
-    assert finish(plans.plan_deploy(cluster.client(), [buy])).changes[0].is_changed
+    assert run_blocking(plans.plan_deploy(cluster.client(), [buy])).changes[0].is_changed
     cluster.deploy(buy)
     cluster.undeploy("ship", "0.0")
     assert cluster.start(buy, "Bonn").result == "drone to Bonn"
@@ -126,7 +126,7 @@ def test_one_deploy_takes_the_code_and_its_declaration_in_any_order():
     cluster = Cluster()
     cluster.deploy(buy, ship, owned)
     assert cluster.start(buy, "Bonn").result == "post to Bonn"
-    assert not any(each.is_changed for each in finish(plans.plan_deploy(cluster.client(), [buy, owned])).changes)
+    assert not any(each.is_changed for each in run_blocking(plans.plan_deploy(cluster.client(), [buy, owned])).changes)
 
 
 @pytest.mark.parametrize("way", WAYS)

@@ -27,8 +27,9 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.client import recordings
+from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster, replay
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 from konik.testing.handles import Run
 
@@ -261,7 +262,7 @@ def test_retracing_gives_the_code_the_time_at_which_it_began():
 def test_a_replay_has_the_delay():
     cluster, run = begin(stamp, "a")
     cluster.skip(HOUR + timedelta(minutes=2))
-    assert replay(stamp, finish(recordings.record(EngineClient(cluster.engine), run.id))) == []
+    assert replay(stamp, run_blocking(recordings.record(EngineClient(cluster.engine), run.id))) == []
 
 
 @workflow
@@ -320,7 +321,7 @@ def test_an_older_cluster_does_not_drop_the_delay():
     client = EngineClient(Engine(active_version=3))
     client._clock = type("Clock", (), {"monotonic": iter(range(0, 1000, 100)).__next__})()
     with pytest.raises(WorkflowError, match="a delayed start needs Konik 0.7"):
-        finish(client.start(LATER, "a"))
+        run_blocking(client.start(LATER, "a"))
 
 
 def test_a_standalone_task_waits_and_can_be_cancelled():
@@ -362,7 +363,7 @@ def test_a_long_delay_is_no_incident_and_a_second_abort_changes_nothing():
 @pytest.mark.usefixtures("any_version")
 def test_version_3_of_the_state_machine_drops_the_new_fields():
     engine = Engine(active_version=3)
-    finish(twice.register(EngineClient(engine)))
+    run_blocking(twice.register(EngineClient(engine)))
     request = twice.options(delay=HOUR).request(False)
     request.answer_with_id = True
     assert engine.call("RunWf", request, WfRun).HasField("end_time")

@@ -7,8 +7,9 @@ import pytest
 from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest
 from konik.sdk import Event, WorkflowError, first, interrupt, restart, sleep, spawn, task, workflow
 from konik.sdk.client.recordings import record
+from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster, replay
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from tests.samples import sample
 
 DAY = timedelta(days=1)
@@ -82,7 +83,7 @@ def test_only_an_event_since_the_start_counts(flow):
     assert cluster.calls == [("note", "new")]
     assert sorted(dropped(cluster, run)) == ([] if flow is calls else ["old", "older"])
     if flow is collects:
-        assert replay(flow, finish(record(EngineClient(cluster.engine), run.id))) == []
+        assert replay(flow, run_blocking(record(EngineClient(cluster.engine), run.id))) == []
 
 
 def test_a_spawned_run_counts_from_its_own_start():

@@ -8,11 +8,23 @@ import pytest
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, PutPrincipalRequest
-from konik.sdk import Event, Failure, StepCount, TaskFailed, Var, WorkflowError, parallel, sleep, task, undo, workflow
+from konik.sdk import (
+    Event,
+    Failure,
+    RequestError,
+    StepCount,
+    TaskFailed,
+    Var,
+    WorkflowError,
+    parallel,
+    sleep,
+    task,
+    undo,
+    workflow,
+)
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from konik.testing.engine import Refused
 from tests.engine.invariants import check_incidents
 
 pytestmark = pytest.mark.slow
@@ -159,7 +171,7 @@ def test_rescuing_retrying_runs_ends_their_backoff():
     run = cluster.start(buy_all, list(range(70)))
     (incident,) = cluster.incidents()
     assert incident.runs == 1
-    with pytest.raises(Refused, match="no failed step to skip"):
+    with pytest.raises(RequestError, match="no failed step to skip"):
         cluster.rescue_incident(incident, skip=True)
     cluster.replace(charge, lambda order: "it")
     cluster.rescue_incident(incident)
@@ -183,7 +195,7 @@ def test_aborting_failed_runs_closes_the_incident_and_changes_no_run():
     before, (incident,) = run.read(), cluster.incidents()
     assert cluster.abort_incident(incident).succeeded == 1
     assert cluster.incidents() == [] and run.read() == before
-    with pytest.raises(Refused, match="has no incident"):
+    with pytest.raises(RequestError, match="has no incident"):
         cluster.rescue_incident(incident)
 
 
@@ -191,7 +203,7 @@ def test_a_compensated_run_is_listed_at_the_step_that_failed_and_is_not_rescued(
     cluster = Cluster(book)
     cluster.start(book, 1)
     assert summary(cluster) == [("book", "failed", "charge", "ConnectionError: order #: # did not answer", 1)]
-    with pytest.raises(Refused, match="no run of incident .* can be rescued"):
+    with pytest.raises(RequestError, match="no run of incident .* can be rescued"):
         cluster.rescue_incident(cluster.incidents()[0])
 
 

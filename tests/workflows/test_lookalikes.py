@@ -7,8 +7,9 @@ import pytest
 
 from konik.sdk import Stream, ask, parallel, sleep, task, workflow
 from konik.sdk.client.recordings import record
+from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster, replay
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*the same JSON")
 
@@ -28,7 +29,7 @@ class Refund:
 
 
 def recorded(cluster, run):
-    return finish(record(EngineClient(cluster.engine), run.id))
+    return run_blocking(record(EngineClient(cluster.engine), run.id))
 
 
 def booking(days):

@@ -8,11 +8,11 @@ import pytest
 
 from konik.sdk import WorkflowSyntaxError
 from konik.sdk.compiler.constructs.python.options import is_assigned_by
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.values.records import record_of
 from konik.sdk.values.schema import has_constant_default
 from konik.testing import Cluster
-from konik.testing.client import finish
 from tests.workflows.python import module_of
 
 LIBRARY = """
@@ -101,7 +101,7 @@ def test_a_constant_default_factory_fills_an_omitted_field(shop):
     text = "import shop\nfrom konik.sdk import workflow\n@workflow\ndef flow(cart: shop.Cart) -> int:\n"
     flow = module_of(text + "    return cart.sizes[0].value").flow
     cluster = Cluster(flow)
-    finish(cluster.client().run_wf("flow", {"cart": {}}, id="empty"))
+    run_blocking(cluster.client().run_wf("flow", {"cart": {}}, id="empty"))
     assert cluster.run(flow, "empty").result == 1
 
 

@@ -14,6 +14,7 @@ from konik.sdk import (
     Failure,
     HandlerFailed,
     Request,
+    RequestError,
     RunFailed,
     ValueConversionError,
     Var,
@@ -26,7 +27,6 @@ from konik.sdk import (
 )
 from konik.statemachine import limits
 from konik.testing import Cluster, rehearse
-from konik.testing.engine import Refused
 
 
 @dataclass
@@ -134,7 +134,7 @@ def test_requests_with_one_id_share_one_reply_also_after_the_run_has_finished(cl
     cluster.send(done, "delivery", "")
     assert cluster.request(run, change_address, "Paris", id="key") == first
     assert cluster.calls == [("check", "Rome")]
-    with pytest.raises(Refused, match="has finished, so it cannot answer the request change-address"):
+    with pytest.raises(RequestError, match="has finished, so it cannot answer the request change-address"):
         cluster.request(run, change_address, "Paris")
 
 
@@ -159,7 +159,7 @@ def test_ending_a_run_answers_its_running_and_its_queued_requests(cluster, end, 
     with pytest.raises(HandlerFailed, match="closed") as failed:
         cluster.request(run, slowly, 1, id="running")
     assert failed.value.cause.classes[0] == name
-    with pytest.raises(Refused, match="before it handled the request slowly"):
+    with pytest.raises(RequestError, match="before it handled the request slowly"):
         cluster.request(run, slowly, 1, id="queued")
 
 
@@ -169,13 +169,13 @@ def test_a_full_queue_refuses_further_requests(cluster, monkeypatch):
     cluster.pause(run)
     with pytest.raises(TimeoutError):
         cluster.request(run, note, "a")
-    with pytest.raises(Refused, match="RESOURCE_EXHAUSTED"):
+    with pytest.raises(RequestError, match="RESOURCE_EXHAUSTED"):
         cluster.request(run, note, "b")
 
 
 def test_a_request_without_a_handler_is_refused(cluster):
     run = cluster.start(deliver, "Oslo")
-    with pytest.raises(Refused, match="has no handler for the request done"):
+    with pytest.raises(RequestError, match="has no handler for the request done"):
         cluster.request(run, Request("done", str), "")
     with pytest.raises(WorkflowError, match="'done' is not a Request"):
         cluster.request(run, done, "")

@@ -18,6 +18,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import (
     Event,
     Failure,
+    RequestError,
     RunFailed,
     Var,
     WorkflowError,
@@ -126,7 +127,7 @@ def test_use_shows_the_result_only_to_a_caller_that_may_read_runs(cluster):
 def test_fail_is_the_default_for_a_live_and_for_a_finished_run(cluster):
     cluster.start(buy.options(id="order-17"), "tea")
     for _ in ("live", "finished"):
-        with pytest.raises(Refused, match="ALREADY_EXISTS"):
+        with pytest.raises(RequestError, match="ALREADY_EXISTS"):
             cluster.start(buy.options(id="order-17"), "milk")
         cluster.send(paid, "tea", 1)
 
@@ -182,7 +183,7 @@ def test_a_refused_replacement_leaves_the_run_as_it_was(cluster, monkeypatch):
     without_input.variables.clear()
     assert cluster.engine.refusal("RunWf", without_input).code is Code.INVALID_ARGUMENT
     monkeypatch.setattr(limits, "REPLACED_KEYS_MAX", 3)
-    with pytest.raises(Refused, match="too many to replace it atomically"):
+    with pytest.raises(RequestError, match="too many to replace it atomically"):
         start(cluster, "milk", "replace")
     assert (run.status, run.variables["item"]) == ("RUNNING", "tea")
 
@@ -198,7 +199,7 @@ def test_a_run_of_several_deletion_batches_is_replaced_at_once(cluster, monkeypa
 @pytest.mark.parametrize("if_exists", ["use", "fail", "replace"])
 def test_a_run_of_another_workflow_is_never_used_or_replaced(cluster, if_exists):
     run = cluster.start(other.options(id="order-17"))
-    with pytest.raises(Refused, match="ALREADY_EXISTS"):
+    with pytest.raises(RequestError, match="ALREADY_EXISTS"):
         start(cluster, "tea", if_exists)
     with pytest.raises(WorkflowError, match="order-17 is a run of other, not of buy"):
         cluster.run(buy, "order-17")
@@ -240,7 +241,9 @@ def test_the_ids_of_web_services_work(cluster, id):
 
 @pytest.mark.parametrize("id", ["", "..", "a b", "größe", "a\n", "a?b", "a_" * 101])
 def test_other_ids_are_refused_with_the_rule(cluster, id):
-    with pytest.raises(Refused, match="An id has up to 200 ASCII letters, digits and characters of - _ / . : @ \\+ ="):
+    with pytest.raises(
+        RequestError, match="An id has up to 200 ASCII letters, digits and characters of - _ / . : @ \\+ ="
+    ):
         cluster.start(other.options(id=id))
 
 

@@ -8,7 +8,7 @@ import pydantic
 import pytest
 
 from konik.api.pb.queries_pb2 import SearchVariableRequest, VariableIdList
-from konik.sdk import HandlerFailed, to_value
+from konik.sdk import HandlerFailed, RequestError, to_value
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.engine.feed import Feed
@@ -60,7 +60,7 @@ def leaks(story):
                     "SearchVariable" for _ in cluster.engine.get("SearchVariable", request, VariableIdList).results
                 }
     for path in ("pin", "login.password", "card.number", "settings.key"):
-        with suppress(Refused):
+        with suppress(RequestError):
             found |= {"SearchWfRun" for _ in cluster.runs(run.workflow, where={path: VALUE})}
     return found
 

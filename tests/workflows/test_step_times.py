@@ -10,9 +10,9 @@ from typer.testing import CliRunner
 from konik.sdk import Event, InvalidArgument, Limit, NotFound, ask, parallel, sleep, task, workflow
 from konik.sdk.cli.commands import steps
 from konik.sdk.cli.main import app
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import limits
 from konik.testing import Cluster
-from konik.testing.client import finish
 from tests.unit.sdk.cli.terminal import connect, konik
 
 MINUTE = timedelta(minutes=1)
@@ -240,7 +240,7 @@ def test_the_command_states_the_sample_and_keeps_its_counts(monkeypatch):
     pay_after(cluster, 3)
     cluster.start(payment, "never")
     cluster.skip(9 * MINUTE)
-    monkeypatch.setattr(steps, "ask_cluster", lambda server, certificates, ask: finish(ask(cluster._client)))
+    monkeypatch.setattr(steps, "ask_cluster", lambda server, certificates, ask: run_blocking(ask(cluster._client)))
 
     def konik(*options):
         return CliRunner().invoke(app, ["steps", "payment", *options], catch_exceptions=False).output

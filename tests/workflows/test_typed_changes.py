@@ -31,12 +31,13 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.client.changes import ChangeStatus
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import version
 from konik.statemachine.context import Written
 from konik.statemachine.feed.selection import Workflows
 from konik.statemachine.storage import tables
 from konik.testing import Cluster
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 from tests.engine.feed import Feed
 
@@ -258,12 +259,12 @@ def test_before_version_4_no_filter_and_no_workflow_is_stored(monkeypatch):
     stored = engine.call("PutSubscription", request, Subscription)
     assert not stored.workflows and not stored.statuses
     feed = Feed(engine)
-    finish(Workflow("old", lambda wf: wf.sleep(1)).register(client := EngineClient(engine)))
-    finish(client.run_wf("old"))
+    run_blocking(Workflow("old", lambda wf: wf.sleep(1)).register(client := EngineClient(engine)))
+    run_blocking(client.run_wf("old"))
     assert [(each.kind, each.workflow) for each in feed.read()] == [(CHANGE_DEFINITION, ""), (CHANGE_WF_RUN, "")]
     assert [Change(each, None).workflow for each in Feed(engine).read()] == [None, "old"]
     with pytest.raises(WorkflowError, match=r"needs Konik 0\.7"):
-        finish(client.subscribe("feed", statuses=["failed"]))
+        run_blocking(client.subscribe("feed", statuses=["failed"]))
 
 
 def test_the_type_of_status_lists_every_status():

@@ -9,9 +9,9 @@ from konik.api.pb.streams_pb2 import StreamPieces
 from konik.api.pb.worker_pb2 import StreamChunk
 from konik.sdk import from_value, to_value
 from konik.sdk.language import pieces
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.testing import Cluster
-from konik.testing.client import finish
 from tests.workflows.python import module_of
 
 pytestmark = pytest.mark.slow
@@ -198,7 +198,7 @@ def with_relay(annotation, returns, result):
 def test_the_default_of_an_omitted_field_keeps_its_set_fields(kind, expected):
     shop = with_relay(kind, "Patch", "value.patch")
     cluster = Cluster(shop.relay)
-    finish(cluster.client().run_wf("relay", {"value": {}}, id="empty"))
+    run_blocking(cluster.client().run_wf("relay", {"value": {}}, id="empty"))
     assert cluster.run(shop.relay, "empty").result.model_fields_set == expected
 
 

@@ -7,8 +7,8 @@ import pytest
 from konik.sdk.cli.commands import deploy
 from konik.sdk.cli.differences import workflow_difference
 from konik.sdk.client.deployment import plans
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import version
-from konik.testing.client import finish
 from tests.earlier_versions import sdk_of_any_version
 from tests.releases import history
 from tests.workflows.branches.library import flow_of
@@ -32,8 +32,8 @@ def upgraded(flow, release=7):
 
 
 def shown(cluster, flow, capsys):
-    plan = finish(plans.plan_deploy(client := cluster.client(), [flow]))
-    finish(deploy._show_workflow(client, plan.changes[-1], plan, migrates=True))
+    plan = run_blocking(plans.plan_deploy(client := cluster.client(), [flow]))
+    run_blocking(deploy._show_workflow(client, plan.changes[-1], plan, migrates=True))
     return capsys.readouterr().out.splitlines()
 
 

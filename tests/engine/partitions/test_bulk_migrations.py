@@ -19,11 +19,12 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest, StopWfRunRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, WRITE_METADATA, PutPrincipalRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import Event, task, to_value, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.statemachine.runs import bulk_migration, migration_reports
 from konik.statemachine.topology import slots
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Refused
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
@@ -69,7 +70,7 @@ MIGRATE = {"wf_spec_id": WfSpecId(name="buy", revision=1)}
 
 
 def deploy(cluster, flow):
-    finish(EngineClient(cluster.partitions[0]).deploy(flow))
+    run_blocking(EngineClient(cluster.partitions[0]).deploy(flow))
     cluster.deliver()
 
 

@@ -11,9 +11,10 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, ResumeWfRunRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.sdk import Limit, Rate, parallel, sleep, task, timeout, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine import limits
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Refused
 from tests.engine import permits
 from tests.engine.partitions import routed
@@ -44,7 +45,7 @@ def sync(key: int) -> None:
 class Story:
     def __init__(self, seed):
         self.random, self.cluster = Random(seed), Partitioned(2)
-        finish(register_workflows(EngineClient(self.cluster.partitions[0]), [sync.compiled]))
+        run_blocking(register_workflows(EngineClient(self.cluster.partitions[0]), [sync.compiled]))
         self.cluster.deliver()
         self.runs, self.running, self.started = [], [], 0
 
@@ -141,7 +142,7 @@ def rest(key: int) -> None:
 def test_a_request_that_a_recovered_partition_has_lost_is_served():
     cluster = Partitioned(2)
     home, other = cluster.partitions
-    finish(register_workflows(EngineClient(home), [rest.compiled]))
+    run_blocking(register_workflows(EngineClient(home), [rest.compiled]))
     cluster.deliver()
     survivor = Survivor(other)
     ids = [cluster.run_id(0, f"run{number}") for number in range(KEYS * (imports.concurrent + 1))]

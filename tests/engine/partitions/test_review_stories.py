@@ -9,9 +9,10 @@ import pytest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, RunWfRequest, StopWfRunRequest
 from konik.sdk import Event, from_value, sleep, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine import limits
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Refused
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
@@ -51,7 +52,7 @@ def consumer(key: str) -> list[int]:
 def tell(seed, loses):
     """Returns each consumer's result, the errors of its incidents, and those of its producer's."""
     random, cluster = Random(seed), Partitioned(3)
-    finish(register_workflows(EngineClient(cluster.partitions[0]), [producer.compiled, consumer.compiled]))
+    run_blocking(register_workflows(EngineClient(cluster.partitions[0]), [producer.compiled, consumer.compiled]))
     cluster.deliver()
     names = [f"{seed}-{number}" for number in range(PAIRS)]
     for key in names:

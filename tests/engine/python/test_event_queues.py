@@ -4,6 +4,7 @@ import random
 from datetime import timedelta
 
 import pytest
+from grpc import StatusCode
 
 from konik.api.pb.event_requests_pb2 import (
     DeleteCorrelatedEventRequest,
@@ -13,12 +14,21 @@ from konik.api.pb.event_requests_pb2 import (
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, CorrelatedEventConfig
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
-from konik.sdk import Event, WorkflowError, WorkflowEvent, WorkflowSyntaxError, first, sleep, to_value, workflow
+from konik.sdk import (
+    Event,
+    RequestError,
+    WorkflowError,
+    WorkflowEvent,
+    WorkflowSyntaxError,
+    first,
+    sleep,
+    to_value,
+    workflow,
+)
 from konik.statemachine import limits
-from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from konik.testing.engine import Engine, Refused
+from konik.testing.engine import Engine
 from tests.engine import invariants
 from tests.samples import sample
 
@@ -102,9 +112,9 @@ def test_events_that_were_sent_early_are_taken_in_order():
 def test_a_full_queue_refuses_an_event_until_one_is_taken():
     cluster = Cluster(collect)
     send(cluster, item, 1, 2, 3, 4, 5)
-    with pytest.raises(Refused, match="the queue of item for this key is full: its limit is 5") as refused:
+    with pytest.raises(RequestError, match="the queue of item for this key is full: its limit is 5") as refused:
         send(cluster, item, 6)
-    assert refused.value.code is Code.RESOURCE_EXHAUSTED
+    assert refused.value.code is StatusCode.RESOURCE_EXHAUSTED
     assert cluster.start(collect, "k", 1).result == [1]
     send(cluster, item, 7)
     assert cluster.start(collect, "k", 5).result == [2, 3, 4, 5, 7]
@@ -115,7 +125,7 @@ def test_the_events_that_are_sent_to_a_run_have_the_same_limit():
     run = cluster.start(collect, "k", 5, HOUR)
     for number in range(5):
         cluster.interrupt(run, item, number)
-    with pytest.raises(Refused, match="the queue of item for WfRun .* is full"):
+    with pytest.raises(RequestError, match="the queue of item for WfRun .* is full"):
         cluster.interrupt(run, item, 5)
     cluster.skip(HOUR)
     assert run.result == [0, 1, 2, 3, 4]
@@ -123,7 +133,7 @@ def test_the_events_that_are_sent_to_a_run_have_the_same_limit():
 
 def test_without_a_queue_a_second_event_is_refused():
     cluster = Cluster(one_quote)
-    with pytest.raises(Refused, match="already"):
+    with pytest.raises(RequestError, match="already"):
         send(cluster, quote, 1, 2)
 
 
@@ -280,8 +290,8 @@ def test_no_event_is_lost_repeated_or_overtaken_whatever_happens_to_the_waiters(
                 engine.wait(chance.choice((0, 0, 1)))
             else:
                 getattr(cluster, action)(chance.choice(runs[-3:]))
-        except Refused as refused:
-            assert refused.code in (Code.RESOURCE_EXHAUSTED, Code.FAILED_PRECONDITION)
+        except RequestError as refused:
+            assert refused.code in (StatusCode.RESOURCE_EXHAUSTED, StatusCode.FAILED_PRECONDITION)
     monkeypatch.undo()
     for run in runs:
         cluster.terminate(run)

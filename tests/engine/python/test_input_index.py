@@ -10,18 +10,17 @@ from uuid import UUID
 
 import pydantic
 import pytest
+from grpc import StatusCode
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, RUNNING
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Event, Failure, Var, WorkflowError, sleep, struct, task, to_value, workflow
+from konik.sdk import Event, Failure, RequestError, Var, WorkflowError, sleep, struct, task, to_value, workflow
 from konik.sdk.resources.searches import search_request
-from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from konik.testing.engine import Refused
 from tests.engine import invariants
 from tests.workflows.test_migration import Upgrade, paid
 
@@ -237,7 +236,7 @@ def test_masked_values_are_never_indexed_and_a_child_that_is_given_one_is_not_ei
     assert paths(secretive) == ["name"]
     assert b"hidden" not in indexed_bytes(cluster)
     assert len(cluster.runs(plain_child, where={"text": "Bob"})) == 1
-    with pytest.raises(Refused, match="login is masked, or has a masked field.*parameter of its own"):
+    with pytest.raises(RequestError, match="login is masked, or has a masked field.*parameter of its own"):
         cluster.runs(secretive, where={"login.user": "hidden-1"})
     invariants.check_indexes(cluster.engine.view)
 
@@ -308,9 +307,9 @@ def test_a_path_that_cannot_be_indexed_is_refused_when_the_workflow_is_compiled(
     ],
 )
 def test_a_filter_that_cannot_be_applied_says_why(where, message):
-    with pytest.raises(Refused, match=message) as refused:
+    with pytest.raises(RequestError, match=message) as refused:
         Cluster(buy).runs(buy, where=where)
-    assert refused.value.code is Code.INVALID_ARGUMENT
+    assert refused.value.code is StatusCode.INVALID_ARGUMENT
 
 
 def test_an_unknown_status_is_refused():
@@ -331,9 +330,9 @@ def test_a_search_that_would_miss_runs_of_an_earlier_version_is_refused_and_name
     cluster.engine.call("PutWfSpec", after.compile())
     new = cluster.start(after, Order("o-2", "Ada", 5))
     assert ids(cluster.runs(after, where={"order.customer": "Ada"})) == ids([new, old])
-    with pytest.raises(Refused, match="version 0.0 of priced did not index order.price") as refused:
+    with pytest.raises(RequestError, match="version 0.0 of priced did not index order.price") as refused:
         cluster.runs(after, where={"order.price": 5})
-    assert refused.value.code is Code.FAILED_PRECONDITION
+    assert refused.value.code is StatusCode.FAILED_PRECONDITION
     since = datetime.fromisoformat(refused.value.message.partition("since ")[2].partition(",")[0])
     assert ids(cluster.runs(after, where={"order.price": 5}, since=since)) == ids([new])
     assert cluster.runs(after, where={"order.price": 5}, status="failed") == []

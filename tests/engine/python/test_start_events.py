@@ -3,6 +3,7 @@
 from datetime import timedelta
 
 import pytest
+from grpc import StatusCode
 
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.runs_pb2 import WorkflowEventBatch
@@ -13,13 +14,12 @@ from konik.api.pb.security_pb2 import (
     ServerACL,
     ServerACLs,
 )
-from konik.sdk import Event, WorkflowError, WorkflowEvent, interrupt, to_value, wait_until, workflow
+from konik.sdk import Event, RequestError, WorkflowError, WorkflowEvent, interrupt, to_value, wait_until, workflow
 from konik.sdk.resources.long_polls import events_request
 from konik.statemachine import limits
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.rejection import Code
 from konik.testing import Cluster
-from konik.testing.engine import Refused
 
 added = Event("added", str, queue=3)
 voted = Event("voted", int)
@@ -69,7 +69,7 @@ def test_the_first_event_starts_the_run_and_the_next_one_joins_it(if_exists):
 def test_a_refused_start_sends_no_event():
     cluster = Cluster(cart)
     add(cluster, "pen")
-    with pytest.raises(Refused, match="already exists"):
+    with pytest.raises(RequestError, match="already exists"):
         add(cluster, "lost", if_exists="fail")
     assert add(cluster, "ink").result == ["pen", "ink"]
 
@@ -77,9 +77,9 @@ def test_a_refused_start_sends_no_event():
 def test_an_event_for_a_finished_run_is_refused_unless_the_policy_starts_a_new_one():
     cluster = Cluster(cart)
     add(cluster, "pen", size=1)
-    with pytest.raises(Refused, match="cart has finished, so it cannot take the event added") as refused:
+    with pytest.raises(RequestError, match="cart has finished, so it cannot take the event added") as refused:
         add(cluster, "ink")
-    assert refused.value.code is Code.FAILED_PRECONDITION
+    assert refused.value.code is StatusCode.FAILED_PRECONDITION
     assert add(cluster, "ink", size=1, if_exists="use-running").result == ["ink"]
 
 
@@ -103,7 +103,7 @@ def test_a_run_that_does_not_take_its_events_refuses_more_than_its_queue_holds()
     cluster.pause(add(cluster, "pen"))
     for item in "abc":
         add(cluster, item)
-    with pytest.raises(Refused, match="the queue of added for WfRun cart is full"):
+    with pytest.raises(RequestError, match="the queue of added for WfRun cart is full"):
         add(cluster, "d")
 
 
@@ -123,7 +123,7 @@ def test_a_refused_event_starts_no_run():
     request = cart.options(id="cart").with_event(added, "pen").request(1)
     request.event_content.CopyFrom(to_value([1]))
     assert "Invalid type of content" in cluster.engine.refusal("RunWf", request).message
-    with pytest.raises(Refused, match="0.0 of cart neither waits for the event 'voted' nor has a handler"):
+    with pytest.raises(RequestError, match="0.0 of cart neither waits for the event 'voted' nor has a handler"):
         cluster.start(cart.options(id="cart").with_event(voted, 1), 1)
     request.ClearField("event_def_id")
     assert "need the event_def_id" in cluster.engine.refusal("RunWf", request).message
@@ -185,7 +185,7 @@ def test_a_cursor_of_another_stream_is_refused():
 def test_the_cursor_of_a_replaced_run_is_refused():
     cluster = Cluster(cart)
     (old,) = add(cluster, "pen").events(counted)
-    with pytest.raises(Refused, match="earlier run with the same id"):
+    with pytest.raises(RequestError, match="earlier run with the same id"):
         add(cluster, "ink", if_exists="replace").events(counted, after=old.cursor)
 
 

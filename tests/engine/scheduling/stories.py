@@ -10,11 +10,12 @@ from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.api.pb.runs_pb2 import AbortWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse, RetryDelay
 from konik.sdk import Limit, Rate, task, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.limits import settings
 from konik.sdk.registration.workflows import register_workflows
 from konik.sdk.resources.limits import run_of
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from tests.engine import permits
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
@@ -85,7 +86,7 @@ class Story:
     def __init__(self, seed, partitions=1, limits=None):
         self.random = random = Random(seed)
         self.cluster, self.limits = Partitioned(partitions), limits or [self._limit(name) for name in "abc"]
-        finish(register_workflows(EngineClient(self.cluster.partitions[0]), [job.compiled]))
+        run_blocking(register_workflows(EngineClient(self.cluster.partitions[0]), [job.compiled]))
         for limit in self.limits:
             routed.call(self.cluster, "PutLimit", limit.definition())
         self.cluster.deliver()

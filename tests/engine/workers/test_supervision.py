@@ -11,11 +11,12 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest
 from konik.sdk import FailedPrecondition, Limit, RunFailed, task, task_context, to_value, workflow
 from konik.sdk.builder import Workflow
 from konik.sdk.client.recordings import record
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.worker import attempt, executors, leases, shared_poller
 from konik.statemachine import limits
 from konik.statemachine.entry import Cancellation
 from konik.testing import Cluster, replay
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import NODE, NONCE
 from tests.engine.partitions.splitting import Splitting
 from tests.engine.partitions.test_splits import MOVES, STAYS
@@ -266,7 +267,7 @@ def test_a_replay_accepts_a_slow_success_and_a_lost_worker(is_lost):
     cluster.engine.fail(last) if is_lost else cluster.engine.report(last, output=to_value("slow"))
     for following in worker.poll():
         cluster.engine.report(following, output=to_value("quick"))
-    assert replay(twice, finish(record(EngineClient(cluster.engine), run.id))) == []
+    assert replay(twice, run_blocking(record(EngineClient(cluster.engine), run.id))) == []
 
 
 def test_both_halves_of_a_split_retry_their_own_attempts_of_a_lost_worker():

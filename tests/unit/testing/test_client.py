@@ -8,12 +8,14 @@ from datetime import timedelta
 
 import grpc
 import pytest
+from grpc import StatusCode
 
 from konik.api.pb.run_requests_pb2 import StopWfRunRequest
 from konik.sdk import (
     AlreadyExists,
     Event,
     NotFound,
+    RequestError,
     RunFailed,
     Unimplemented,
     WfRunId,
@@ -24,7 +26,6 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.builder import Workflow
-from konik.statemachine.rejection import Code
 from konik.testing import Cluster
 from konik.testing import client as kit_client
 from konik.testing.engine import Endless, Refused
@@ -71,17 +72,17 @@ def test_a_client_raises_exactly_the_error_of_a_cluster():
 @pytest.mark.parametrize(
     ("kind", "code", "call"),
     [
-        (NotFound, Code.NOT_FOUND, lambda cluster: cluster.run(waits, "nope")),
-        (NotFound, Code.NOT_FOUND, lambda cluster: cluster.pause("nope")),
-        (NotFound, Code.NOT_FOUND, lambda cluster: cluster.start(doubles, 1)),
-        (NotFound, Code.NOT_FOUND, lambda cluster: cluster.schedule(waits, "nope").status),
-        (AlreadyExists, Code.ALREADY_EXISTS, lambda cluster: cluster.start(waits.options(id="taken"), "a")),
+        (NotFound, StatusCode.NOT_FOUND, lambda cluster: cluster.run(waits, "nope")),
+        (NotFound, StatusCode.NOT_FOUND, lambda cluster: cluster.pause("nope")),
+        (NotFound, StatusCode.NOT_FOUND, lambda cluster: cluster.start(doubles, 1)),
+        (NotFound, StatusCode.NOT_FOUND, lambda cluster: cluster.schedule(waits, "nope").status),
+        (AlreadyExists, StatusCode.ALREADY_EXISTS, lambda cluster: cluster.start(waits.options(id="taken"), "a")),
     ],
 )
-def test_an_error_of_the_kit_is_the_clients_and_also_refused(kind, code, call):
+def test_an_error_of_the_kit_is_the_clients(kind, code, call):
     cluster = Cluster(waits)
     cluster.start(waits.options(id="taken"), "a")
-    with pytest.raises(Refused, match=code.name) as raised:
+    with pytest.raises(RequestError, match=code.name) as raised:
         call(cluster)
     assert isinstance(raised.value, kind) and raised.value.code is code and raised.value.message in str(raised.value)
     copy = pickle.loads(pickle.dumps(raised.value))

@@ -40,11 +40,11 @@ from konik.sdk import (
     wf_run_id_text,
     workflow,
 )
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.values.envelopes import opened
 from konik.sdk.values.sealing import Key
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from konik.testing.client import finish
 from konik.testing.engine import Refused
 from tests.workflows.envelopes.clinic import Patient, Scan, files
 
@@ -323,7 +323,7 @@ class History:
 
     def start_untyped(self):
         id = self.chance.choice(["a", "b"])
-        finish(self.cluster.client().run_wf("root", {"key": id, "items": self.carry()}, id=id))
+        run_blocking(self.cluster.client().run_wf("root", {"key": id, "items": self.carry()}, id=id))
 
     def publish(self):
         key = self.chance.choice(NAMES)
@@ -370,7 +370,7 @@ class History:
             ]
         )
         try:
-            finish(self.cluster.client().call(method, request, answer))
+            run_blocking(self.cluster.client().call(method, request, answer))
         except InvalidArgument as refusal:
             assert "belongs to another" in refusal.message
 

@@ -17,10 +17,11 @@ from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.objectstore import names as object_names
 from konik.sdk import SettingError, Stored, Var, collect_objects, configure_values, to_value, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.values.conversion import within_struct
 from konik.sdk.values.envelopes import opened
 from konik.testing import Cluster
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 from tests.workflows.envelopes import histories
 from tests.workflows.envelopes.clinic import KEY, echo, files, go, later_size
@@ -65,7 +66,7 @@ def by_start(pair):
 
 def by_untyped_start(pair):
     pair.remove(pair.b.read())
-    finish(pair.cluster.client().run_wf("root", {"key": "b", "items": to_value(pair.items)}, id="b"))
+    run_blocking(pair.cluster.client().run_wf("root", {"key": "b", "items": to_value(pair.items)}, id="b"))
 
 
 def by_interrupt(pair):
@@ -242,9 +243,9 @@ def test_a_string_that_quotes_an_envelope_is_not_refused():
 
 def test_a_worker_that_cannot_copy_may_only_return_its_own_input():
     engine, outcomes = Engine(), []
-    finish(later_size.register(EngineClient(engine)))
+    run_blocking(later_size.register(EngineClient(engine)))
     engine.call("PutCorrelatedEvent", PutCorrelatedEventRequest(key="size", external_event_def_id={"name": "go"}))
-    finish(EngineClient(engine).start(later_size.options(id="b"), b"scan"))
+    run_blocking(EngineClient(engine).start(later_size.options(id="b"), b"scan"))
     call = engine.poll("size")
 
     for value in (to_value(FOREIGN), call.variables[0].value):

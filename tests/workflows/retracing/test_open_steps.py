@@ -13,6 +13,7 @@ from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs.steps.fields import FIELDS
 from konik.api.programs.steps.kinds import Kind
 from konik.sdk import Limit, ask, interrupt, parallel, sleep, task, timeout, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import limits
 from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.live import transitions
@@ -21,7 +22,7 @@ from konik.statemachine.moves.retrace.steps import open_steps
 from konik.statemachine.storage import keys as stored_keys
 from konik.statemachine.storage.tables import TASK_RUNS, USER_TASK_RUNS
 from konik.testing import Cluster
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 from tests.engine import invariants
 from tests.workflows.retracing.library import (
@@ -50,13 +51,13 @@ class Unserved:
     def __init__(self, old, ids="a"):
         self.engine = Engine()
         self.client, flow = EngineClient(self.engine), workflow(name="flow")(old)
-        finish(self.client.deploy(flow))
-        self.runs = [finish(self.client.start(flow.options(id=id))) for id in ids]
+        run_blocking(self.client.deploy(flow))
+        self.runs = [run_blocking(self.client.start(flow.options(id=id))) for id in ids]
 
     def move(self, new, *accept):
         """Moves the first run."""
-        finish(self.client.deploy(workflow(name="flow")(new)))
-        report = finish(self.runs[0].migrate(accept=accept))
+        run_blocking(self.client.deploy(workflow(name="flow")(new)))
+        report = run_blocking(self.runs[0].migrate(accept=accept))
         invariants.check_queue(self.engine.view)
         invariants.check_indexes(self.engine.view)
         invariants.check_counts(self.engine.view)
@@ -191,7 +192,7 @@ def test_a_running_attempt_keeps_its_options_and_the_next_has_the_new_ones():
     shop.engine.fail(running)
     call = shop.call()
     assert (call.id, call.timeout_seconds, call.queue, len(call.permits)) == (running.task_run_id, 86_400, "slow", 0)
-    assert not finish(shop.client.limit(bank)).holders
+    assert not run_blocking(shop.client.limit(bank)).holders
 
 
 def test_an_endless_retry_ends_under_the_new_policy():

@@ -7,8 +7,9 @@ from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, TaskSet
 from konik.cluster.callers.workers import shared_worker
 from konik.sdk.language import attempts
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_worker
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 from tests.engine.workers import fleet
 
@@ -20,7 +21,7 @@ class Site:
         self.client = EngineClient(self.engine)
 
     def start(self, started, *args):
-        return finish(self.client.start(started, *args))
+        return run_blocking(self.client.start(started, *args))
 
     def schedule(self, task, id, *args):
         return asyncio.run(self.client.start(task.every("0 0 1 1 *", id=id), *args))
@@ -39,7 +40,7 @@ class Worker(fleet.Worker):
 
     def __init__(self, site, task):
         self.task = task
-        (self.revision,), self.versions = finish(register_worker(site.client, [task]))
+        (self.revision,), self.versions = run_blocking(register_worker(site.client, [task]))
         super().__init__(site, task.name)
 
     def connect(self):

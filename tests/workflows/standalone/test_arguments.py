@@ -15,6 +15,7 @@ import pytest
 
 from konik.api.pb.overview_pb2 import RunList
 from konik.sdk import InvalidArgument, Sealed, ValueConversionError, Var, configure_values, struct, task, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration import compatibility
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.tasks import register_task
@@ -23,7 +24,6 @@ from konik.statemachine import version
 from konik.statemachine.queries.shared.arguments import ArgumentFilter
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from konik.testing.client import finish
 from konik.testing.engine import Engine, Refused
 from tests.workflows.envelopes.clinic import KEY
 
@@ -127,7 +127,7 @@ def test_a_parameter_can_be_widened(old, new, caplog):
         def work(value: kind) -> None:
             print(value)
 
-        assert finish(register_task(client, task(work))) == revision and not caplog.text
+        assert run_blocking(register_task(client, task(work))) == revision and not caplog.text
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ import pytest
 
 from konik.api.pb.enums_pb2 import TASK_SCHEDULED, TASK_SUCCESS
 from konik.sdk import Limit, Var, task
-from konik.testing.client import finish
+from konik.sdk.language.attempts import run_blocking
 from tests.engine.workers.fleet import pass_time
 from tests.workflows.standalone.rollouts import Site, Worker
 
@@ -99,7 +99,7 @@ class Rollout:
 
     def start_jobs(self):
         runs = [(x, self.site.start(self.tasks[x], *arguments(self.edit.arguments[x]))) for x in (OLD, NEW)]
-        for caller, run in (*runs, (OLD, finish(self.schedule.trigger()))):
+        for caller, run in (*runs, (OLD, run_blocking(self.schedule.trigger()))):
             self.waiting[run.id], call = (caller, run), self.site.call_of(run)
             if able := self.able(caller):
                 assert (call.timeout_seconds, call.queue or None) == (TIMEOUTS[max(able)], self.tasks[max(able)].queue)
@@ -141,7 +141,7 @@ def test_a_job_gives_the_result_of_the_python_call_or_waits_as_an_incident(edit,
             rollout.work((OLD, NEW) if mode == "old first" else (NEW, OLD))
     rollout.work((NEW, OLD))
     pass_time(rollout.site, 60 if rollout.waiting else 0)
-    incidents = finish(rollout.site.client.incidents())
+    incidents = run_blocking(rollout.site.client.incidents())
     assert sum(each.runs for each in incidents) == len(rollout.waiting)
     queues = {rollout.tasks[code].queue or "default" for code in rollout.workers}
     assert all(("signature" in each.error) == (each.queue in queues) for each in incidents)

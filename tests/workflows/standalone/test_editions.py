@@ -14,12 +14,13 @@ from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk import AlreadyExists, InvalidArgument, NotFound, task
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.registration.workflows import register_served
 from konik.statemachine.runs.tasks.revisions import Lane, can_serve
 from konik.testing import Cluster
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from tests.samples import sample
 from tests.workflows.standalone.test_registration import Site
 
@@ -79,7 +80,7 @@ def check_start(site, caller, workers, chance):
         if chance.random() < 0.3:
             every = caller.task.every(timedelta(hours=1), id="hourly")
             schedule = asyncio.run(EngineClient(site.engine).start(every, **arguments))
-            revision, seconds, values = site.call_of(finish(schedule.trigger()).id)
+            revision, seconds, values = site.call_of(run_blocking(schedule.trigger()).id)
         else:
             revision, seconds, values = site.start(caller.task, **arguments)
     except (AlreadyExists, InvalidArgument, NotFound):

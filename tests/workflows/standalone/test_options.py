@@ -14,6 +14,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.sdk import Limit, Rate, TaskSignatureError, WorkflowSyntaxError, task, undo, workflow
 from konik.sdk.errors import InvalidArgument
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.retries import CLASS_LISTS
 from konik.sdk.language.tasks import OPTION_FIELDS, StepOptions
 from konik.sdk.registration.workflows import register_served
@@ -23,7 +24,7 @@ from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.version import KNOWN
 from konik.statemachine.version.release import FIELDS, THIS
 from konik.testing import Cluster
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 
 pytestmark = pytest.mark.slow
@@ -216,7 +217,7 @@ def test_options_keep_the_items_that_their_collections_had():
 def test_a_bad_timeout_refuses_the_start_but_not_the_worker(timeout, caplog):
     with pytest.raises(TaskSignatureError, match="work: timeout is .*; write a timedelta"):
         Cluster(tasks=[implementation()]).start(declaration().options(timeout=timeout))
-    assert finish(register_served(EngineClient(Engine()), [implementation(timeout=timeout)])) == [1]
+    assert run_blocking(register_served(EngineClient(Engine()), [implementation(timeout=timeout)])) == [1]
     assert "cannot be started without a workflow" in caplog.text
 
 

@@ -34,9 +34,10 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.client.standalone import startable
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_served, register_worker
 from konik.statemachine.rejection import Code
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 
 
@@ -64,7 +65,7 @@ class Site:
     def _as(self, principal, call):
         self.engine.principal = principal
         try:
-            return finish(call(EngineClient(self.engine)))
+            return run_blocking(call(EngineClient(self.engine)))
         finally:
             self.engine.principal = "anonymous"
 
@@ -211,7 +212,7 @@ def test_a_declaration_gets_the_latest_version_that_takes_its_arguments():
     with pytest.raises(InvalidArgument, match="there is no variable too"):
         site.start(misspelt, "ada")
     schedule = asyncio.run(EngineClient(site.engine).start(with_copies.every("0 * * * *"), "ada", 4))
-    assert site.call_of(finish(schedule.trigger()).id) == (2, 10, ["ada", 4])
+    assert site.call_of(run_blocking(schedule.trigger()).id) == (2, 10, ["ada", 4])
 
 
 def test_an_old_worker_gets_a_struct_without_its_new_field():
@@ -289,7 +290,7 @@ def test_a_limit_follows_the_workers_code_unless_a_workflow_has_it():
     def flow() -> None:
         step("ada")
 
-    finish(flow.register(EngineClient(site.engine)))
+    run_blocking(flow.register(EngineClient(site.engine)))
     site.serve(limited[3], by="anonymous")
     assert declared() == 2
 
@@ -308,7 +309,7 @@ def test_listings_of_workflows_leave_tasks_out():
         def flow() -> None:
             send("ada")
 
-        finish(flow.register(EngineClient(site.engine)))
+        run_blocking(flow.register(EngineClient(site.engine)))
     workflows = ["tab 0.0", "task 0.0", "tasks 0.0"]
     assert site.listed() == site.listed(prefix="ta") == site.listed(last_first=True)[::-1] == workflows
     assert sorted(site.listed(task_def_name="send")) == workflows
@@ -368,7 +369,7 @@ def test_a_caller_with_a_parameters_earlier_name_gets_the_latest_options():
     site.serve(after, is_released=True)
     latest = (2, 20, ["*****", 2, "new"])
     assert site.start(before, "ada") == site.start(declared, "ada") == latest
-    assert site.call_of(finish(schedule.trigger()).id) == latest
+    assert site.call_of(run_blocking(schedule.trigger()).id) == latest
     assert site.start(before.options(retries=1), "ada", subject="own") == (2, 20, ["*****", 2, "own"])
 
 
@@ -404,7 +405,7 @@ def test_different_declarations_of_a_limit_cause_a_warning(caplog):
         return "\n".join(each for each in caplog.messages if "smtp" in each)
 
     def serve(*tasks):
-        return warnings(lambda: finish(register_served(EngineClient(site.engine), tasks)))
+        return warnings(lambda: run_blocking(register_served(EngineClient(site.engine), tasks)))
 
     site, step = Site(), limited("step", 7)
 
@@ -416,7 +417,7 @@ def test_different_declarations_of_a_limit_cause_a_warning(caplog):
     assert "from concurrent=1 to concurrent=50, also for the tasks mail." in serve(limited("news", 50))
     assert serve(limited("mail", 3), limited("news", 3)) == ""
     assert "also for the tasks mail." in serve(limited("mail", 3), limited("news", 4))
-    assert "also for the tasks mail, news." in warnings(lambda: finish(flow.register(EngineClient(site.engine))))
+    assert "also for the tasks mail, news." in warnings(lambda: run_blocking(flow.register(EngineClient(site.engine))))
     assert "keeps concurrent=7" in serve(limited("mail", 1))
     assert serve(limited("step", 8)) == ""  # The deploy of its workflow follows.
 
@@ -435,9 +436,9 @@ def test_a_schedule_reaches_only_workers_that_can_read_its_arguments():
     for each in (before, after, before):
         site.serve(each)
     schedule = asyncio.run(EngineClient(site.engine).start(after.every(timedelta(hours=1)), kind("ada", True)))
-    assert site.call_of(finish(schedule.trigger()).id) == (2, 60, [{"to": "ada", "is_draft": True}])
+    assert site.call_of(run_blocking(schedule.trigger()).id) == (2, 60, [{"to": "ada", "is_draft": True}])
     site.engine.wait_until(3_600_000)
-    (fired,) = (each for each in finish(schedule.status()).recent if each.cause == "cron")
+    (fired,) = (each for each in run_blocking(schedule.status()).recent if each.cause == "cron")
     assert site.call_of(fired.run_id)[0] == 2
 
 

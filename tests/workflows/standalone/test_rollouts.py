@@ -13,13 +13,14 @@ from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.cluster.callers.backlogs import Backlog
 from konik.sdk import AlreadyExists, Limit, Var, from_value, task, workflow
 from konik.sdk.client.standalone import startable
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.standalone import follow_rollbacks
 from konik.sdk.registration.tasks import register_task
 from konik.sdk.registration.workflows import register_worker
 from konik.sdk.resources.starts import start_one
 from konik.statemachine import limits, version
 from konik.testing import Cluster
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.workers.fleet import pass_time
@@ -44,7 +45,7 @@ def incompatible(to: str) -> str:
 
 
 def start_released_worker(site, served):
-    finish(register_worker(site.client, [served], is_named=False))
+    run_blocking(register_worker(site.client, [served], is_named=False))
     site.engine.call("RegisterTaskWorker", RegisterTaskWorkerRequest(task_def_id={"name": "send"}, task_worker_id="w"))
 
 
@@ -66,7 +67,7 @@ def test_the_choice_survives_an_election_and_the_loss_of_all_workers():
 def test_a_worker_that_registers_and_never_connects_does_not_keep_the_choice():
     site = Site()
     Worker(site, OLD)
-    finish(register_worker(site.client, [NEW]))
+    run_blocking(register_worker(site.client, [NEW]))
     assert site.timeout_of(OLD) == 20
     pass_time(site, 16)
     assert site.timeout_of(NEW) == 10
@@ -137,12 +138,12 @@ def test_a_workflows_calls_keep_their_turn_among_jobs_and_still_cross_a_forced_c
 
     site = Site()
     old = Worker(site, OLD)
-    finish(flow.register(site.client))
+    run_blocking(flow.register(site.client))
     runs = [site.start(each).id for each in (OLD, flow, OLD, OLD, flow)]
     assert [each.task_run_id.wf_run_id.id for each in old.poll(3)] == runs[:3]
     with pytest.raises(AlreadyExists, match="changed incompatibly"):
         Worker(site, incompatible)
-    finish(register_task(site.client, incompatible, force=True))
+    run_blocking(register_task(site.client, incompatible, force=True))
     assert [each.task_run_id.wf_run_id.id for each in Worker(site, incompatible).poll(2)] == runs[4:]
 
 
@@ -152,7 +153,7 @@ def test_every_partition_follows_the_choice():
 
     def timeout(name):
         cluster.deliver()
-        run = finish(start_one(second.client, startable(OLD.options(id=cluster.run_id(1, name)))))
+        run = run_blocking(start_one(second.client, startable(OLD.options(id=cluster.run_id(1, name)))))
         return second.call_of(run).timeout_seconds
 
     _, new, _ = (Worker(first, each) for each in (OLD, NEW, OLD))
@@ -168,7 +169,7 @@ def test_a_delayed_job_takes_its_options_when_it_is_queued():
     new = Worker(site, lasting(20, queue="heavy"))
     pass_time(site, 5)
     new.run(*new.poll())
-    assert finish(run.result()) == 20
+    assert run_blocking(run.result()) == 20
 
 
 def test_a_limit_has_the_settings_of_the_newest_live_worker(monkeypatch):
@@ -187,7 +188,7 @@ def test_a_limit_has_the_settings_of_the_newest_live_worker(monkeypatch):
     site, seen = Site(), []
     _, new, old = (Worker(site, lasting(10, limit=Limit("smtp", concurrent=count))) for count in (2, 5, 2))
     with pytest.raises(InterruptedError):
-        finish(follow_rollbacks(site.client, [old.task], old.versions))
+        run_blocking(follow_rollbacks(site.client, [old.task], old.versions))
     assert seen == [5, 5, 2]
 
 
@@ -216,9 +217,9 @@ def test_a_rescue_uses_the_current_options_except_those_of_the_start(way, retrie
     new = Worker(site, lasting(60, queue="heavy"))
     if way == "job":
         for run in runs:
-            finish(run.rescue())
+            run_blocking(run.rescue())
     else:
-        (incident,) = finish(site.client.incidents(short))
+        (incident,) = run_blocking(site.client.incidents(short))
         site.engine.call(
             "ResolveIncident", ResolveIncidentRequest(wf_spec_name="task:send", id=incident.id, action="RESCUE")
         )
@@ -226,7 +227,7 @@ def test_a_rescue_uses_the_current_options_except_those_of_the_start(way, retrie
     assert [site.call_of(run).timeout_seconds for run in runs] == [60, 2]
     for scheduled in new.poll(2):
         new.run(scheduled)
-    assert [finish(run.result()) for run in runs] == [60, 60]
+    assert [run_blocking(run.result()) for run in runs] == [60, 60]
 
 
 def test_each_job_gets_its_own_copy_of_a_default():
@@ -304,13 +305,13 @@ def test_the_advice_for_a_workflows_call_gives_it_the_raised_timeout(hold, monke
     site, short = Site(), lasting(1, retries=0)
     monkeypatch.setattr("konik.sdk.cli.connection.Client", lambda **options: EngineClient(site.engine))
     Worker(site, short).poll()
-    finish((flow := calling(short)).register(site.client))
+    run_blocking((flow := calling(short)).register(site.client))
     run = site.start(flow.options(id="slow"))
     pass_time(site, 20)
     assert "`konik migrate slow` first" in " ".join(konik("show", "slow").stdout.split())
-    finish(site.client.deploy(calling(NEW)))
+    run_blocking(site.client.deploy(calling(NEW)))
     konik("migrate", "slow", "--yes")
     konik("rescue", "slow")
     new = Worker(site, NEW)
     new.run(*new.poll())
-    assert finish(run.result()) == 1 and site.call_of(run).timeout_seconds == 20
+    assert run_blocking(run.result()) == 1 and site.call_of(run).timeout_seconds == 20

@@ -34,11 +34,12 @@ from konik.sdk import (
     task_context,
     workflow,
 )
+from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_served
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Refused
 from tests.workflows.envelopes.clinic import KEY
 
@@ -212,7 +213,7 @@ def test_a_search_selects_by_task_status_and_start_time():
         cluster.start(wrapper, to)
         cluster.start(later, to)
         cluster.skip(HOUR)
-    finish(register_served(EngineClient(cluster.engine), [charge]))  # a second version
+    run_blocking(register_served(EngineClient(cluster.engine), [charge]))  # a second version
     cluster.start(charge.options(id="delayed", delay=HOUR), "bob")
     assert found() == ["delayed", "lost", "broke", "ada"]
     assert [found(status=each) for each in ("RUNNING", "COMPLETED", "failed")] == [
@@ -351,7 +352,7 @@ def test_a_finished_task_is_deleted_unless_it_is_in_an_incident():
 def test_repairs_of_code_are_refused():
     cluster = Cluster()
     run = cluster.start(charge, "lost")
-    finish(register_served(EngineClient(cluster.engine), [charge.options(timeout=HOUR)]))  # a second version
+    run_blocking(register_served(EngineClient(cluster.engine), [charge.options(timeout=HOUR)]))  # a second version
     for repair in (lambda: run.set(to="ada"), lambda: run.rewind(0), run.migrate, lambda: run.variables(at=0)):
         with pytest.raises(FailedPrecondition, match="a standalone task has no code"):
             repair()
@@ -360,7 +361,7 @@ def test_repairs_of_code_are_refused():
 def test_the_versions_of_a_task_share_one_index():
     cluster = Cluster()
     cluster.start(charge, "lost")
-    finish(register_served(EngineClient(cluster.engine), [charge]))
+    run_blocking(register_served(EngineClient(cluster.engine), [charge]))
     cluster.start(charge, "lost")
     assert [(each.version, each.failed) for each in cluster.step_counts(charge)] == [("0.0", 1), ("1.0", 1)]
     assert len(cluster.runs(charge, status="ERROR")) == 2

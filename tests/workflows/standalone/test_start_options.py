@@ -25,12 +25,11 @@ from konik.sdk import (
     workflow,
 )
 from konik.sdk.client import standalone
-from konik.sdk.language.attempts import not_started
+from konik.sdk.language.attempts import not_started, run_blocking
 from konik.sdk.outbox.sqlalchemy import Outbox
 from konik.statemachine.execution.due_timers import DueTimers
 from konik.statemachine.storage import keys
 from konik.testing import Cluster, rehearse
-from konik.testing.client import finish
 from konik.testing.engine import NODE, NONCE
 
 pytestmark = pytest.mark.slow
@@ -61,7 +60,7 @@ def has_expired(run):
 def cluster(monkeypatch):
     """Its `start` leaves a declared task without a worker, as a client's does."""
     made = Cluster(tasks=[poll], retries=True)
-    monkeypatch.setattr(made, "_prepare", lambda started: finish(standalone.prepare(made.client(), started)))
+    monkeypatch.setattr(made, "_prepare", lambda started: run_blocking(standalone.prepare(made.client(), started)))
     return made
 
 

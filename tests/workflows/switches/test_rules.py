@@ -10,11 +10,12 @@ from konik.cluster.data_directory import STATE_DIRECTORY
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.store.startup import open_store
 from konik.sdk import DeployError, sleep, workflow
+from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import version
 from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.tables import switch_rule_key
-from konik.testing.client import EngineClient, finish
+from konik.testing.client import EngineClient
 from konik.testing.engine import Engine, Refused
 from tests.unit.cluster.recovery.backup_making import backup_of, configuration, state
 from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, keys, note
@@ -101,7 +102,7 @@ def test_a_run_of_a_deleted_version_switches(started):
 @pytest.mark.usefixtures("any_version")
 def test_no_rule_is_stored_until_every_node_knows_rules():
     engine = Engine(active_version=version.SWITCHES.version - 1)
-    finish(workflow(name="flow")(costing(10)).register(EngineClient(engine)))
+    run_blocking(workflow(name="flow")(costing(10)).register(EngineClient(engine)))
     rule, key = SwitchRule(wf_spec_id={"name": "flow"}), switch_rule_key(engine.tenant, "flow")
     assert (engine.answer("PutSwitchRule", rule).code, engine.view.get(key)) == (Code.UNIMPLEMENTED, None)
     engine.call("konik.RaiseVersion", RaiseVersion(version=version.SWITCHES.version))
