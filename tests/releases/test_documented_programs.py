@@ -14,7 +14,16 @@ from tests.releases.history import ROOT, release
 
 RELEASE = "7cc9a3f1"
 
-CHANGED: dict[tuple[str, str], str] = {}
+COMMANDS_EXIST = "test_there_is_every_make_target_and_konik_command_that_a_document_names"
+CHANGED = {
+    ("processes/test_readme.py", f"{COMMANDS_EXIST}[{page}]"): "Replace the [removed names]"
+    for page in (
+        "deploy/README.md",
+        "docs/operations/runbooks.md",
+        "docs/reference/actions.md",
+        "docs/reference/upgrades.md",
+    )
+}
 """The tests that must fail, by their driver and name. Each has words of its upgrade step in the changelog."""
 
 DRIVERS = {
@@ -37,8 +46,8 @@ DRIVERS = {
 """Files in the release's tests/, each with pytest's `-k` for the tests that run documented programs."""
 
 OTHER_LANGUAGES = ("test_java_guide.py", "test_generated_clients.py", "test_services_example.py")
-MOVED = {"konik.api.cli": "konik.server.cli"}
-"""The private modules that the drivers import, with their present names."""
+RENAMED = {"konik.api.cli": "konik.server.cli", "konik run ": "konik start "}
+"""What the drivers themselves use, with its present name. The docs stay as they are."""
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +59,7 @@ def folder(tmp_path_factory):
     shutil.copytree(ROOT / "tests", copy / "tests", ignore=shutil.ignore_patterns("*.xz", "__pycache__"))
     for file in [*DRIVERS, "workflows/gallery.py"]:
         text = (source / "tests" / file).read_text()
-        for old, new in MOVED.items():
+        for old, new in RENAMED.items():
             text = text.replace(old, new)
         (copy / "tests" / file).write_text(text)
     return copy
