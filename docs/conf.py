@@ -10,7 +10,7 @@ copyright = "the authors of Konik"  # noqa: A001
 root_doc = "docs/index"
 include_patterns = ["*.md", "tests/README.md"] + [
     f"{folder}/**.md"
-    for folder in ("docs", "deploy", "examples", "cluster", "statemachine", "sdk", "httpclient", "objectstore")
+    for folder in ("docs", "deploy", "examples", "cluster", "statemachine", "sdk", "api", "httpclient")
 ]
 exclude_patterns = ["**/.*", "**/node_modules"]
 source_suffix = {".md": "markdown"}

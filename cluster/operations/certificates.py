@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 from pathlib import Path
 
+from konik.api.inputs.pem import certificates_in
 from konik.cluster.config import Config
-from konik.cluster.peers.pem import parse_certificates
 from konik.cluster.replica.metrics import Labelled
 
 
@@ -35,7 +35,7 @@ class Expiry:
         found = file.stat()
         seen = found.st_ino, found.st_mtime_ns
         if file not in self._cache or self._cache[file][0] != seen:
-            certificates = parse_certificates(file)
+            certificates = certificates_in(file)
             self._cache[file] = seen, min(each.not_valid_after_utc.timestamp() for each in certificates)
         return self._cache[file][1]
 

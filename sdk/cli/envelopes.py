@@ -4,6 +4,7 @@ from collections.abc import AsyncGenerator
 from contextlib import AbstractContextManager, asynccontextmanager, suppress
 from pathlib import Path
 
+from konik.api.inputs.documents import read_text
 from konik.api.inputs.numbers import parse_with_digits, with_floats
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
@@ -46,10 +47,13 @@ async def starting(client: Client, id: str | None) -> AsyncGenerator[RunWfReques
 def from_text(name: str, text: str, declared: Enclosed) -> Document:
     """Returns the envelope for an argument. For a `Stored` one, `@PATH` reads a file. Raises UsageError."""
     data = text.encode(errors="surrogateescape")
-    with as_usage_error(OSError, UnicodeDecodeError, about=name):
+    content: Document
+    with as_usage_error(OSError, ValueError, about=name):
         if Marking.STORED in declared.marking and text.startswith("@"):
-            data = Path(text[1:]).expanduser().read_bytes()
-        content: Document = data if declared.content == "bytes" else data.decode()
+            file = Path(text[1:]).expanduser()
+            content = file.read_bytes() if declared.content == "bytes" else read_text(file)
+        else:
+            content = data if declared.content == "bytes" else data.decode()
     if declared.content not in ("bytes", "str", "Decimal"):
         with suppress(ValueError):  # A date, or the value of an enum, needs no quotes.
             content = parse_with_digits(content)

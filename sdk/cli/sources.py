@@ -12,6 +12,8 @@ from fnmatch import fnmatch
 from functools import cache
 from pathlib import Path
 
+from konik.api.inputs.documents import read_text
+
 _SKIPPED_FOLDERS = (".*", "__pycache__", "build", "dist", "node_modules", "site-packages", "test", "tests")
 _SKIPPED_FILES = (".*", "test_*.py", "*_test.py", "tests.py", "conftest.py", "__main__.py")
 _LIBRARIES = re.compile(rb"konik|django(?:[._]| import )tasks")
@@ -82,7 +84,7 @@ def _defines(file: Path) -> bool:
 
 
 def _words(file: Path) -> list[str]:
-    return re.findall(r"\w+", file.read_text("utf-8", errors="replace"))
+    return re.findall(r"\w+", read_text(file, errors="replace"))
 
 
 def _callee(node: ast.expr) -> str:

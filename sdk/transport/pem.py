@@ -1,7 +1,5 @@
-"""Reads a client's TLS files. gRPC reports every mistake in them as a connection failure, so they are checked here."""
+"""A client's TLS files. gRPC reports every mistake in them as a connection failure, so they are checked here."""
 
-import re
-from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -10,12 +8,19 @@ from typing import TYPE_CHECKING
 
 import grpc
 
+from konik.api.inputs.pem import (
+    PORTABLE_KEYS,
+    PemError,
+    key_type,
+    parse_certificates,
+    parse_key,
+    read_certificates,
+    read_key,
+)
 from konik.sdk.errors import SettingError
 
 if TYPE_CHECKING:
     from cryptography.x509 import Certificate
-
-_CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
 
 
 class TlsFiles:
@@ -29,11 +34,15 @@ class TlsFiles:
             OSError: a file cannot be read.
         """
         self._ca, self._certificate = ca, certificate
-        self._roots = None if ca is None else _read(ca, "certificate")
         self._chain = private_key = None
-        if certificate is not None and key is not None:
-            self._chain, private_key = _read(certificate, "certificate"), _read(key, "private key")
-            _check_pair(certificate, self._chain, key, private_key)
+        try:
+            self._roots = None if ca is None else read_certificates(Path(ca).expanduser())
+            if certificate is not None and key is not None:
+                self._chain = read_certificates(Path(certificate).expanduser())
+                private_key = read_key(Path(key).expanduser())
+                _check_pair(certificate, self._chain, key, private_key)
+        except PemError as error:
+            raise SettingError(str(error)) from None
         self.contents = self._roots, private_key, self._chain
         self.credentials = grpc.ssl_channel_credentials(*self.contents)
 
@@ -72,22 +81,22 @@ def validity_problems(pem: bytes | None) -> Iterator[str | None]:
             yield f"is not valid before {start:%Y-%m-%d %H:%M:%S} UTC; check the clocks"
 
 
-def _certificates(pem: bytes | None) -> Iterator["Certificate"]:
-    for block in _CERTIFICATE.finditer(pem or b""):
-        from cryptography import x509  # slow to import
-
-        with suppress(ValueError, x509.InvalidVersion):  # gRPC's parser is more lenient
-            certificate = x509.load_pem_x509_certificate(block[0])
-            _ = certificate.subject  # It is parsed on first use.
-            yield certificate
+def _certificates(pem: bytes | None) -> list["Certificate"]:
+    """Returns none unless all can be parsed. gRPC's parser is more lenient, and may still accept them."""
+    with suppress(PemError, ValueError):
+        found = parse_certificates(pem, "it") if pem else []
+        _ = [certificate.subject for certificate in found]  # A subject is parsed on first use.
+        return found
+    return []
 
 
 def _principal(chain: bytes | None) -> str | bytes | None:
     """Returns the first common name, DNS name or email address, by which a node knows the caller."""
-    if (certificate := next(_certificates(chain), None)) is None:
+    if not (certificates := _certificates(chain)):
         return None
-    from cryptography import x509
+    from cryptography import x509  # slow to import
 
+    certificate = certificates[0]
     names = [each.value for each in certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)]
     with suppress(x509.ExtensionNotFound, x509.DuplicateExtension, x509.UnsupportedGeneralNameType, ValueError):
         others = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -95,37 +104,15 @@ def _principal(chain: bytes | None) -> str | bytes | None:
     return next(filter(None, names), None)
 
 
-def _read(file: str, what: str) -> bytes:
-    content = Path(file).expanduser().read_bytes().replace(BOM_UTF8, b"")
-    if f"{what.upper()}-----".encode() in content:
-        return content
-    if content.startswith((BOM_UTF16_LE, BOM_UTF16_BE)):
-        raise SettingError(f"{file} is encoded as UTF-16; save it as ASCII or UTF-8")
-    raise SettingError(f"{file} holds no {what} in PEM format; if it is DER or PKCS #12, convert it with openssl")
-
-
 def _check_pair(certificate: str, chain: bytes, key: str, private_key: bytes) -> None:
-    from cryptography import x509  # slow to import, and needed only with a client certificate
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.asymmetric import ec, rsa
-    from cryptography.hazmat.primitives.serialization import load_pem_private_key
+    from cryptography.exceptions import UnsupportedAlgorithm  # slow to import
 
-    try:
-        # The key is only compared here, so its slow RSA self-test is not needed.
-        public_key = load_pem_private_key(private_key, None, unsafe_skip_rsa_key_validation=True).public_key()
-    except TypeError:
-        raise SettingError(
-            f"{key} is encrypted; remove its passphrase with `openssl pkey -in {key} -out NEW.key`"
-        ) from None
-    except (UnsupportedAlgorithm, ValueError) as error:
-        raise SettingError(f"{key} holds a private key that cannot be read: {error}") from None
-    curve = public_key.curve.name if isinstance(public_key, ec.EllipticCurvePublicKey) else None
-    if not isinstance(public_key, rsa.RSAPublicKey) and curve not in ("secp256r1", "secp384r1"):
-        kind = curve or type(public_key).__name__.removesuffix("PublicKey")
+    public_key = parse_key(private_key, Path(key)).public_key()
+    if (kind := key_type(public_key)) not in PORTABLE_KEYS:
         raise SettingError(f"{key} is a key of type {kind}, which gRPC cannot use; use an RSA, P-256 or P-384 key")
     try:
-        certified = x509.load_pem_x509_certificate(chain).public_key()
-    except (UnsupportedAlgorithm, ValueError):
+        certified = parse_certificates(chain, certificate)[0].public_key()
+    except (PemError, UnsupportedAlgorithm, ValueError):
         return  # gRPC's parser is more lenient
     if certified != public_key:
         raise SettingError(f"{key} is not the key of the first certificate in {certificate}")

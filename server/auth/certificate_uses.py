@@ -10,9 +10,9 @@ from typing import Final
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 
+from konik.api.inputs.pem import certificates_in
 from konik.api.pb.health_pb2 import CertificateUse
 from konik.cluster.operations.health.rules import CERTIFICATE_SECONDS_MIN
-from konik.cluster.peers.pem import parse_certificates
 
 LIFETIME_SHARE_MIN: Final = 0.25
 """A short-lived certificate is due only when less than this is left. cert-manager renews when a third is left."""
@@ -26,12 +26,12 @@ class Authorities:
     """The client CAs of one listener: those in its file, and those that have left it since the node started."""
 
     def __init__(self, file: Path) -> None:
-        self._file, self._seen = file, set(parse_certificates(file))
+        self._file, self._seen = file, set(certificates_in(file))
 
     def have_dropped(self, certificate: x509.Certificate) -> bool:
         """Whether only a former CA has issued the certificate. That of an intermediate CA cannot be judged."""
         try:
-            current = set(parse_certificates(self._file))
+            current = set(certificates_in(self._file))
         except OSError:  # The listener keeps its previous CAs.
             return False
         self._seen |= current

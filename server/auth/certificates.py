@@ -1,23 +1,17 @@
 """A listener's certificates. They are reloaded when their files change, so renewal needs no restart."""
 
 import ssl
+from pathlib import Path
 from typing import Any, Final
 
 import grpc
 import structlog
+from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
 
+from konik.api.inputs.pem import PORTABLE_KEYS, PemError, certificates_in, key_type, read_certificates, read_key
 from konik.cluster.config import ListenerConfig
-from konik.cluster.peers.pem import (
-    PemError,
-    key_types,
-    load_identity,
-    read_certificates,
-    read_key,
-    require_peer_certificate,
-)
-
-PORTABLE_KEYS: Final = ("RSA", "P-256", "P-384")
-"""The key types that clients built on BoringSSL, such as grpcio and Chrome, accept in a handshake."""
+from konik.cluster.peers.pem import load_identity, require_peer_certificate
 
 GRPC_KEYS: Final = (*PORTABLE_KEYS, "P-521", "Ed25519")
 """The key types that a gRPC server can load. Clients with another TLS library can connect to all of them."""
@@ -99,7 +93,7 @@ class Certificates:
 
 def key_problem(settings: ListenerConfig) -> str | None:
     """Explains why common clients cannot connect to a listener whose key loads, or returns None."""
-    kinds = key_types(settings.certificate)
+    kinds = _key_types(settings.certificate)
     if not kinds or kinds[0] in PORTABLE_KEYS:
         return None
     clients = "Python gRPC clients and the konik command" if settings.protocol == "grpc" else "common browsers"
@@ -108,9 +102,24 @@ def key_problem(settings: ListenerConfig) -> str | None:
 
 def _require_grpc_support(settings: ListenerConfig) -> None:
     """Raises PemError unless gRPC can use the listener's own key, and the key of at least one client CA."""
-    found = [(settings.certificate, key_types(settings.certificate)[:1])]
+    found = [(settings.certificate, _key_types(settings.certificate)[:1])]
     if settings.client_ca is not None:
-        found.append((settings.client_ca, key_types(settings.client_ca)))
+        found.append((settings.client_ca, _key_types(settings.client_ca)))
     for file, kinds in found:
         if kinds and set(kinds).isdisjoint(GRPC_KEYS):
             raise PemError(f"{file} has a key of type {kinds[0]}, which gRPC cannot use; {KEY_ADVICE}")
+
+
+def _key_types(file: Path) -> list[str]:
+    """The key type of each certificate in a file. Empty if it cannot be parsed."""
+    try:
+        return [_key_type(certificate) for certificate in certificates_in(file)]
+    except PemError:
+        return []
+
+
+def _key_type(certificate: x509.Certificate) -> str:
+    try:
+        return key_type(certificate.public_key())
+    except (UnsupportedAlgorithm, ValueError):
+        return certificate.public_key_algorithm_oid.dotted_string

@@ -23,6 +23,7 @@ from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 from packaging.requirements import Requirement
 
+from konik.api.inputs.pem import PemError, certificates_in
 from konik.cluster.config import Config, ConfigurationError, ListenerConfig, Tls, resources
 from konik.cluster.config.address import Address
 from konik.cluster.data_directory import LOG_DIRECTORY
@@ -31,7 +32,6 @@ from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.journal.records import CorruptLog
 from konik.cluster.partitions import layout
 from konik.cluster.peers import removal
-from konik.cluster.peers.pem import PemError, parse_certificates
 from konik.cluster.peers.tls import TlsFiles, certified_names
 from konik.server.auth.certificates import KEY_ADVICE, Certificates, key_problem
 from konik.server.auth.provider import Provider, ProviderFailed
@@ -326,7 +326,7 @@ def _listener(settings: ListenerConfig) -> Iterator[Finding]:
     if settings.client_ca is not None:
         yield _validity(settings.client_ca, is_ca=True)
     with suppress(PemError, x509.ExtensionNotFound):
-        uses = parse_certificates(settings.certificate)[0].extensions.get_extension_for_class(x509.ExtendedKeyUsage)
+        uses = certificates_in(settings.certificate)[0].extensions.get_extension_for_class(x509.ExtendedKeyUsage)
         if ExtendedKeyUsageOID.SERVER_AUTH not in uses.value:
             advice = "issue a certificate with the extended key usage serverAuth"
             yield Finding(CERTIFICATES, f"{settings.certificate} is not a server certificate", advice, prevents=True)
@@ -370,7 +370,7 @@ def _handshake(client_context: ssl.SSLContext, server_context: ssl.SSLContext) -
 def _validity(file: Path, *, is_ca: bool) -> Finding:
     """Judges a chain by its first certificate, and a CA bundle by the valid certificate that lasts longest."""
     try:
-        certificates = parse_certificates(file)
+        certificates = certificates_in(file)
     except PemError as error:
         return Finding(CERTIFICATES, str(error), "its expiry date cannot be monitored; issue it again")
     now = datetime.now(UTC)

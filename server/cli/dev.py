@@ -12,6 +12,7 @@ import grpc
 from rich.console import Console
 
 from konik.api.inputs.documents import parse_json, read_text
+from konik.api.inputs.pem import read_certificates, read_key
 from konik.api.pb.cluster_pb2 import LEADER, NodeStatus, StatusRequest
 from konik.cluster.config import ConfigurationError
 from konik.cluster.config.address import PORT_MAX, Address
@@ -172,8 +173,8 @@ class DevCluster:
     def _channel(self, node: DevNode) -> grpc.aio.Channel:
         if self._certificates is None:
             return grpc.aio.insecure_channel(node.client, DIRECT)
-        files = (self._certificates / name for name in ("ca.pem", "key.pem", "certificate.pem"))
-        credentials = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
+        ca, key, certificate = (self._certificates / name for name in ("ca.pem", "key.pem", "certificate.pem"))
+        credentials = grpc.ssl_channel_credentials(read_certificates(ca), read_key(key), read_certificates(certificate))
         return grpc.aio.secure_channel(node.client, credentials, DIRECT)
 
     async def _led_partitions(self) -> set[int]:

@@ -8,6 +8,7 @@ from typing import Annotated
 
 import typer
 
+from konik.api.inputs.documents import read_text
 from konik.cluster.config import node_id
 from konik.cluster.config.address import Address
 from konik.cluster.partitions.layout import PORT_STEP
@@ -91,7 +92,7 @@ def _require_one_cluster_id(files: list[Path], cluster_id: str) -> None:
     if len(existing) == len(files):
         return
     for file in existing:
-        found = _CLUSTER_ID.search(file.read_text(errors="replace"))
+        found = _CLUSTER_ID.search(read_text(file, errors="replace"))
         if found and found[1] != cluster_id:
             raise typer.BadParameter(f"{file} belongs to the cluster {found[1]}; pass --cluster-id {found[1]}")
 
@@ -109,7 +110,7 @@ def _write_configuration(
 
     Without `partitions`, `replicas` or `prefer`, the file keeps the value that it has.
     """
-    existing = file.read_text(errors="replace") if file.exists() else None
+    existing = read_text(file, errors="replace") if file.exists() else None
     had = int(found[1]) if (found := _PARTITIONS.search(existing or "")) else 1
     had_replicas = int(found[1]) if (found := _REPLICAS.search(existing or "")) else REPLICAS_DEFAULT
     had_preferred = found[1].split('", "') if (found := _PREFERRED.search(existing or "")) else []
@@ -119,10 +120,10 @@ def _write_configuration(
     proposed = file.with_name(f"{file.name}.new")
     unedited = configuration(cluster_id, node, dict(_MEMBER.findall(existing or "")), had, had_replicas, had_preferred)
     if existing not in (None, unedited):
-        proposed.write_text(content)
+        proposed.write_text(content, "utf-8")
         typer.echo(f"  kept {file}, which was edited or has another cluster_id; compare it with {proposed}")
         return
-    file.write_text(content)
+    file.write_text(content, "utf-8")
     proposed.unlink(missing_ok=True)
 
 

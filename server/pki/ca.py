@@ -13,14 +13,10 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, EllipticCurvePrivateKey, generate_private_key
-from cryptography.hazmat.primitives.serialization import (
-    Encoding,
-    NoEncryption,
-    PrivateFormat,
-    load_pem_private_key,
-)
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from konik.api.inputs.pem import parse_certificates, parse_key, read_certificates, read_key
 from konik.cluster.config import node_id
 
 COMMON_NAME_BYTES_MAX = 64
@@ -39,7 +35,7 @@ class CertificateAuthority:
     """Signs certificates. Its own certificate and key are files, which it creates if they are missing."""
 
     def __init__(self, directory: Path, name: str) -> None:
-        """Raises ValueError if the files exist but are invalid."""
+        """Raises OSError or ValueError if the files exist but are invalid."""
         certificate, key = directory / f"{name}.pem", directory / f"{name}.key"
         if not key.exists():
             new_key = generate_private_key(SECP256R1())
@@ -47,12 +43,12 @@ class CertificateAuthority:
             signed = _certificate(subject, new_key, subject, new_key, CA_YEARS, _ca_extensions())
             _write(key, _pem(new_key))
             _write(certificate, signed.public_bytes(Encoding.PEM))
-        read = load_pem_private_key(key.read_bytes(), password=None)
+        read = parse_key(read_key(key), key)
         if not isinstance(read, EllipticCurvePrivateKey):
             raise ValueError(f"{key} is not a key that `konik certs` created")
         self._key = read
-        self.pem = certificate.read_bytes()
-        self._subject = x509.load_pem_x509_certificate(self.pem).subject
+        self.pem = read_certificates(certificate)
+        self._subject = parse_certificates(self.pem, certificate)[0].subject
 
     def issue(
         self,

@@ -1,6 +1,5 @@
 """`konik check` finds what would stop a node, and the node accepts the TLS files that the check accepts."""
 
-from codecs import BOM_UTF8
 from itertools import product
 from types import SimpleNamespace
 
@@ -88,7 +87,6 @@ def as_der(pem):
 
 DAMAGES = {
     "DER": (as_der, "DER"),
-    "UTF-16": (lambda pem: pem.decode().encode("utf-16"), "UTF-16"),
     "empty": (lambda pem: b"", "in PEM format"),
     "truncated": (lambda pem: pem[:150], ""),
 }
@@ -134,10 +132,13 @@ def test_an_encrypted_key_is_named_without_a_prompt(configure, form):
     ),
     ids=["P-256", "P-384", "RSA", "chain to the root", "intermediate as the CA"],
 )
-async def test_files_from_a_windows_editor_pass_the_check_and_work(configure, serving, variant):
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le"])
+async def test_files_from_a_windows_editor_pass_the_check_and_work(configure, serving, variant, encoding):
     config = configure(**variant)
     for file in files(config).values():
-        file.write_bytes(file.read_bytes().replace(b"\n", b"\r\n").replace(b"-----BEGIN", BOM_UTF8 + b"-----BEGIN"))
+        file.write_text(
+            file.read_text().replace("-----BEGIN", "\ufeff# Zoë\n\ufeff-----BEGIN"), encoding, newline="\r\n"
+        )
     assert stops(config) == ""
     settings = config.listeners["clients"]
     async with listening(serving, settings.listen, Listener(by_certificate), settings):
