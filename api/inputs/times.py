@@ -8,19 +8,20 @@ from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from konik.api.inputs.quantities import parse_seconds
 
 _ADVICE = "write 2026-12-31T18:00, 2026-12-31T18:00+01:00, 30m ago, or Unix time in seconds or milliseconds"
-_FILTER_ADVICE = "write 7d, 30m ago, today, yesterday, 2026-12, 2026-12-31, 2026-12-31T18:00+01:00, or Unix time"
+_FILTER_ADVICE = (
+    "write 7d, 30m ago, today, yesterday, 1 Jan 2027, 2026-12, 2026-12-31, 2026-12-31T18:00+01:00, or Unix time"
+)
 
 _UNIX_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECONDS_BY_DIGITS = {10: 1000, 13: 1}
 """Unix times from 2001 to 2286 have 10 digits in seconds, and 13 in milliseconds."""
 
-# `fromisoformat` takes any character between date and time, so it reads 1701011200000 as a day of the year 1701.
-_CALENDAR = re.compile(
-    r"(?:(?P<year>\d{4})(?P<separator>[-/.])(?P<month>\d\d?)(?P=separator)(?P<day>\d\d?)|(?P<iso>\d{8}|\d{4}-?W\d\d-?\d))"
-    r"(?:(?:[T_]|\s+)(?P<clock>\d[\d:.,]*))?"
-    r"\s*(?P<zone>Z|UTC|GMT|[-+]\d\d(?::?\d\d)?)?",
+# `datetime.fromisoformat` takes any character between date and time, so it would read 2026-12-31-08:00 as 8 o'clock.
+_PARTS = re.compile(
+    r"(?P<day>\d{4}[-/.W\d]{4,6}?)(?:(?:T|\s+)(?P<clock>\d\S*?))?\s*(?P<offset>Z|UTC|GMT|[-+]\d\d:?\d\d)?",
     re.IGNORECASE,
 )
+_UNPADDED_DATE = re.compile(r"(?P<year>\d{4})([-/.])(?P<month>\d\d?)\2(?P<day>\d\d?)")
 _WESTERN_OFFSET = re.compile(r"-(?:(?:0\d|1[0-2])(?::?00)?|0[2349]:?30)")
 """The negative offsets that time zones have."""
 
@@ -73,11 +74,15 @@ def parse_duration_or_time(text: str) -> timedelta | datetime:
 
 
 def parse_date(text: str) -> date:
-    """Accepts the dates of `parse_time`, without a time. Raises ValueError."""
-    match = _CALENDAR.fullmatch(text.strip())
-    if match is None or match["clock"] or match["zone"]:
-        raise ValueError(f"{text!r} is not a date; write 2026-12-31")
-    return date.fromisoformat(_iso_date(match))
+    """Accepts an ISO 8601 date, or one such as `2026/1/5`. Raises ValueError."""
+    given = text.strip().upper()
+    if parts := _UNPADDED_DATE.fullmatch(given):
+        return date(*map(int, parts.group("year", "month", "day")))
+    # A date has 7 or 8 digits. `fromisoformat` also takes a week without its day, and ignores a ninth and tenth digit.
+    if sum(map(str.isdecimal, given)) in (7, 8):
+        with suppress(ValueError):
+            return date.fromisoformat(given)
+    raise ValueError(f"{text!r} is not a date; write 2026-12-31")
 
 
 def is_relative(text: str) -> bool:
@@ -87,7 +92,7 @@ def is_relative(text: str) -> bool:
 
 def is_whole_day(text: str) -> bool:
     """Whether `parse_time` reads a filter as a date or a month, without a time."""
-    match = _CALENDAR.fullmatch(text.strip())
+    match = _PARTS.fullmatch(text.strip())
     return not match["clock"] if match else _named_day(text.strip(), UTC, is_end=False) is not None
 
 
@@ -95,37 +100,34 @@ def _named_day(given: str, zone: tzinfo | None, is_end: bool) -> date | None:
     """A month stands for its first day, or with `is_end` for its last."""
     if (days_ago := {"today": 0, "yesterday": 1}.get(given.lower())) is not None:
         return datetime.now(zone).date() - timedelta(days=days_ago)
-    for spelling in "%Y-%m", "%b %Y", "%B %Y", "%d %b %Y", "%d %B %Y", "%d-%b-%Y", "%b %d %Y", "%B %d %Y":
-        with suppress(ValueError):
-            day = datetime.strptime(given.replace(",", " "), spelling).replace(tzinfo=zone).date()
-            return day.replace(day=monthrange(day.year, day.month)[1]) if is_end and "%d" not in spelling else day
+    with suppress(ValueError):
+        if not re.fullmatch(r"\d{4}-\d\d?", given):
+            return datetime.strptime(given, "%d %b %Y").replace(tzinfo=zone).date()
+        first = parse_date(f"{given}-01")
+        return first.replace(day=monthrange(first.year, first.month)[1]) if is_end else first
     return None
-
-
-def _iso_date(match: re.Match[str]) -> str:
-    return match["iso"] or f"{match['year']}-{match['month']:0>2}-{match['day']:0>2}"
 
 
 def _absolute(given: str, zone: tzinfo | None, is_end: bool) -> datetime | None:
     if (unix := re.fullmatch(r"(\d+)(\.\d+)?", given)) and len(unix[1]) in _MILLISECONDS_BY_DIGITS:
         return _UNIX_EPOCH + timedelta(milliseconds=round(float(given) * _MILLISECONDS_BY_DIGITS[len(unix[1])]))
-    match = _CALENDAR.fullmatch(given)
-    if match is None:
+    if (parts := _PARTS.fullmatch(given)) is None:
         return None
-    clock = re.sub(r"^(\d:)", r"0\1", match["clock"] or "00:00")
-    offset = "Z" if (match["zone"] or "").isalpha() else match["zone"] or ""
-    if len(match["clock"] or "") <= len("18") and offset.startswith("-") and not _WESTERN_OFFSET.fullmatch(offset):
-        raise ValueError(f"no time zone has the offset {offset}; write a time of day as in {_iso_date(match)}T18:30")
-    # `fromisoformat` reads a fraction of an hour or of a minute as one of a second.
-    if re.match(r"\d\d(?::?\d\d)?[.,]0*[1-9]", clock):
-        raise ValueError("only seconds can have a fraction; write a time of day with colons, as in 18:30")
-    found = datetime.fromisoformat(f"{_iso_date(match)}T{clock}{offset}")
-    if match["clock"]:
+    day = parse_date(parts["day"])
+    clock = re.sub(r"^(\d:)", r"0\1", parts["clock"] or "")
+    offset = "Z" if (parts["offset"] or "").isalpha() else parts["offset"] or ""
+    if len(clock) <= len("18") and offset.startswith("-") and not _WESTERN_OFFSET.fullmatch(offset):
+        raise ValueError(f"no time zone has the offset {offset}; write a time of day as in {day}T18:30")
+    # `fromisoformat` reads 18.30 as 18:00:00.3, and 18-30 as an hour with an offset.
+    if re.match(r"\d\d(-|(:?\d\d)?[.,]0*[1-9])", clock):
+        raise ValueError("write a time of day with colons, as in 18:30; only seconds can have a fraction")
+    found = datetime.fromisoformat(f"{day}T{clock or '00:00'}{offset}")
+    if clock:
         return found if found.tzinfo else _in_zone(found, zone)
-    if is_end and found.date() == date.max:
+    if is_end and day == date.max:
         return datetime.max.replace(tzinfo=UTC)
     # Where a clock change skips or repeats midnight, the default `fold` gives the first instant of the day.
-    midnight = datetime.combine(found.date() + timedelta(days=is_end), time(), found.tzinfo or zone)
+    midnight = datetime.combine(day + timedelta(days=is_end), time(), found.tzinfo or zone)
     return midnight.astimezone(UTC) - timedelta(microseconds=is_end)
 
 

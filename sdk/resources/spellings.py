@@ -5,11 +5,11 @@ raises ValueError or ArithmeticError.
 """
 
 import re
-from datetime import datetime, time
+from datetime import UTC, datetime, time
 from decimal import Decimal
 from uuid import UUID
 
-from konik.api.inputs.times import parse_date, parse_time
+from konik.api.inputs.times import is_whole_day, parse_date, parse_time
 
 _EXTENDED_CLOCK = r"\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?(?:Z|[-+]\d\d(?::?\d\d(?::[\d.]+)?)?)?"
 _EXTENDED_TIME = re.compile(rf"(\d{{4}}-\d\d-\d\d(?:[T ]{_EXTENDED_CLOCK})?)(?:\[[-+/.\w]+\])?", re.ASCII)
@@ -41,8 +41,10 @@ def of_datetime(text: str, *, may_be_naive: bool) -> str:
         found = datetime.fromisoformat(text if extended is None else extended[1])
     except ValueError:
         return parse_time(text).isoformat()
-    if extended is None and text.isdecimal():  # Unix time, which `fromisoformat` can misread as a date.
-        return parse_time(text).isoformat()
+    if extended is None:  # `fromisoformat` misreads Unix time, a date with an offset, and 18.30.
+        parse_time(text, zone=UTC)
+        if text.isdecimal() or (is_whole_day(text) and found.time() != time()):
+            return parse_time(text).isoformat()
     if found.tzinfo is None and not may_be_naive:
         return parse_time(text).astimezone().isoformat()
     return found.isoformat() if extended is None else text

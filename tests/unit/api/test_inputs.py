@@ -1,6 +1,7 @@
 """A value in an ordinary spelling gives the same result. Anything else gets a message that names the cause."""
 
 import time
+from codecs import BOM_UTF8
 from datetime import UTC, datetime, timedelta
 from zoneinfo import ZoneInfo
 
@@ -10,7 +11,8 @@ from hypothesis import strategies as st
 
 from konik.api.inputs.documents import parse_json, read_text
 from konik.api.inputs.quantities import parse_boolean, parse_bytes, parse_integer, parse_number, parse_seconds
-from konik.api.inputs.times import parse_time
+from konik.api.inputs.times import parse_date, parse_time
+from konik.sdk.resources.spellings import of_datetime
 
 
 def in_utc(text):
@@ -36,7 +38,8 @@ SPELLINGS = [
         + ["2023-11-26t15:06:40z", "2023-11-26 16:06:40 +0100", "2023/11/26 15:06:40", "20231126T150640Z"],
     ),
     (in_utc, datetime(2026, 1, 2, 8, tzinfo=UTC), ["2026-1-2 8:00", "2026-01-02-08:00"]),
-    (in_utc, datetime(2026, 1, 2, tzinfo=UTC), ["2026-01-02", "20260102", "2026-W01-5"]),
+    (in_utc, datetime(2026, 1, 2, tzinfo=UTC), ["2026-01-02", "20260102", "2026-W01-5", "2026/1/2"]),
+    (in_utc, datetime(2026, 1, 2, 8, tzinfo=UTC), ["2026-01-02 09:00:00+01", "2026-01-02T08", "2026-01-02T07:00-01"]),
 ]
 
 
@@ -67,9 +70,11 @@ def test_ordinary_spellings_give_the_same_value(parse, expected, spellings):
         (parse_time, "2026-12-31 18:00 EST", "2026-12-31T18:00\\+01:00"),
         (parse_time, "2026-12-20-18:00", "no time zone has the offset"),
         (parse_time, "20261220-1015", "no time zone has the offset"),
-        (parse_time, "2026-12-20_18-15", "no time zone has the offset"),
+        (parse_time, "2026-12-20 18-15", "with colons"),
         (parse_time, "2026-12-20 18.30", "only seconds"),
         (parse_time, "2026-12-20 18:30,05", "only seconds"),
+        (parse_time, "2026-W02", "not a date"),
+        (parse_date, "1701011200", "not a date"),
         (parse_time, "202612311800", "not a time"),
         (parse_time, "9999999d ago", "years, 1 to 9999"),
         (parse_time, "1h", "'1h ago' or 'in 1h'"),
@@ -121,6 +126,13 @@ def test_a_local_time_in_a_clock_change_needs_an_offset(monkeypatch, text, cause
         time.tzset()
 
 
+def test_a_naive_datetime_is_read_as_every_other_time():
+    assert of_datetime("20261231T1830", may_be_naive=True) == "2026-12-31T18:30:00"
+    assert of_datetime("2026-12-31-08:00", may_be_naive=True) == "2026-12-31T08:00:00+00:00"
+    with pytest.raises(ValueError, match="with colons"):
+        of_datetime("2026-12-31 18.30", may_be_naive=True)
+
+
 @given(st.lists(st.sampled_from([*"0159.,:-+_/ TZPeMhdGi", "9" * 30, "2026-12-31", "0001-01-01", "ago", "in "])))
 def test_a_parser_raises_nothing_but_value_errors_that_quote_the_input(parts):
     text = "".join(parts)
@@ -138,8 +150,8 @@ def test_a_file_may_have_a_byte_order_mark_and_any_line_ending(tmp_path, encodin
     assert read_text(tmp_path / "file") == "Zoë\n2"
 
 
-@pytest.mark.parametrize(("data", "cause"), [("a\nZoë".encode("cp1252"), "line 2"), ("a".encode("utf-16-le"), "NUL")])
-def test_a_file_in_an_unmarked_encoding_is_refused(tmp_path, data, cause):
-    (tmp_path / "file").write_bytes(data)
-    with pytest.raises(ValueError, match=f"{cause}.*save the file as UTF-8"):
+@pytest.mark.parametrize("mark", [b"", BOM_UTF8])
+def test_a_file_in_another_encoding_is_refused(tmp_path, mark):
+    (tmp_path / "file").write_bytes(mark + "a\në".encode("cp1252"))
+    with pytest.raises(ValueError, match="line 2.*save the file as UTF-8"):
         read_text(tmp_path / "file")

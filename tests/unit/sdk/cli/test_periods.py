@@ -69,10 +69,9 @@ def test_a_period_that_ends_before_it_starts_is_refused(cluster, command):
 
 
 def test_a_period_takes_named_days_and_months(cluster):
-    for text in ("1 Jan 2027", "january 1, 2027", "01-JAN-2027"):
+    for text in ("1 Jan 2027", "01 JAN 2027"):
         assert period(text, text) == period("2027-01-01", "2027-01-01")
-    for text in ("2028-02", "Feb 2028"):
-        assert period(text, text) == period("2028-02-01", "2028-02-29")
+    assert period("2028-02", "2028-02") == period("2028-02-01", "2028-02-29")
     before, (start, end) = datetime.now(UTC), period("Yesterday", "today", UTC)
     assert start.hour == 0 and start + timedelta(days=1) <= datetime.now(UTC) and before <= end
     for text in ("1 Jan", "1 Jan 27", "2027-13", "30 Feb 2027"):
