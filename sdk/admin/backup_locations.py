@@ -2,8 +2,8 @@
 
 A backup is named after the time when it was taken. It appears under that name only when it is complete.
 
-A bucket's status 408, 429 or 5xx, except 501 and 507, is retried for 15 minutes of pauses. So is a missing, broken or
-stalled connection, but only for 2 minutes if the store has not answered this command yet.
+obstore retries a request that gets status 408, 429 or 5xx, or whose connection is missing, broken or stalled. It
+does so briefly at first, because it tells the reason only when it gives up, and then for 15 minutes.
 """
 
 import os
@@ -15,15 +15,15 @@ from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from copy import copy
 from datetime import UTC, datetime, timedelta
-from functools import partial
+from functools import cache, partial
 from itertools import chain
 from math import ceil
 from pathlib import Path
-from typing import Any, BinaryIO, Protocol, TypeVar, cast
+from typing import Any, BinaryIO, NamedTuple, Protocol, TypeVar, cast
 
 from konik.objectstore.buckets import client_options, first_line, local_path
+from konik.sdk.admin import outages
 from konik.sdk.admin.backup import OnProgress, atomic_file, no_progress
-from konik.sdk.admin.outages import Outages
 from konik.sdk.errors import KonikError, SettingError
 
 T = TypeVar("T")
@@ -187,6 +187,29 @@ class Directory:
                     part.unlink()
 
 
+class _Clients(NamedTuple):
+    """obstore's stores for one bucket. Its timeouts and retries can be set only for a whole store."""
+
+    plain: Any
+    uploads: Any
+    """It has no read timeout, which would also run while a request is being sent."""
+    with_checksums: Any
+    """For uploads to S3 under Object Lock, else None. Not every store accepts checksums, so it is the second choice."""
+
+
+def _connect(url: str, options: dict[str, object], retry_config: dict[str, object]) -> _Clients:
+    from obstore import parse_scheme
+    from obstore.store import from_url
+
+    connect: Any = partial(cast(Any, from_url), url, retry_config=retry_config)
+    uploads = options | {"timeout": PART_TIMEOUT}
+    return _Clients(
+        connect(client_options=options | {"timeout": DOWNLOAD_TIMEOUT, "read_timeout": STALL_TIMEOUT}),
+        connect(client_options=uploads),
+        connect(client_options=uploads, config={"checksum_algorithm": "SHA256"}) if parse_scheme(url) == "s3" else None,
+    )
+
+
 class Bucket:
     """A prefix in a bucket. The provider's usual variables say how to reach it, such as AWS_ENDPOINT_URL for S3.
 
@@ -196,7 +219,6 @@ class Bucket:
     def __init__(self, url: str, on_retry: Callable[[str], None] | None = None) -> None:
         try:
             from obstore import exceptions, parse_scheme
-            from obstore.store import from_url
         except ImportError as missing:
             raise SettingError(
                 f"{url} needs the obstore package. Run pip install '.[server]' in a clone of Konik"
@@ -205,18 +227,11 @@ class Bucket:
         self._folder = ""
         """The path below the stores' prefix. Unless it is empty, it ends with a slash."""
         self._needs_checksums = threading.Event()
-        self._outages = None if on_retry is None else Outages(on_retry)
-        connect: Any = partial(from_url, url, retry_config={"max_retries": RETRIES_MAX})
+        self._on_retry = on_retry
         try:
             options = client_options(url, parse_scheme(url))
-            self._store = connect(client_options=options | {"timeout": DOWNLOAD_TIMEOUT, "read_timeout": STALL_TIMEOUT})
-            # The read timeout also runs while a request is being sent, so uploads need a client without it.
-            self._uploads = connect(client_options=options | {"timeout": PART_TIMEOUT})
-            self._with_checksums: Any = None
-            """For uploads to S3 under Object Lock. Not every other store accepts them, so it is the second choice."""
-            if parse_scheme(url) == "s3":
-                uploads = options | {"timeout": PART_TIMEOUT}
-                self._with_checksums = connect(client_options=uploads, config={"checksum_algorithm": "SHA256"})
+            self._brief = _connect(url, options, {"max_retries": RETRIES_MAX})
+            self._patient = cache(partial(_connect, url, options, outages.retry_config()))
         except (ValueError, exceptions.BaseError) as error:
             raise SettingError(f"{url} is not a valid backup location: {first_line(error)}") from error
 
@@ -224,11 +239,11 @@ class Bucket:
         return sorted(self.scan(pattern))
 
     def scan(self, pattern: re.Pattern[str], after: str = "") -> Iterator[str]:
-        if self._outages is not None:  # A listing can be repeated but not resumed, because not every store sorts it.
-            yield from self._request(lambda: list(filter(pattern.fullmatch, self._listing(after))))
+        if self._on_retry is not None:  # A listing can be repeated but not resumed, because not every store sorts it.
+            yield from self._request(lambda clients: list(filter(pattern.fullmatch, self._listing(clients, after))))
             return
         with self._translating_errors():
-            yield from filter(pattern.fullmatch, self._listing(after))
+            yield from filter(pattern.fullmatch, self._listing(self._brief, after))
 
     def within(self, folder: str) -> Place:
         inner = copy(self)  # It shares the connections and the credentials.
@@ -236,7 +251,7 @@ class Bucket:
         return inner
 
     def folders(self) -> list[str]:
-        found = self._request(lambda: self._store.list_with_delimiter(self._folder or None))
+        found = self._request(lambda clients: clients.plain.list_with_delimiter(self._folder or None))
         return sorted(each.rpartition("/")[2] for each in found["common_prefixes"])
 
     @contextmanager
@@ -254,12 +269,12 @@ class Bucket:
             output.writelines(self._download(name, progress))
 
     def first_bytes(self, name: str, count: int) -> bytes:
-        return bytes(self._request(lambda: self._store.get_range(self._folder + name, start=0, end=count)))
+        return bytes(self._request(lambda clients: clients.plain.get_range(self._folder + name, start=0, end=count)))
 
     def remove(self, name: str) -> None:
-        def delete() -> None:
+        def delete(clients: _Clients) -> None:
             with suppress(FileNotFoundError):
-                self._store.delete(self._folder + name)
+                clients.plain.delete(self._folder + name)
 
         self._request(delete)
 
@@ -277,7 +292,7 @@ class Bucket:
     def remove_abandoned(self, pattern: re.Pattern[str]) -> None:
         """obstore cannot list unfinished uploads. They are left to the bucket's lifecycle rules."""
 
-    def _listing(self, after: str) -> Iterator[str]:
+    def _listing(self, clients: _Clients, after: str) -> Iterator[str]:
         """obstore streams only a listing that includes subdirectories, and fails at a key such as `a//b` in them."""
         from obstore.exceptions import InvalidPathError
 
@@ -286,30 +301,32 @@ class Bucket:
             return [name for name in names if name > after and "/" not in name]
 
         folder, last = self._folder or None, after
+        offset = self._folder + after if after else None
         try:
-            for page in self._store.list(folder, offset=self._folder + after if after else None, chunk_size=PAGE_SIZE):
+            for page in clients.plain.list(folder, offset=offset, chunk_size=PAGE_SIZE):
                 yield from (names := own(page))
                 last = max([last, *names])
         except InvalidPathError:
-            yield from (name for name in own(self._store.list_with_delimiter(folder)["objects"]) if name > last)
+            yield from (name for name in own(clients.plain.list_with_delimiter(folder)["objects"]) if name > last)
 
     def _store_verified(self, name: str, file: BinaryIO, uploading: OnProgress, verifying: OnProgress) -> None:
         """Uploads the file, reads it back and compares the two."""
-        self._request(partial(self._upload, name, file, uploading), partial(uploading, 0, _rewind(file)))
+        self._request(lambda clients: self._upload(clients, name, file, uploading))
         file.seek(0)
         if any(chunk != file.read(len(chunk)) for chunk in self._download(name, verifying)) or file.read(1):
             self.remove(name)
             raise NotStored(f"{self._url}/{name} differed from what was uploaded, and was deleted; try again")
 
-    def _upload(self, name: str, source: BinaryIO, progress: OnProgress) -> None:
+    def _upload(self, clients: _Clients, name: str, source: BinaryIO, progress: OnProgress) -> None:
         if not self._needs_checksums.is_set():
             try:
-                self._put(self._store if _rewind(source) < SMALL_FILE_BYTES else self._uploads, name, source, progress)
+                store = clients.plain if _rewind(source) < SMALL_FILE_BYTES else clients.uploads
+                self._put(store, name, source, progress)
                 return
             except self._errors as error:
-                if self._with_checksums is None or "status code: 400" not in str(error):
+                if clients.with_checksums is None or "status code: 400" not in str(error):
                     raise
-        self._put(self._with_checksums, name, source, progress)
+        self._put(clients.with_checksums, name, source, progress)
         self._needs_checksums.set()
 
     def _put(self, store: Any, name: str, source: BinaryIO, progress: OnProgress) -> None:
@@ -326,13 +343,13 @@ class Bucket:
     def _download(self, name: str, progress: OnProgress) -> Iterator[bytes]:
         """Yields the object's bytes. Resumes after an error for as long as each request brings more of them.
 
-        obstore retries too, but only a fixed number of times and only within the first three minutes.
+        obstore retries too, but only within a fixed time after the start of the download.
         """
-        found = self._request(partial(self._store.head, self._folder + name), partial(progress, 0, 0))
+        found = self._request(lambda clients: clients.plain.head(self._folder + name), partial(progress, 0, 0))
         done, size = 0, found["size"]
 
-        def rest() -> Iterator[bytes]:
-            answer = self._store.get(self._folder + name, options={"range": (done, size), "if_match": found["e_tag"]})
+        def rest(clients: _Clients) -> Iterator[bytes]:
+            answer = clients.plain.get(self._folder + name, options={"range": (done, size), "if_match": found["e_tag"]})
             chunks = map(bytes, answer.stream(min_chunk_size=CHUNK_BYTES))
             if not (first := next(chunks, b"")):
                 raise NotStored(f"{self._url}/{name} ends after {done} of {size} bytes")
@@ -345,12 +362,20 @@ class Bucket:
                     progress(done, size)
                     yield chunk
 
-    def _request(self, request: Callable[[], T], on_waiting: Callable[[], None] = lambda: None) -> T:
-        def attempt() -> T:
-            with self._translating_errors():
-                return request()
+    def _request(self, request: Callable[[_Clients], T], on_waiting: Callable[[], None] = lambda: None) -> T:
+        from obstore.exceptions import GenericError
 
-        return attempt() if self._outages is None else self._outages.outlast(attempt, on_waiting)
+        def attempt(clients: _Clients) -> T:
+            with self._translating_errors():
+                return request(clients)
+
+        try:
+            return attempt(self._brief)
+        except NotStored as failure:
+            # A missing object and a denied request have classes of their own.
+            if self._on_retry is None or not isinstance(failure.__cause__, GenericError):
+                raise
+            return outages.outlast(partial(attempt, self._patient()), failure, self._on_retry, on_waiting)
 
     @contextmanager
     def _translating_errors(self) -> Generator[None]:

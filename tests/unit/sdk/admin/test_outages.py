@@ -1,7 +1,12 @@
-"""The real obstore against a stand-in for S3 that fails on request. Pauses take no time."""
+"""The real obstore against a stand-in for S3 that fails on request."""
 
 import io
+import signal
+import subprocess
+import sys
 import threading
+from datetime import timedelta
+from functools import partial
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from itertools import cycle, repeat
 
@@ -47,10 +52,13 @@ class Handler(BaseHTTPRequestHandler):
 @pytest.fixture
 def store(monkeypatch):
     with HTTPServer(("127.0.0.1", 0), Handler) as server:
-        server.content, server.pauses, server.notes = CONTENT, [], []
+        server.content, server.notes = CONTENT, []
         use_s3(f"http://127.0.0.1:{server.server_port}", monkeypatch)
         monkeypatch.setattr(backup_locations, "RETRIES_MAX", 0)
-        monkeypatch.setattr(outages, "sleep", server.pauses.append)
+        monkeypatch.setattr(outages, "TICK_S", 0.01)
+        monkeypatch.setattr(outages, "ROUND", timedelta(seconds=2))
+        backoff = {"init_backoff": timedelta(milliseconds=10), "max_backoff": timedelta(milliseconds=20)}
+        monkeypatch.setattr(outages, "retry_config", partial(dict, outages.retry_config(), backoff=backoff))
         server.bucket = place("s3://backups/konik", server.notes.append)
         threading.Thread(target=server.serve_forever, args=(0.005,)).start()
         yield server
@@ -62,7 +70,6 @@ def test_every_request_outlasts_an_outage(store):
     assert store.bucket.names() == store.bucket.folders() == []
     store.bucket.put("file", io.BytesIO(CONTENT))
     assert store.content == CONTENT and "503" in store.notes[0]
-    assert sum(store.pauses) == 5 * (1 + 2 + 4 + 8)
 
 
 def test_a_download_continues_after_an_outage(store, tmp_path):
@@ -70,23 +77,35 @@ def test_a_download_continues_after_an_outage(store, tmp_path):
     assert store.bucket.local("file", tmp_path).read_bytes() == CONTENT
 
 
-def test_a_refusal_fails_at_once(store, tmp_path):
+@pytest.mark.parametrize("status", [301, 400, 401, 403, 404])
+def test_a_refusal_is_not_waited_out(store, tmp_path, status):
     bucket = store.bucket
-    for status in (301, 400, 401, 403, 404, 507):
-        store.faults = repeat(status)
-        for request in (bucket.names, lambda: bucket.put("a", io.BytesIO(b"x")), lambda: bucket.local("a", tmp_path)):
-            with pytest.raises(NotStored):
-                request()
-    assert store.pauses == store.notes == []
+    for request in (bucket.names, lambda: bucket.put("a", io.BytesIO(b"x")), lambda: bucket.local("a", tmp_path)):
+        store.faults = iter([status] * 2 * (1 + outages.ROUNDS))  # An upload is also tried with checksums.
+        with pytest.raises(NotStored):
+            request()
 
 
 @pytest.mark.slow
-def test_the_retries_end_and_do_so_sooner_for_a_store_that_never_answered(store):
-    for fault, limit_s in ((HANG_UP, outages.UNREACHED_S_MAX), (503, outages.OUTAGE_S_MAX)):
-        store.faults, store.pauses[:] = repeat(fault), []
-        with pytest.raises(NotStored):
-            store.bucket.names()
-        assert limit_s <= sum(store.pauses) < limit_s + outages.PAUSE_S_MAX
+def test_the_retries_end_and_each_round_gives_the_reason(store):
+    store.faults = repeat(503)
+    with pytest.raises(NotStored, match="503"):
+        store.bucket.names()
+    assert [note.rpartition("(")[2] for note in store.notes] == [f"retrying for up to {left} s)" for left in (6, 4, 2)]
+    assert all("503" in note for note in store.notes)
+
+
+@pytest.mark.slow
+def test_ctrl_c_ends_the_wait(store):
+    store.faults = repeat(503)
+    program = "from konik.sdk.admin.backup_locations import place; place('s3://backups/konik', print).names()"
+    with subprocess.Popen([sys.executable, "-u", "-c", program], stdout=subprocess.PIPE, text=True) as process:
+        try:
+            assert "retrying for up to 900 s" in process.stdout.readline()
+            process.send_signal(signal.SIGINT)
+            assert process.wait(30) == -signal.SIGINT
+        finally:
+            process.kill()
 
 
 def test_the_progress_callback_can_end_the_wait(store, tmp_path):
