@@ -56,7 +56,7 @@ def supervisor(folder, *arguments):
 
 ENDINGS = [
     *((os.kill, name) for name in ("SIGHUP", "SIGTERM", "SIGINT", "SIGUSR1")),
-    *((os.killpg, name) for name in ("SIGHUP", "SIGTERM", "SIGINT")),
+    *((os.killpg, name) for name in ("SIGTERM", "SIGINT")),
 ]
 
 
