@@ -16,9 +16,11 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
 
+from prometheus_client import Histogram
+
 from konik.cluster import entries
 from konik.cluster.clock import Clock, Scheduler
-from konik.cluster.histogram import SECONDS, Histogram
+from konik.cluster.histogram import SECONDS, new_histogram
 from konik.cluster.raft.membership import is_membership
 from konik.cluster.raft.messages import Entry
 from konik.statemachine.entry import TransactionOutput
@@ -37,7 +39,7 @@ class ApplierStatistics:
 
     entries: int = 0
     commands: int = 0
-    apply_seconds: Histogram = field(default_factory=lambda: Histogram(SECONDS))
+    apply_seconds: Histogram = field(default_factory=lambda: new_histogram(SECONDS))
     """The time that each entry took, without the pauses between slices."""
 
 
@@ -217,7 +219,7 @@ class Applier:
                 self._scheduled = True
                 self._scheduler.call_soon(self._on_scheduled)
                 break
-            self.statistics.apply_seconds.add(self._spent)
+            self.statistics.apply_seconds.observe(self._spent)
 
     def _apply(self, until: float) -> bool:
         """Starts or continues the first entry. Returns False if the slice is over or the entry is in doubt."""

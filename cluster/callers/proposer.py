@@ -16,12 +16,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from math import inf
 
+from prometheus_client import Histogram
+
 from konik.cluster import entries
 from konik.cluster.callers.batching import Batching
 from konik.cluster.callers.fairness import Capacity, Contention, FairQueue
 from konik.cluster.clock import Clock, LeaderClock, Scheduler, Timer
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
-from konik.cluster.histogram import COUNTS, SECONDS, Histogram
+from konik.cluster.histogram import COUNTS, SECONDS, new_histogram
 from konik.cluster.peers import frames
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Process, Result, TransactionOutput, refused
 from konik.statemachine.rejection import Code, RefusalCause, Rejection
@@ -124,9 +126,9 @@ class PendingCommand:
 class ProposerStatistics:
     """Counts what this process has proposed and forwarded."""
 
-    entry_commands: Histogram = field(default_factory=lambda: Histogram(COUNTS))
+    entry_commands: Histogram = field(default_factory=lambda: new_histogram(COUNTS))
     """The number of commands in each proposed entry."""
-    commit_seconds: Histogram = field(default_factory=lambda: Histogram(SECONDS))
+    commit_seconds: Histogram = field(default_factory=lambda: new_histogram(SECONDS))
     """The time from proposing each entry until it was applied on this replica."""
     forwarded: int = 0
     """Commands that were forwarded to a leader."""
@@ -321,7 +323,7 @@ class Proposer:
         """Records that entry `index` is applied, which lets the leader propose the next one."""
         while self._in_flight and self._in_flight[0][0] <= index:
             _, proposed_at, _ = self._in_flight.popleft()
-            self.statistics.commit_seconds.add(self._clock.monotonic() - proposed_at)
+            self.statistics.commit_seconds.observe(self._clock.monotonic() - proposed_at)
         if self._postponed or self._inbox or self._unsent:
             self.flush_soon()
 
@@ -499,7 +501,7 @@ class Proposer:
         self._in_flight.append((index, self._clock.monotonic(), len(commands)))
         if commands:
             self._batching.on_proposed(len(self._inbox) + sum(count for _, _, count in self._in_flight))
-        self.statistics.entry_commands.add(len(commands))
+        self.statistics.entry_commands.observe(len(commands))
         return True
 
     def _forward(self, leader: str) -> None:

@@ -18,9 +18,10 @@ from queue import Empty, SimpleQueue
 from typing import NamedTuple
 
 import lmdb
+from prometheus_client import Histogram
 
 from konik.cluster.files import is_out_of_space
-from konik.cluster.histogram import SECONDS, Histogram
+from konik.cluster.histogram import SECONDS, new_histogram
 from konik.cluster.journal import layout
 from konik.cluster.journal.environment import shrunk
 from konik.cluster.journal.layout import Extent, Write
@@ -90,7 +91,7 @@ class Statistics:
     entries: int = 0
     bytes: int = 0
     """The size of those entries' data."""
-    sync_seconds: Histogram = field(default_factory=lambda: Histogram(SECONDS))
+    sync_seconds: Histogram = field(default_factory=lambda: new_histogram(SECONDS))
     """How long each transaction took, sync included."""
     latest_seconds: deque[float] = field(default_factory=lambda: deque(maxlen=1000))
     """The durations of the latest transactions."""
@@ -277,5 +278,5 @@ class Writer:
         self.statistics.entries += entries
         self.statistics.bytes += size
         took = time.perf_counter() - began
-        self.statistics.sync_seconds.add(took)
+        self.statistics.sync_seconds.observe(took)
         self.statistics.latest_seconds.append(took)

@@ -12,7 +12,7 @@ import msgpack
 
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.config import Config
-from konik.cluster.histogram import Histogram
+from konik.cluster.histogram import Distribution, distribution
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.replica.services import Services
 from konik.cluster.replica.syncobj_adapter import STATES
@@ -49,7 +49,7 @@ class ReplicaMetrics:
     compactor: LogCompactor
     memory_limit_bytes: int
 
-    def __call__(self) -> dict[str, float | Histogram]:
+    def __call__(self) -> dict[str, float | Distribution]:
         """Returns the current value of each metric: seconds, bytes, or a count since the process started."""
         services = self.services
         core, applier, proposer = services.driver.core, services.applier, services.callers.proposer
@@ -67,9 +67,9 @@ class ReplicaMetrics:
             "apply_backlog": applier.backlog,
             "entries_applied_total": applier.statistics.entries,
             "commands_applied_total": applier.statistics.commands,
-            "apply_seconds": applier.statistics.apply_seconds,
-            "commit_seconds": proposer.statistics.commit_seconds,
-            "entry_commands": proposer.statistics.entry_commands,
+            "apply_seconds": distribution(applier.statistics.apply_seconds),
+            "commit_seconds": distribution(proposer.statistics.commit_seconds),
+            "entry_commands": distribution(proposer.statistics.entry_commands),
             "forwarded_commands_total": proposer.statistics.forwarded,
             "resent_commands_total": proposer.statistics.resent,
             "cpu_seconds_total": time.process_time(),
@@ -97,7 +97,7 @@ class ReplicaMetrics:
             "checkpoints_total": checkpoints.checkpoints,
             "checkpoint_seconds": checkpoints.last_seconds,
             "log_cuts_total": self.compactor.cuts,
-            "sync_seconds": journal.sync_seconds,
+            "sync_seconds": distribution(journal.sync_seconds),
             "defects_total": services.machine.internal_errors,
             "marks_compared_total": services.maintenance.checksums.compared,
             "leader_known": float(services.leader is not None),
@@ -157,19 +157,18 @@ def _own_memory() -> int:
 class Measurements(NamedTuple):
     """The metrics of one replica or gateway, by name."""
 
-    figures: Mapping[str, float | Histogram]
+    figures: Mapping[str, float | Distribution]
     labelled: Mapping[str, Labelled]
 
     def pack(self) -> bytes:
-        figures = {name: each.fields() if isinstance(each, Histogram) else each for name, each in self.figures.items()}
         labelled = {name: (each.labels, tuple(each.values.items())) for name, each in self.labelled.items()}
-        packed: bytes = msgpack.packb((figures, labelled))
+        packed: bytes = msgpack.packb((self.figures, labelled))
         return packed
 
     @classmethod
     def unpack(cls, packed: bytes) -> Self:
         figures, labelled = msgpack.unpackb(packed, use_list=False)
         return cls(
-            {name: Histogram.from_fields(*each) if isinstance(each, tuple) else each for name, each in figures.items()},
+            {name: Distribution(*each) if isinstance(each, tuple) else each for name, each in figures.items()},
             {name: Labelled(labels, dict(values)) for name, (labels, values) in labelled.items()},
         )

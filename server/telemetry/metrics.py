@@ -1,7 +1,4 @@
-"""Prometheus metrics: the RPCs, which are counted here, and the node's own measurements.
-
-Every call is counted, so that must be cheap: one bisection and three additions.
-"""
+"""Prometheus metrics: the RPCs, which are counted here, and the node's own measurements."""
 
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -11,7 +8,7 @@ from prometheus_client import ProcessCollector
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.registry import Collector, CollectorRegistry
 
-from konik.cluster.histogram import SECONDS, Histogram
+from konik.cluster.histogram import SECONDS, Distribution, distribution, new_histogram
 from konik.cluster.replica.metrics import Measurements
 
 FIGURES: Final[dict[str, str]] = {
@@ -119,7 +116,7 @@ class _Calls:
 
     def __init__(self) -> None:
         self.by_status: Counter[str] = Counter()
-        self.seconds = Histogram(SECONDS)
+        self.seconds = new_histogram(SECONDS)
 
 
 class Calls(Collector):
@@ -134,7 +131,7 @@ class Calls(Collector):
         if calls is None:
             calls = self._by_rpc[rpc] = _Calls()
         calls.by_status[status] += 1
-        calls.seconds.add(seconds)
+        calls.seconds.observe(seconds)
 
     def collect(self) -> Iterator[Metric]:
         counts = CounterMetricFamily("konik_rpcs_total", "Calls that have ended.", labels=("method", "status"))
@@ -142,7 +139,7 @@ class Calls(Collector):
         for rpc, calls in sorted(self._by_rpc.items()):
             for status, count in sorted(calls.by_status.items()):
                 counts.add_metric((rpc, status), count)
-            times.add_metric((rpc,), list(calls.seconds.cumulative()), calls.seconds.total)
+            times.add_metric((rpc,), *distribution(calls.seconds))
         yield counts
         yield times
 
@@ -172,9 +169,9 @@ class NodeCollector(Collector):
 def _families(measurements: Measurements, labels: Mapping[str, str]) -> Iterator[Metric]:
     names, values = tuple(labels), tuple(labels.values())
     for name, value in measurements.figures.items():
-        if isinstance(value, Histogram):
+        if isinstance(value, Distribution):
             histogram = HistogramMetricFamily(f"konik_{name}", FIGURES.get(name, UNDESCRIBED), labels=names)
-            histogram.add_metric(values, list(value.cumulative()), value.total)
+            histogram.add_metric(values, *value)
             yield histogram
         else:
             family = _family(name, names)

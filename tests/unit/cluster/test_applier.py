@@ -6,6 +6,7 @@ import pytest
 
 from konik.cluster import entries
 from konik.cluster.applier import SLICE_SECONDS, SMALL_ENTRY_COMMANDS_MAX, Applier
+from konik.cluster.histogram import distribution
 from konik.cluster.raft.messages import Entry
 from konik.statemachine.entry import Batch, Command, CommandId, TransactionOutput, ok
 from tests.unit.cluster.hand_clock import HandClock
@@ -89,8 +90,8 @@ def test_what_the_loop_does_between_slices_does_not_count_as_the_time_of_an_entr
     world.applier.feed([entry(1, 1, 2), entry(2, 3)])
     clock.now += 10.0
     clock.advance(1.0)
-    spread = world.applier.statistics.apply_seconds
-    assert spread.count == 2 and spread.total == pytest.approx(3 * SLICE_SECONDS)
+    spread = distribution(world.applier.statistics.apply_seconds)
+    assert spread.buckets[-1] == ("+Inf", 2) and spread.total == pytest.approx(3 * SLICE_SECONDS)
 
 
 def test_entries_that_come_while_one_is_applied_wait_behind_it(world: World, clock: HandClock) -> None:

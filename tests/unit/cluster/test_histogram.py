@@ -1,17 +1,18 @@
-"""Counting values between bounds."""
+"""A node's histograms keep their bounds' spelling, and stay apart from those of an application."""
 
-from konik.cluster.histogram import Histogram
+import os
+import subprocess
+import sys
 
-
-def test_a_value_counts_below_each_bound_that_it_does_not_exceed():
-    spread = Histogram((1.0, 10.0))
-    for value in (0.0, 1.0, 1.5, 10.0, 11.0):
-        spread.add(value)
-    assert list(spread.cumulative()) == [("1.0", 2), ("10.0", 4), ("+Inf", 5)]
-    assert (spread.count, spread.total) == (5, 23.5)
+from konik.cluster.histogram import COUNTS, SECONDS, distribution, new_histogram
 
 
-def test_without_values_everything_is_zero():
-    spread = Histogram((1.0,))
-    assert list(spread.cumulative()) == [("1.0", 0), ("+Inf", 0)]
-    assert (spread.count, spread.total) == (0, 0.0)
+def test_the_bounds_are_written_as_in_earlier_releases():
+    for bounds in SECONDS, COUNTS:
+        assert [bound for bound, _ in distribution(new_histogram(bounds)).buckets] == [*map(str, bounds), "+Inf"]
+
+
+def test_an_applications_multiprocess_directory_is_not_used(tmp_path):
+    program = "from konik.cluster.histogram import new_histogram; new_histogram([1]).observe(1)"
+    subprocess.run([sys.executable, "-c", program], env=os.environ | {"PROMETHEUS_MULTIPROC_DIR": tmp_path}, check=True)
+    assert list(tmp_path.iterdir()) == []

@@ -6,7 +6,7 @@ from typing import Any
 from unittest.mock import AsyncMock, Mock, patch
 
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRecord, Member, NodeStatus
-from konik.cluster.histogram import SECONDS, Histogram
+from konik.cluster.histogram import Distribution
 from konik.cluster.operations import replica as operations
 from konik.cluster.partitions.local import LocalPartition
 from konik.statemachine.entry import refused
@@ -32,8 +32,7 @@ class FakeReplica:
         self.audit, self.store = self, MemoryView()
         self.store.put(routing.NUMBER_KEY, keys.number(number))
         self.transfer_leadership = AsyncMock()
-        syncs = Histogram(SECONDS)
-        syncs.add(0.001)
+        syncs = Distribution([("+Inf", 1)], 0.001)
         self.metrics = Mock(return_value={"term": 7.0, "sync_seconds": syncs}, labelled=dict)
 
     async def is_current(self, seconds: float) -> bool:

@@ -10,7 +10,7 @@ from konik.api.pb.splits_pb2 import Split
 from konik.cluster.clock import SystemClock
 from konik.cluster.config import load
 from konik.cluster.data_directory import make_data_directory
-from konik.cluster.histogram import Histogram
+from konik.cluster.histogram import distribution, new_histogram
 from konik.cluster.operations.certificates import Expiry
 from konik.cluster.replica.backlog_metrics import BacklogMetrics
 from konik.cluster.replica.metrics import Measurements
@@ -86,10 +86,10 @@ async def test_the_progress_of_a_transfer_is_shown_while_it_runs(tmp_path, unuse
 
 
 def test_a_distribution_is_exported_as_a_histogram():
-    spread = Histogram((1.0, 2.0))
+    spread = new_histogram((1.0, 2.0))
     for value in (0.5, 2.0, 7.0):
-        spread.add(value)
-    found = samples(generate_latest(registry(collector({"sync_seconds": spread}))).decode())
+        spread.observe(value)
+    found = samples(generate_latest(registry(collector({"sync_seconds": distribution(spread)}))).decode())
     node = ("node", "n1")
     assert [found["konik_sync_seconds_bucket", (("le", bound), node)] for bound in ("1.0", "2.0", "+Inf")] == [1, 2, 3]
     assert (found["konik_sync_seconds_count", (node,)], found["konik_sync_seconds_sum", (node,)]) == (3, 9.5)

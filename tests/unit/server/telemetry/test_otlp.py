@@ -8,7 +8,7 @@ from aiohttp import web
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 from prometheus_client import generate_latest
 
-from konik.cluster.histogram import SECONDS, Histogram
+from konik.cluster.histogram import SECONDS, distribution, new_histogram
 from konik.cluster.replica.metrics import Labelled, Measurements
 from konik.server.telemetry.metrics import NodeCollector, registry
 from konik.server.telemetry.otlp import Exporter
@@ -19,10 +19,10 @@ SECONDS_MAX = 30.0
 
 
 async def node_metrics():
-    times = Histogram(SECONDS)
+    times = new_histogram(SECONDS)
     for value in (0.0004, 0.3, 0.4, 100.0):
-        times.add(value)
-    figures = {"term": 7.0, "entries_applied_total": 5.0, "sync_seconds": times}
+        times.observe(value)
+    figures = {"term": 7.0, "entries_applied_total": 5.0, "sync_seconds": distribution(times)}
     queues = {"tasks_waiting": Labelled(("tenant", "task_def"), {("default", "pay"): 3.0})}
     return registry(NodeCollector("n1", Measurements(figures, queues)))
 
