@@ -1,11 +1,19 @@
 """Reads text files and JSON as editors and shells save them."""
 
 import json
+import re
 from collections import Counter
 from collections.abc import Callable
 from io import BytesIO, TextIOWrapper
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
+
+_PASTED: Final = {
+    r"^\s*```": "a Markdown fence",
+    r"[\xa0\u2000-\u200b\u202f\u3000]": "a no-break or other special space",
+    r"[\u2018\u2019\u201c\u201d]": "curly quotes",
+}
+"""What a web page or a word processor adds to text."""
 
 
 def read_text(file: Path, errors: str = "strict") -> str:
@@ -21,12 +29,22 @@ def read_text(file: Path, errors: str = "strict") -> str:
         raise ValueError(f"line {line} is not valid {error.encoding.upper()}; save the file as UTF-8") from None
 
 
+def pasting_hint(text: str, line: int | None = None) -> str:
+    """Returns the end of the message for a syntax error, in `line` if it is known. It names pasted characters."""
+    for number, content in enumerate(text.split("\n"), 1):
+        for pattern, name in _PASTED.items():
+            if line in (None, number) and re.search(pattern, content):
+                return f"; line {number} has {name}"
+    return ""
+
+
 def parse_json(text: str, parse_float: Callable[[str], object] = float) -> Any:
     """Parses JSON. Raises ValueError for invalid JSON, and for a repeated key, which would silently lose a value."""
     try:
         return json.loads(text, object_pairs_hook=_object, parse_float=parse_float, parse_constant=_refuse_constant)
     except json.JSONDecodeError as error:
-        raise ValueError(f"invalid JSON at line {error.lineno}, column {error.colno}: {error.msg}") from None
+        hint = pasting_hint(text, error.lineno)
+        raise ValueError(f"invalid JSON at line {error.lineno}, column {error.colno}: {error.msg}{hint}") from None
     except RecursionError:
         raise ValueError("the JSON is nested too deeply") from None
 

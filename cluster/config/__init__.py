@@ -29,7 +29,7 @@ from pydantic_settings import (
     SettingsError,
 )
 
-from konik.api.inputs.documents import read_text
+from konik.api.inputs.documents import pasting_hint, read_text
 from konik.cluster.config.address import Address
 from konik.cluster.config.errors import explained, misspelt_variables, refuse_misspelt_hold, removed_settings
 from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES, replicas_within
@@ -510,10 +510,12 @@ def load(file: Path | None = None, **flags: Any) -> Config:
 
 def _read(file: Path) -> dict[str, Any]:
     try:
-        return tomllib.loads(read_text(file))
+        return tomllib.loads(text := read_text(file))
     except (FileNotFoundError, IsADirectoryError) as error:
         raise ConfigurationError(f"there is no configuration file {file}") from error
     except OSError as error:
         raise ConfigurationError(f"{file} cannot be read: {error.strerror}") from error
+    except tomllib.TOMLDecodeError as error:
+        raise ConfigurationError(f"{file} is not a TOML file: {error}{pasting_hint(text)}") from error
     except ValueError as error:
         raise ConfigurationError(f"{file} is not a TOML file: {error}") from error

@@ -1,7 +1,7 @@
 """`Stored` and `Sealed` values on the command line, where the Python types of their content are not known."""
 
 from collections.abc import AsyncGenerator
-from contextlib import AbstractContextManager, asynccontextmanager, suppress
+from contextlib import AbstractContextManager, asynccontextmanager
 from pathlib import Path
 
 from konik.api.inputs.documents import read_text
@@ -47,20 +47,31 @@ async def starting(client: Client, id: str | None) -> AsyncGenerator[RunWfReques
 def from_text(name: str, text: str, declared: Enclosed) -> Document:
     """Returns the envelope for an argument. For a `Stored` one, `@PATH` reads a file. Raises UsageError."""
     data = text.encode(errors="surrogateescape")
+    is_file = Marking.STORED in declared.marking and text.startswith("@")
     content: Document
     with as_usage_error(OSError, ValueError, about=name):
-        if Marking.STORED in declared.marking and text.startswith("@"):
+        if is_file:
             file = Path(text[1:]).expanduser()
             content = file.read_bytes() if declared.content == "bytes" else read_text(file)
         else:
             content = data if declared.content == "bytes" else data.decode()
     if declared.content not in ("bytes", "str", "Decimal"):
-        with suppress(ValueError):  # A date, or the value of an enum, needs no quotes.
-            content = parse_with_digits(content)
         with as_usage_error(ValueError, about=name):
+            content = _parsed(content, declared, is_file)
             content = float(content) if declared.content == "float" and isinstance(content, float) else content
             content = with_floats(content)
     return enclose(declared.marking, lambda: enclosed(content))
+
+
+def _parsed(text: str, declared: Enclosed, is_file: bool) -> Document:
+    """A string, a date or the value of an enum needs no quotes. Broken JSON must not pass for one of them."""
+    try:
+        return parse_with_digits(text)
+    except ValueError:
+        may_be_string = not {"str", "Any"}.isdisjoint(declared.content.split(" | "))
+        if may_be_string or not (is_file or text.lstrip().startswith(("{", "["))):
+            return text
+        raise
 
 
 def enclosed(document: Document) -> Document:

@@ -7,10 +7,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from google.protobuf.json_format import MessageToDict, ParseDict, ParseError
+from google.protobuf.json_format import MessageToDict, ParseError
 from google.protobuf.message import Message
 
 from konik.api.inputs.documents import parse_json, read_text
+from konik.api.inputs.messages import parse_message
 from konik.api.pb.enums_pb2 import JSON_ARR, JSON_OBJ
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import WfRunId
@@ -107,9 +108,11 @@ class Recording:
 
     @classmethod
     def _from_dict(cls, read: dict[str, Any]) -> "Recording":
-        lists: dict[str, Any] = {name: [ParseDict(each, kind()) for each in read[name]] for name, kind in LISTS.items()}
+        lists: dict[str, Any] = {
+            name: [parse_message(each, kind()) for each in read[name]] for name, kind in LISTS.items()
+        }
         children = [cls._from_dict(each) for each in read["children"]]
-        run = ParseDict(read["run"], WfRun())
+        run = parse_message(read["run"], WfRun())
         if not run.thread_runs:
             raise ValueError("its run is empty")
         return cls(run=run, changed=list(read["changed"]), **lists, children=children)

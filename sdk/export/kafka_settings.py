@@ -1,5 +1,6 @@
 """The Kafka producer's settings: the user's, from a file and the environment, and those that the guarantees need."""
 
+import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
@@ -53,7 +54,7 @@ def producer_settings(brokers: str, file: Path | None, variables: Mapping[str, s
 def _properties(file: Path) -> dict[str, str]:
     """Reads lines of the form `name=value`. An error never quotes a line, because it may hold a password."""
     try:
-        lines = read_text(file).splitlines()
+        lines = read_text(file).split("\n")
     except ValueError as error:
         raise SettingError(f"{file}: {error}") from None
     found: dict[str, str] = {}
@@ -62,5 +63,10 @@ def _properties(file: Path) -> dict[str, str]:
             name, equals, value = line.partition("=")
             if not equals or len(name.split()) != 1:
                 raise SettingError(f"line {number} of {file} is not of the form name=value")
+            if re.fullmatch(r"""(["']).*\1""", value.strip()):
+                raise SettingError(
+                    f"the value in line {number} of {file} is in quotes; remove them. If they are part of the value, "
+                    f"pass it in a {PREFIX}… variable"
+                )
             found[name.strip()] = value.strip()
     return found

@@ -243,9 +243,12 @@ class Provider:
     def _read_secret(self, file: Path) -> str:
         """Reads the file for each request, because secrets are rotated while the node runs."""
         try:
-            return read_text(file).strip()
+            secret = read_text(file).strip()
         except (OSError, ValueError) as error:
             raise self._failed(f"{file} cannot be read: {error}") from None
+        if not secret or "\n" in secret:
+            raise self._failed(f"{file} must hold one secret on one line")
+        return secret
 
     async def _request(self, method: str, url: str, **options: Any) -> httpx2.Response:
         """Sends a request with httpx2's options. Raises ProviderFailed unless it succeeds."""

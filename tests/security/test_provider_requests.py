@@ -240,10 +240,11 @@ async def test_a_redirect_to_another_server_is_followed_without_the_secret(provi
         assert "system:anonymous" in (await refusal(tokens, provider.sign(SERVICE))).message
 
 
-async def test_a_token_file_that_no_header_can_hold_is_not_quoted(provider, tmp_path):
-    (tmp_path / "token").write_text("hunter2\nhunter2")
+@pytest.mark.parametrize("content", ["", "hunter2\nhunter2"])
+async def test_a_file_without_exactly_one_secret_is_named_and_not_quoted(provider, tmp_path, content):
+    (tmp_path / "token").write_text(content)
     refused = await refusal(Tokens(provider.settings(discovery_token_file=tmp_path / "token")), provider.sign(SERVICE))
-    assert refused.code is Code.UNAVAILABLE and "hunter2" not in refused.message
+    assert "must hold one secret" in refused.message and "hunter2" not in refused.message
 
 
 async def test_a_logout_revokes_the_refresh_token_and_the_console_learns_where_the_session_ends(provider):

@@ -3,11 +3,11 @@
 import json
 from contextlib import suppress
 from pathlib import Path
-from typing import Annotated, Any, cast
+from typing import Annotated, Any
 
 import typer
 from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
-from google.protobuf.json_format import ParseDict, ParseError
+from google.protobuf.json_format import ParseError
 from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 from rich.markup import escape
@@ -15,6 +15,7 @@ from rich.table import Column, Table
 
 from konik.api.inputs.cron_steps import step_warnings
 from konik.api.inputs.documents import parse_json, read_text
+from konik.api.inputs.messages import parse_message
 from konik.api.pb.bulk_job_pb2 import BulkDeleteWfRun, CreateBulkJobRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
@@ -152,7 +153,7 @@ def call(
             document = parse_json(read_text(file))
             if not isinstance(document, dict):
                 raise ValueError("it must contain one JSON object")
-            ParseDict(cast(dict[str, Any], document), from_file)
+            parse_message(document, from_file)
         from_file.MergeFrom(request)
         request = from_file
     for warning in step_warnings(request.cron_expression) if isinstance(request, ScheduleWfRequest) else ():

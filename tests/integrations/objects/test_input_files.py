@@ -19,6 +19,21 @@ def take_bytes(given: Annotated[bytes, Stored()]) -> Annotated[bytes, Stored()]:
     return given
 
 
+@workflow
+def take_rows(given: Annotated[list[int], Stored()]) -> Annotated[list[int], Stored()]:
+    return given
+
+
+@pytest.mark.parametrize("content", ["[1, 2,]", "1\n2", ""])
+def test_a_file_that_is_not_json_is_refused_for_a_list(konik_server, tmp_path, monkeypatch, content):
+    monkeypatch.setenv("KONIK_OBJECTS", str(tmp_path / "objects"))
+    (file := tmp_path / "rows.json").write_text(content)
+    with SyncClient(konik_server) as client:
+        client.deploy(take_rows)
+    refused = CliRunner().invoke(app, ["start", "take-rows", f"given=@{file}", "--server", konik_server])
+    assert refused.exit_code == 2 and "given: invalid JSON" in refused.output
+
+
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_a_file_is_decoded_for_a_string_and_unchanged_for_bytes(konik_server, tmp_path, monkeypatch, encoding):
     monkeypatch.setenv("KONIK_OBJECTS", str(tmp_path / "objects"))

@@ -10,8 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from konik.api.inputs.documents import parse_json, read_text
+from konik.api.inputs.messages import parse_message
 from konik.api.inputs.quantities import parse_boolean, parse_bytes, parse_integer, parse_number, parse_seconds
 from konik.api.inputs.times import parse_date, parse_time
+from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.sdk.resources.spellings import of_datetime
 
 
@@ -80,6 +82,8 @@ def test_ordinary_spellings_give_the_same_value(parse, expected, spellings):
         (parse_time, "1h", "'1h ago' or 'in 1h'"),
         (parse_json, '{"a": 1, "a": 2}', "'a' twice"),
         (parse_json, "[NaN]", "no NaN"),
+        (parse_json, '{\n"a":\xa01}', "line 2.*no-break"),
+        (parse_json, "```json\n1\n```", "Markdown fence"),
         (parse_json, "{a: 1}", "line 1, column 2"),
         pytest.param(parse_json, "[" * 100_000, "nested too deeply", id="deep"),
     ],
@@ -131,6 +135,18 @@ def test_a_naive_datetime_is_read_as_every_other_time():
     assert of_datetime("2026-12-31-08:00", may_be_naive=True) == "2026-12-31T08:00:00+00:00"
     with pytest.raises(ValueError, match="with colons"):
         of_datetime("2026-12-31 18.30", may_be_naive=True)
+
+
+@pytest.mark.parametrize(
+    ("text", "nanoseconds"),
+    [("2026-01-02 09:00:00+0100", 0), ("2026-01-02T08:00:00.5Z", 500_000_000), ("2026-01-02T08:00:00.000000001Z", 1)],
+)
+def test_a_time_in_a_message_is_read_as_in_a_command(text, nanoseconds):
+    variables = {"at": {"array": {"items": [{"utcTimestamp": text}]}}, "note": {"str": text}}
+    found = parse_message({"variables": variables}, RunWfRequest()).variables
+    at = found["at"].array.items[0].utc_timestamp
+    assert (at.seconds, at.nanos) == (datetime(2026, 1, 2, 8, tzinfo=UTC).timestamp(), nanoseconds)
+    assert found["note"].str == text
 
 
 @given(st.lists(st.sampled_from([*"0159.,:-+_/ TZPeMhdGi", "9" * 30, "2026-12-31", "0001-01-01", "ago", "in "])))

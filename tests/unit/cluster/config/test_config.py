@@ -365,3 +365,9 @@ def test_a_file_that_misses_the_hold_of_the_version_is_refused(text: str, file: 
     file.write_text(text.format(file.read_text()))
     with pytest.raises(ConfigurationError, match="is not a setting.*`max_machine_version`"):
         load(file)
+
+
+def test_a_pasted_space_in_the_file_is_named(tmp_path: Path) -> None:
+    (file := tmp_path / "konik.toml").write_text('node = "a"\ncluster_id =\xa0"c"\n', "utf-8")
+    with pytest.raises(ConfigurationError, match="line 2.*no-break"):
+        load(file)

@@ -43,6 +43,7 @@ def test_a_variable_takes_precedence_over_the_file(tmp_path):
     ("arguments", "given", "message"),
     [
         ((*KAFKA, "--producer-config", "file"), {"file": b"a=b\nsasl.password hunter2=="}, "line 2 of file"),
+        ((*KAFKA, "--producer-config", "file"), {"file": b'sasl.password = "hunter2"'}, "line 1 of file is in quotes"),
         ((*KAFKA, "--producer-config", "file"), {"file": b"\xff"}, "file: line 1 is not valid UTF-8"),
         ((*KAFKA, "--producer-config", "file"), {"file": "a=b\r\nc".encode("utf-16")}, "line 2 of file"),
         ((*KAFKA, "--producer-config", "file"), {"file": b"topic.request.required.acks=0"}, "request.required.acks"),
