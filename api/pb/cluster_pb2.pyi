@@ -330,7 +330,7 @@ class AuditRecord(_message.Message):
     def __init__(self, index: _Optional[int] = ..., step: _Optional[int] = ..., time_ms: _Optional[int] = ..., tenant: _Optional[str] = ..., principal: _Optional[str] = ..., method: _Optional[str] = ..., about: _Optional[str] = ..., wf_run_id: _Optional[str] = ..., request: _Optional[bytes] = ..., partition: _Optional[int] = ...) -> None: ...
 
 class Member(_message.Message):
-    __slots__ = ("node", "address", "votes", "behind", "connected", "directory", "silent", "round_trip_ms", "asks_to_rejoin", "saturated_bits_per_s")
+    __slots__ = ("node", "address", "votes", "behind", "connected", "directory", "silent", "round_trip_ms", "asks_to_rejoin", "saturated_bits_per_s", "is_too_old")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     VOTES_FIELD_NUMBER: _ClassVar[int]
@@ -341,6 +341,7 @@ class Member(_message.Message):
     ROUND_TRIP_MS_FIELD_NUMBER: _ClassVar[int]
     ASKS_TO_REJOIN_FIELD_NUMBER: _ClassVar[int]
     SATURATED_BITS_PER_S_FIELD_NUMBER: _ClassVar[int]
+    IS_TOO_OLD_FIELD_NUMBER: _ClassVar[int]
     node: str
     address: str
     votes: bool
@@ -351,7 +352,8 @@ class Member(_message.Message):
     round_trip_ms: float
     asks_to_rejoin: bool
     saturated_bits_per_s: float
-    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: bool = ..., behind: _Optional[int] = ..., connected: bool = ..., directory: _Optional[str] = ..., silent: bool = ..., round_trip_ms: _Optional[float] = ..., asks_to_rejoin: bool = ..., saturated_bits_per_s: _Optional[float] = ...) -> None: ...
+    is_too_old: bool
+    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: bool = ..., behind: _Optional[int] = ..., connected: bool = ..., directory: _Optional[str] = ..., silent: bool = ..., round_trip_ms: _Optional[float] = ..., asks_to_rejoin: bool = ..., saturated_bits_per_s: _Optional[float] = ..., is_too_old: bool = ...) -> None: ...
 
 class PartitionStatus(_message.Message):
     __slots__ = ("partition", "slots", "nodes", "replica", "first_slot")

@@ -7,19 +7,16 @@ from typing import NamedTuple, Protocol
 
 from konik.cluster.raft.messages import Message
 
-PROTOCOL_VERSION = 4
-PROTOCOL_OLDEST = 1
+PROTOCOL_VERSION = 5
+PROTOCOL_OLDEST = 4
 """The newest and the oldest peer protocol that this release speaks. It covers all frames and the snapshot format.
 
 Two nodes use the newest protocol that both speak, and refuse each other if there is none. A release with a new protocol
 must therefore also speak the previous release's, or rolling upgrades would fail.
 
-Protocol 2 has the frames of protocol 1. It only tells the peer that this node does not store format 0.
-Protocol 3 adds the frames with the leader's time, and the disk alarm.
-Protocol 4 allows compressed snapshots.
+Protocol 5 has the frames of protocol 4. It only tells the peer that this node is newer than 0.7.0, whatever machine
+version it holds (`peers.admission.is_too_old`).
 """
-
-COMPRESSED_SNAPSHOTS_SINCE = 4
 
 
 class Hello(NamedTuple):
@@ -41,7 +38,7 @@ class Hello(NamedTuple):
     founder: bool  # whether its data directory was made by --bootstrap, together with the cluster
     members_since: int  # the index at which its membership took effect
     oldest_version: int = PROTOCOL_OLDEST  # the oldest protocol that it speaks
-    zone: str = ""  # its availability zone; empty if it is not set, or if its release has no zones
+    zone: str = ""  # its availability zone; empty if it is not set
     generation: int = 0  # how often its partition had been recovered when its state was written
     replicas_max: int = 0  # how many replicas fit into its node's memory; 0 if there is no limit
     restored_from: int = 0  # identifies the state from which its cluster was restored; 0 if it knows of none
@@ -60,7 +57,6 @@ class Peer(NamedTuple):
 
     process: bytes  # as in its Hello
     machine_version: int  # as in its Hello
-    protocol: int = PROTOCOL_VERSION  # the latest that it speaks
 
 
 TransferId = tuple[int, int]

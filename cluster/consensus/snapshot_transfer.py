@@ -17,7 +17,7 @@ Either side can abort: the leader with `SnapshotWithdrawn`, the follower with a 
 then probes the follower again, and starts a new transfer.
 
 After a lost connection, the leader repeats the offer and the unacknowledged chunks. A follower that has the earlier
-chunks continues. One that has restarted, or runs an older release, sees a gap and aborts.
+chunks continues. One that has restarted sees a gap and aborts.
 
 Chunks share the connection with Raft's messages, so only about `WINDOW_BYTES` are unacknowledged at a time. That bounds
 the delay of heartbeats, and lets a receiver with a slow disk slow the sender down.

@@ -24,10 +24,8 @@ from konik.cluster.partitions.streams import Message, Stream
 from konik.cluster.peers import wire
 from konik.cluster.peers.connection_errors import QUIET_SECONDS, ConnectionErrors
 from konik.cluster.replica.frontend import Call
-from konik.statemachine import version
 from konik.statemachine.entry import DONE, Result, refused
 from konik.statemachine.rejection import Code
-from konik.statemachine.security import identity
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import Routing
 
@@ -38,10 +36,6 @@ SILENT_TICKS_MAX: Final = 3
 
 UNUSED_SECONDS_MAX: Final = 2.0
 """A spare link is closed when it has carried no request for this long. Its heartbeats would cost both ends CPU time."""
-
-NO_GROUPS: Final = refused(
-    Code.UNAVAILABLE, "a listener with groups_claim needs machine version 6 on every node; finish the upgrade"
-)
 
 log = structlog.get_logger()
 
@@ -223,17 +217,6 @@ class LinkedPartition:
         self.observer.on_status(self)
 
 
-def _with_bare_name(fields: Message) -> Message:
-    """Adapts a request to a release before 0.6.0, which would take a packed identity for an unknown name.
-
-    Returns nothing for a call from a listener with groups, because that release could let it fall back to `anonymous`.
-    """
-    if not isinstance(call := fields[0], Call):
-        return fields
-    caller = identity.unpack(call.principal)
-    return (call._replace(principal=caller.name), *fields[1:]) if caller.groups is None else ()
-
-
 class _Link(Connection):
     """One connection of a `LinkedPartition`."""
 
@@ -244,7 +227,6 @@ class _Link(Connection):
         self._requests: dict[int, Done] = {}
         self._streams: dict[int, Stream] = {}
         self._is_welcome = self._is_congested = False
-        self._reads_identities = True
         self._used_at = monotonic()
         self.was_up = False
         self.closed: asyncio.Future[str] = asyncio.get_running_loop().create_future()
@@ -258,9 +240,6 @@ class _Link(Connection):
         """Sends a request. Returns its number, or 0 if it was refused at once."""
         if self._is_congested:
             done(QUEUE_FULL)
-            return 0
-        if not self._reads_identities and not (fields := _with_bare_name(fields)):
-            done(NO_GROUPS)
             return 0
         number = next(self._numbers)
         try:
@@ -278,8 +257,6 @@ class _Link(Connection):
     def open(self, kind: int, fields: Message) -> Stream:
         if self._is_congested:
             return Stream.refused(QUEUE_FULL)
-        if not self._reads_identities and not (fields := _with_bare_name(fields)):
-            return Stream.refused(NO_GROUPS)
         number = next(self._numbers)
         self.send((kind, number, *fields))
         stream = self._streams[number] = Stream(number, self.send, self._streams.pop)
@@ -328,7 +305,6 @@ class _Link(Connection):
             self.close(objection)
         else:
             self._is_welcome = True
-            self._reads_identities = not hello or version.PEOPLE.is_in(wire.hello(hello).machine_version)
 
     def on_close(self, reason: str) -> None:
         self.closed.set_result(reason)

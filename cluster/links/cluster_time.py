@@ -34,8 +34,7 @@ class ClusterTime:
     def of(self, partition: int) -> int:
         """Returns a time that the partition's next entry will have reached, or 0 before its first report.
 
-        The last report is advanced, because the link may be down, and because a replica's time stands still between
-        entries if it or its leader runs a release before 0.3.0.
+        The last report is advanced, because the link may be down.
         """
         reading = self._readings.get(partition)
         return 0 if reading is None else reading.now_ms(self._clock)

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Hello
 from konik.cluster.peers import wire
-from konik.cluster.peers.admission import NotAMember, admit
+from konik.cluster.peers.admission import NotAMember, admit, is_too_old, too_old
 from konik.cluster.peers.fence import other_generation
 from konik.cluster.raft.membership import Membership, unpack
 from konik.cluster.replica.replica import Replica
@@ -65,6 +65,8 @@ class Roster(NamedTuple):
             return f"{other.node} belongs to cluster {other.cluster.hex()}, this node to {self.hello.cluster.hex()}"
         if names is not None and other.node not in names:
             return f"{other.node}'s certificate is for {', '.join(sorted(names))}; it must name the node's id"
+        if is_too_old(other):
+            return too_old(other.node)
         if (reason := other_generation(self.hello, other)) is not None:
             return reason
         try:

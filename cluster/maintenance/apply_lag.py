@@ -57,16 +57,14 @@ class ApplyLag:
 
     def keeps_up(self, name: str) -> bool:
         """Whether the follower applies entries promptly. Each call probes it, so it must be called repeatedly."""
-        if (peer := self._peer(name)) is None:
+        if self._peer(name) is None:
             return False
-        if peer.protocol < frames.LAG_PROBE_SINCE:
-            return True
         self.probe(name)
         return self._clock.monotonic() - self._followers[name].applied_until <= LAG_SECONDS_MAX + self._round_trip(name)
 
     def probe(self, name: str) -> None:
         """Sends a probe, unless the follower is known to have applied everything."""
-        if (peer := self._peer(name)) is None or peer.protocol < frames.LAG_PROBE_SINCE:
+        if (peer := self._peer(name)) is None:
             return
         now_ms, follower = int(self._clock.monotonic() * 1000), self._followers.get(name)
         now = now_ms / 1000

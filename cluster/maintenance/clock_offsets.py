@@ -47,7 +47,6 @@ class ClockOffsets:
         self._view, self._clock, self._scheduler, self._send = view, clock, scheduler, send
         self._peers: dict[str, _PeerClock] = {}
         self._timer: Timer | None = None
-        self._waiting: Callable[[], None] | None = None
 
     def start(self) -> None:
         """Sends the time to the peers, now and then every BROADCAST_SECONDS."""
@@ -60,7 +59,7 @@ class ClockOffsets:
             self._timer.cancel()
 
     def on_connected(self, peer: str) -> None:
-        """Sends the time at once, so that it precedes any vote."""
+        """Sends the time at once, so that it precedes any vote. A new leader therefore knows a majority's clocks."""
         if peer in self._peers:
             self._peers[peer].is_current = False
         self._send_time(peer)
@@ -74,24 +73,12 @@ class ClockOffsets:
             known.latest = max(known.latest, reading)
         else:
             self._peers[peer] = _PeerClock(now, reading, known.latest)
-        if self._waiting is not None:
-            self.when_compared(self._waiting)
 
     def live_nodes(self) -> list[str]:
         """Returns this node, and the connected peers that send their time. A frozen peer keeps its connection."""
         since = self._clock.monotonic() - SILENT_SECONDS_MAX
         heard = (name for name, peer in self._peers.items() if peer.read_at >= since)
         return [self._view.node, *(name for name in heard if self._view.peer(name) is not None)]
-
-    def when_compared(self, then: Callable[[], None]) -> None:
-        """Calls `then` once a majority's clocks are known, unless a later call has replaced it.
-
-        A leader has to wait only for voters of releases up to 0.3.0, which send no time when they connect.
-        """
-        self._waiting = then
-        if self.error_of(self._view.node) is not None:
-            self._waiting = None
-            then()
 
     def error_of(self, name: str) -> float | None:
         """Returns by how many seconds a member's clock is ahead of a majority's, or behind if negative.

@@ -51,7 +51,7 @@ class DiskAlarms:
         self.reason = reason
         self._set(self._view.node, None if reason is None else inf)
         for name in self._view.peers():
-            if (peer := self._view.peer(name)) is not None and peer.protocol >= frames.DISK_ALARM_SINCE:
+            if self._view.peer(name) is not None:
                 self._driver.send(name, frames.disk_alarm(is_raised=reason is not None))
 
     def on_peer_alarm(self, peer: str, is_raised: bool) -> None:

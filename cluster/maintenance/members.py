@@ -26,7 +26,7 @@ ASKS_SECONDS = 5.0
 REMOVED_SECONDS = 30.0
 """How long a removed member must be silent, which shows that it was stopped, before it is admitted automatically.
 
-It applies only to a removal that the state does not record, because some member had an earlier release.
+It applies only to a removal that the state does not record, because its machine version was too low.
 """
 
 SILENT_SECONDS = 1.0

@@ -44,8 +44,6 @@ class ReplicaTime:
         logged_ms = self._last_entry_ms()
         if (leader_clock := self._leader_clock()) is not None:
             return max(logged_ms, leader_clock.now_ms() - MARGIN_MS)  # The next leader's clock may be behind.
-        if (leader := self._driver.core.leader) is not None and self._lacks_frame(leader):
-            return logged_ms
         if self._reading is not None:
             return max(logged_ms, self._reading.now_ms(self._clock))
         # A new leader starts at the majority's time. This node may know too few clocks, so a recent entry is preferred.
@@ -83,10 +81,5 @@ class ReplicaTime:
         self._reading = TimeReading(time_ms, self._clock.monotonic())
 
     def _send(self, peer: str) -> None:
-        if self._view.peer(peer) is not None and not self._lacks_frame(peer):
+        if self._view.peer(peer) is not None:
             self._driver.send(peer, frames.leader_time(self.now_ms))
-
-    def _lacks_frame(self, name: str) -> bool:
-        """Whether the peer runs a release that neither sends nor accepts the leader's time."""
-        peer = self._view.peer(name)
-        return peer is not None and peer.protocol < frames.LEADER_TIME_SINCE

@@ -30,7 +30,6 @@ from konik.cluster.partitions.interface import Partitions
 from konik.cluster.partitions.layout import PARTITIONS_DIRECTORY
 from konik.cluster.partitions.split.coordinator import BEGIN_OPERATION, GET_OPERATION
 from konik.cluster.replica import growth
-from konik.statemachine import version
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.rejection import Code, Rejection, failed_precondition, invalid
 from konik.statemachine.topology import slots
@@ -124,32 +123,13 @@ class Administration:
             return
         if request.release:
             self._downloads.require(request.resume_id)
-            is_taken = request.offset == self._downloads.size
             self._downloads.release()
-            if is_taken and not request.will_report:
-                await self._record_backup()
             return
-        own, count = self._partitions.replica(DEFINITIONS, self._config.node), len(self._partitions.routing.partitions)
-        if count > 1 and not request.accepts_partitions:
-            raise failed_precondition(
-                f"the cluster has {count} partitions, and this client can store the backup of only one: upgrade it"
-            )
-        held = self._config.max_machine_version
-        if request.accepts_compression and (held is None or version.COMPRESSED_BACKUPS.is_in(held)):
-            try:
-                async with aclosing(self._downloads.start(own)) as parts:
-                    async for part in parts:
-                        yield part
-                return
-            except Rejection as rejection:
-                if rejection.code is not Code.UNIMPLEMENTED:  # Otherwise a replica runs an older release.
-                    raise
-        parts = backups.of_one_partition(own) if count == 1 else backups.of_all(self._partitions, self._config)
-        async with aclosing(parts):
+        if not (request.accepts_partitions and request.accepts_compression and request.will_report):
+            raise failed_precondition("this client is too old to take a backup: upgrade it to Konik 0.7.0 or later")
+        async with aclosing(self._downloads.start(self._partitions.replica(DEFINITIONS, self._config.node))) as parts:
             async for part in parts:
                 yield part
-        if not request.will_report:
-            await self._record_backup()
 
     async def report_backup(self, report: BackupReport) -> Result:
         """Until the version with reports is active, only this node remembers a backup, and only its time."""

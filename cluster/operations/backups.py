@@ -1,30 +1,27 @@
-"""Assembles a backup file from the snapshots of all partitions.
+"""Takes the snapshots of several partitions at one cut, for a backup.
 
-With several partitions, the gateway takes these steps:
+The gateway takes these steps:
 
 1. It chooses a backup number above that of every partition.
 2. It asks one replica of each partition to wait for that number's cut (`statemachine/partitions/backups.py`).
 3. When all are waiting, it begins the backup in every partition. A message from another partition may begin it earlier.
-4. It checks that the snapshots have the same routing table, and sends them one after another.
+4. It checks that the snapshots have the same routing table, and sends them one after another (`downloads.py`).
 
 No partition depends on a later step, so the gateway may die at any point.
 """
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Sequence
-from contextlib import AsyncExitStack, aclosing
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from typing import Final, TypeVar
 
-from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart, BeginBackup
+from konik.api.pb.cluster_pb2 import BackupDescription, BeginBackup
 from konik.cluster import release
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX
 from konik.cluster.config import Config
 from konik.cluster.operations import requests
-from konik.cluster.operations.requests import ask, received, run_internal
+from konik.cluster.operations.requests import ask, run_internal
 from konik.cluster.partitions.interface import Partition, Partitions
-from konik.cluster.recovery import backup_file
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.storage import keys
 
 T = TypeVar("T")
 
@@ -33,30 +30,6 @@ ANSWER_SECONDS_MAX: Final = HOLD_SECONDS_MAX + 1
 
 NUMBER_LEAD: Final = 1 << 20
 """How far a backup raises the number. A continuous backup raises it by one, and so cannot overtake a waiting backup."""
-
-
-async def of_one_partition(replica: Partition) -> AsyncGenerator[BackupPart]:
-    """Yields the backup of a cluster with one partition, uncompressed, as older releases need it. Raises Rejection."""
-    async with aclosing(received(replica, requests.BACKUP)) as stream:
-        yield _header(BackupDescription.FromString(await anext(stream)))
-        async for chunk in stream:
-            yield BackupPart(data=chunk)
-
-
-async def of_all(partitions: Partitions, config: Config) -> AsyncGenerator[BackupPart]:
-    """Like `of_one_partition`, for several. Raises Rejection unless the backup holds all of them."""
-    streams: list[AsyncGenerator[bytes]] = []
-    async with AsyncExitStack() as opened:
-
-        def open(replica: Partition, number: int) -> AsyncIterator[bytes]:
-            streams.append(received(replica, requests.BACKUP_AT_CUT, keys.long(number)))
-            opened.push_async_callback(streams[-1].aclose)
-            return streams[-1]
-
-        yield _header(await take_all(partitions, config, open))
-        for stream in streams:
-            async for chunk in stream:
-                yield BackupPart(data=chunk)
 
 
 async def take_all(
@@ -106,10 +79,6 @@ def _enclosing(snapshots: Sequence[BackupDescription], config: Config) -> Backup
         version=release.VERSION,
         size=sum(each.size for each in snapshots),
         partitions=snapshots,
-        is_compressed=snapshots[0].is_compressed,
+        is_compressed=True,
         founding=snapshots[0].founding if snapshots[0].founding.id else None,
     )
-
-
-def _header(description: BackupDescription) -> BackupPart:
-    return BackupPart(description=description, data=backup_file.head(description))

@@ -75,14 +75,10 @@ class Downloads:
         self._lock = asyncio.Lock()
         self._expiry: asyncio.TimerHandle | None = None
 
-    @property
-    def size(self) -> int:
-        return sum(size for _, size in self._sources)
-
     async def start(self, own: Partition) -> AsyncGenerator[BackupPart]:
         """Takes a backup, and yields its progress and then its file. `own` is this node's replica of partition 0.
 
-        Raises Rejection, with UNIMPLEMENTED if a replica runs an older release.
+        Raises Rejection.
         """
         if self._reader is not None:
             raise Rejection(

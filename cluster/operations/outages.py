@@ -76,8 +76,8 @@ class Outages:
         while True:
             facts = await self._facts_of(node)
             if facts is None and node == self._node:  # None of its replicas answers, and the others see that too.
-                facts = NodeFacts(is_complete=True, unserved=sorted(self._since.keys() - {OWN_REPLICAS}))
-            if facts is not None and facts.is_complete:
+                facts = NodeFacts(unserved=sorted(self._since.keys() - {OWN_REPLICAS}))
+            if facts is not None:
                 self._facts[node] = facts
             else:
                 self._facts.pop(node, None)

@@ -135,8 +135,6 @@ async def _describe(partitions: Partitions, number: int, node: str) -> Surviving
     with suppress(TimeoutError):
         async with asyncio.timeout(ANSWER_SECONDS_MAX):
             while (answer := await partitions.replica(number, node).operate(DESCRIBE, b"")).code is not Code.OK:
-                if answer.code is Code.UNIMPLEMENTED:
-                    raise failed_precondition(f"{node} must be upgraded before one partition can be recovered")
                 await asyncio.sleep(RETRY_SECONDS)
             return SurvivingReplica.FromString(answer.body)
     return None

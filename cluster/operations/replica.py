@@ -16,8 +16,9 @@ from konik.cluster.operations.downloads import PROGRESS_SECONDS
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.partitions.placement import operations as placements
 from konik.cluster.partitions.streams import Stream
+from konik.cluster.peers.admission import too_old
 from konik.cluster.recovery import cuts
-from konik.cluster.recovery.backup import Backup, Backups
+from konik.cluster.recovery.backup import Backups
 from konik.cluster.replica.backlog_metrics import BacklogMetrics
 from konik.cluster.replica.metrics import Measurements
 from konik.cluster.replica.reserve import reserve_bytes
@@ -60,8 +61,6 @@ def register(local: LocalPartition) -> None:
     local.streams.update(
         {
             requests.AUDIT: served.audit,
-            requests.BACKUP: served.backup,
-            requests.BACKUP_AT_CUT: served.backup_at_cut,
             requests.RESUMABLE_BACKUP: served.resumable_backup,
             requests.DESCRIBE_CUT: served.describe_cut,
             requests.LOG_ENTRIES: served.log_entries,
@@ -130,7 +129,8 @@ class _Operations:
         if self._frontend.stopping:
             return ok(b"stopping")
         if not await self._frontend.is_current(READY_SECONDS_MAX):
-            return ok(b"no leader, or behind it")
+            refused = next((member.node for member in self._replica.status().members if member.is_too_old), None)
+            return ok(b"no leader, or behind it" if refused is None else too_old(refused).encode())
         if not definitions.is_ready(self._replica.store, self._local.number):
             return ok(b"waiting for the definitions of partition 0")
         return ok()
@@ -170,21 +170,17 @@ class _Operations:
         self._backups.given()
         return ok()
 
-    async def backup(self, stream: Stream, _: bytes) -> None:
-        """Writes the description and then the snapshot of a cluster with one partition."""
-        async with self._backups.take() as backup:
-            await _write(stream, backup)
-
     async def resumable_backup(self, stream: Stream, raw: bytes) -> None:
-        """Like `backup_at_cut`, or like `backup` for the number 0, but compressed.
+        """Takes the backup with that number. The number is 0 in a cluster with one partition.
 
-        Pairs of the copied and the total bytes precede the description. After it, the replica answers each pair of an
-        offset and a size with that offset and the chunk.
+        With any other, the replica first writes an empty message, once it waits for the cut. Pairs of the copied and
+        the total bytes precede the description. After it, the replica answers each pair of an offset and a size with
+        that offset and the chunk.
         """
         if number := int.from_bytes(raw, "big"):
-            taking = self._backups.take_at_cut(number, lambda: stream.send(b""), is_compressed=True)
+            taking = self._backups.take_at_cut(number, lambda: stream.send(b""))
         else:
-            taking = self._backups.take(is_compressed=True)
+            taking = self._backups.take()
         reporting = asyncio.create_task(self._report_copying(stream))
         try:
             async with taking as backup:
@@ -201,14 +197,3 @@ class _Operations:
             for each in self._replica.store.copies.running:
                 if (each.purpose, each.phase) == ("backup", "copying"):
                     stream.send((each.done_bytes, each.total_bytes))
-
-    async def backup_at_cut(self, stream: Stream, number: bytes) -> None:
-        """Writes an empty message once the replica waits for that backup's cut, and then continues like `backup`."""
-        async with self._backups.take_at_cut(int.from_bytes(number, "big"), lambda: stream.send(b"")) as backup:
-            await _write(stream, backup)
-
-
-async def _write(stream: Stream, backup: Backup) -> None:
-    await stream.write(backup.description.SerializeToString())
-    for chunk in backup.chunks():
-        await stream.write(chunk)

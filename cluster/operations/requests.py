@@ -31,8 +31,6 @@ BACKUP_GIVEN: Final = "backup_given"
 LOG_POSITION: Final = "log_position"
 
 AUDIT: Final = "audit"
-BACKUP: Final = "backup"
-BACKUP_AT_CUT: Final = "backup_at_cut"
 RESUMABLE_BACKUP: Final = "resumable_backup"
 DESCRIBE_CUT: Final = "describe_cut"
 LOG_ENTRIES: Final = "log_entries"

@@ -18,7 +18,6 @@ from konik.cluster.replica.services import Services
 from konik.statemachine.entry import DONE, Result, ok
 from konik.statemachine.registry import traits_of
 from konik.statemachine.rejection import Code
-from konik.statemachine.security import identity
 from konik.statemachine.topology import routing
 
 OPERATION: Final = "charge-quota"
@@ -70,8 +69,7 @@ class QuotaCharges:
 
     async def _ask(self, call: Call) -> Result | None:
         """Admits the command if partition 0 does not answer, so that runs in the other partitions continue."""
-        caller = identity.unpack(call.principal)._replace(is_login=False)  # A replica of 0.5.0 must find the name.
-        request = msgpack.packb((call.method, call.tenant, caller.pack()))
+        request = msgpack.packb((call.method, call.tenant, call.principal))
         try:
             async with asyncio.timeout(ANSWER_SECONDS_MAX):
                 result = await self._partitions[routing.DEFINITIONS].operate(OPERATION, request)

@@ -26,8 +26,8 @@ END: Final = 11  # number, the fields of `encode_result`
 KINDS: Final = frozenset((ITEM, TAKEN, END))
 
 _STOPPING_FIELDS: Final = (Code.UNAVAILABLE, "this node is stopping; call another one", b"", b"", 0)
-"""How link protocol 1 encodes the cause STOPPING. It has no field for a cause, and release 0.2.0 would close a link
-that carried one. These bytes must therefore stay, however the message of `DRAINING` is worded."""
+"""How link protocol 1 encodes the cause STOPPING. It has no field for a cause, so these bytes must stay, however the
+message of `DRAINING` is worded."""
 
 WINDOW: Final = 4
 """How many items `write` lets wait for the reader."""

@@ -11,12 +11,15 @@ from nodes that have all lost their data, and the last node that still has the d
 from enum import Enum
 from typing import Final
 
-from konik.cluster.consensus.network import Frame, Hello
-from konik.cluster.peers import frames
+from konik.cluster.consensus.network import PROTOCOL_OLDEST, Frame, Hello
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import AppendAnswer, HeartbeatAnswer, VoteAnswer
 
 ANSWERS = (AppendAnswer, HeartbeatAnswer, VoteAnswer)
+
+PREVIOUS_RELEASE: Final = "0.7.0"
+PREVIOUS_MACHINE_VERSION: Final = 7
+"""The only earlier release that can share a cluster with this one, and its machine version."""
 
 
 class Admission(Enum):
@@ -70,14 +73,19 @@ def counts(frame: Frame, admission: Admission) -> bool:
     return admission is Admission.MEMBER or not isinstance(frame, ANSWERS)
 
 
-FORMAT_PROBE: Final = frames.outcome(0, b"", asks=True)
-"""A question without side effects. A peer of format 1 answers it. A peer of format 0 closes the connection."""
+def is_too_old(hello: Hello) -> bool:
+    """Whether the peer runs a release before the previous one, and must be refused.
+
+    Releases 0.5.0 to 0.7.0 speak the same protocol, and only the machine version tells them apart. A node of 0.7.0 that
+    holds an earlier version is therefore refused too.
+    """
+    return (hello.version, hello.machine_version) < (PROTOCOL_OLDEST, PREVIOUS_MACHINE_VERSION)
 
 
-def may_store_format_0(hello: Hello) -> bool:
-    """Returns whether the peer must answer `FORMAT_PROBE` first. Both releases of 0.1.0 send the same Hello."""
-    return hello.version == 1
-
-
-def answers_format_probe(frame: Frame) -> bool:
-    return tuple(frame[:2]) == FORMAT_PROBE[:2]
+def too_old(node: str) -> str:
+    """Returns the message about a node for which `is_too_old` holds."""
+    return (
+        f"{node} runs a release before {PREVIOUS_RELEASE}, or holds a machine version below "
+        f"{PREVIOUS_MACHINE_VERSION}, so upgraded nodes refuse it. Either stop all nodes and start them with the new "
+        f"release, or first upgrade all nodes to {PREVIOUS_RELEASE}, one at a time. See docs/operations/upgrading.md"
+    )

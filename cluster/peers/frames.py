@@ -25,11 +25,6 @@ DISK_ALARM = "disk-alarm"
 LAG_PROBE = "lag-probe"
 LAG_ANSWER = "lag-answer"
 
-LEADER_TIME_SINCE = 3
-"""The first protocol with LEADER_TIME. A peer closes the connection on a frame that it does not know."""
-DISK_ALARM_SINCE = 3
-LAG_PROBE_SINCE = 3
-
 _METHOD_LETTERS_MAX = 100
 REQUEST_BYTES_MAX = 12 << 20
 """The size limit of one command's request. It is above the clients' limit, because encoding it again can grow it."""
@@ -126,6 +121,6 @@ def lag_answer(sent_ms: int) -> tuple[object, ...]:
 def removed(directory: bytes, index: int) -> tuple[object, ...]:
     """The answer to the Hello of a node whose data directory had left the cluster by entry `index`.
 
-    It is the connection's only frame, so it does no harm that earlier releases close the connection on it.
+    It is the connection's only frame.
     """
     return REMOVED, directory, index

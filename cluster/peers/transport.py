@@ -1,7 +1,7 @@
 """The TCP connections from one node to its peers: dials them, admits them, and reports lost connections.
 
 Of two members, the one with the higher name dials, and keeps redialling. The other dials too, but less often, because
-its peer may not know about it yet. A peer is accepted if its Hello has the same cluster and a common protocol, its
+its peer may not know about it yet. A peer is accepted if its Hello has the same cluster and a compatible release, its
 certificate names it, and it passes peer admission (`admission.admit`). If a peer has several connections, only frames
 from the newest are delivered.
 
@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from math import inf
 from time import monotonic
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 import pysyncobj.transport
 import structlog
@@ -24,15 +24,7 @@ from konik.cluster import background
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
 from konik.cluster.peers import frames
-from konik.cluster.peers.admission import (
-    FORMAT_PROBE,
-    Admission,
-    NotAMember,
-    admit,
-    answers_format_probe,
-    counts,
-    may_store_format_0,
-)
+from konik.cluster.peers.admission import Admission, NotAMember, admit, counts, is_too_old, too_old
 from konik.cluster.peers.connection import PeerConnection, listen
 from konik.cluster.peers.connection_errors import UNKNOWN, ConnectionErrors
 from konik.cluster.peers.fence import Fence, other_generation
@@ -58,8 +50,7 @@ its Hello at once."""
 CLOSE_SECONDS_MAX = 1.0
 """How long a node that stops waits for its connections to report that they are closed. Not every one does."""
 
-PROBE_SECONDS_MAX = 2.0
-"""How long to wait for a peer to prove that it does not store format 0."""
+_REFUSED = "this node has refused it"
 
 log = structlog.get_logger()
 
@@ -88,14 +79,6 @@ class _Removed(NotAMember):
     def __init__(self, index: int) -> None:
         super().__init__("it was removed from the cluster")
         self.index = index
-
-
-class _Probation(NamedTuple):
-    """A peer that has not answered the format probe yet. Its frames are held back until it does."""
-
-    hello: Hello
-    held: list[Frame]
-    deadline: asyncio.TimerHandle
 
 
 class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysyncobj has no types
@@ -127,8 +110,6 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """Returns the generation of this replica's state, which changes only together with its membership."""
         self.advice: Callable[[], str | None] = lambda: None
         """Returns what to do about a peer that is not a member, if `konik member add` would not help."""
-        self.on_lost: Callable[[Hello], None] = lambda hello: None
-        """Called with the Hello of each accepted peer whose connection is lost."""
         self.on_bytes: Callable[[str], None] = lambda peer: None
         """Called when a part of a frame arrives from a member."""
         self.removed_at: Callable[[Hello], int | None] = lambda hello: None
@@ -145,10 +126,10 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """The newest connection of each accepted peer."""
         self._rejoining: dict[str, float] = {}
         """By member, when a node with its name was last refused because of its data directory."""
+        self._too_old: dict[str, float] = {}
+        """By peer, when it was last refused because of its release."""
         self._greeting: dict[PeerConnection, None] = {}
         """Connections whose peers were not accepted yet, the oldest first."""
-        self._probations: dict[PeerConnection, _Probation] = {}
-        """The subset of `_greeting` that was sent the format probe."""
         self.connection_errors = ConnectionErrors()
         self._dialling: dict[str, asyncio.Task[None]] = {}
         self._server: asyncio.Server | None = None
@@ -232,6 +213,10 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         """Whether a node with that member's name but another data directory keeps trying to connect."""
         return name not in self._connections and monotonic() - self._rejoining.get(name, -inf) < REJOIN_SECONDS_MAX
 
+    def is_too_old(self, name: str) -> bool:
+        """Whether that peer is running, and is refused because of its release."""
+        return name not in self._connections and monotonic() - self._too_old.get(name, -inf) < REJOIN_SECONDS_MAX
+
     def round_trip_ms(self, peer: str) -> float:
         """See `PeerConnection.round_trip_ms`. 0 if the peer is not connected."""
         connection = self._connections.get(peer)
@@ -275,7 +260,8 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
                 await asyncio.sleep(DIAL_BACK_SECONDS)
                 if peer in self._connections:
                     continue
-            connection = await self._dial(peer)
+            # A node that is too old dials by itself. It would accept each call from here, and log its loss.
+            connection = None if self.is_too_old(peer) else await self._dial(peer)
             if connection is not None:
                 await connection.closed.wait()
             # `peer` is set only if the other end has accepted this node, so the backoff continues while it refuses.
@@ -344,12 +330,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         connection.peer = hello.node
         if connection.dialled is None:
             connection.send_hello()
-        if may_store_format_0(hello):
-            deadline = asyncio.get_running_loop().call_later(PROBE_SECONDS_MAX, connection.close, "no answer")
-            self._probations[connection] = _Probation(hello, [], deadline)
-            connection.send(FORMAT_PROBE)
-        else:
-            self._accept(connection, hello)
+        self._accept(connection, hello)
 
     def on_link_hello(self, connection: PeerConnection, hello: LinkHello) -> None:
         taker = self.on_link(hello, connection.names) if self.on_link else None
@@ -359,7 +340,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         elif isinstance(taker, str):
             # This process may not have heard of a new node yet.
             self.connection_errors.on_failure(hello.hello.node if hello.hello.node in self.nodes else "a link", taker)
-            connection.close("this node has refused it")
+            connection.close(_REFUSED)
         else:
             del self._greeting[connection]
             connection.switch_protocol(taker)
@@ -376,17 +357,9 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
                 self.connection_errors.on_refusal if isinstance(refusal, NotAMember) else self.connection_errors.warn
             )
             report(hello.node if hello.node in self.nodes else UNKNOWN, str(refusal))
-            connection.close("this node has refused it")
+            connection.close(_REFUSED)
             return False
         return True
-
-    def _on_probe_answered(self, connection: PeerConnection) -> None:
-        hello, held, deadline = self._probations.pop(connection)
-        deadline.cancel()
-        if self._admits(connection, hello):  # The membership may have changed meanwhile.
-            self._accept(connection, hello)
-            for frame in held:
-                self.on_frame(connection, frame)
 
     def _accept(self, connection: PeerConnection, hello: Hello) -> None:
         peer = hello.node
@@ -403,12 +376,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
 
     def on_frame(self, connection: PeerConnection, frame: Frame) -> None:
         assert connection.peer is not None
-        if connection in self._probations:
-            if answers_format_probe(frame):
-                self._on_probe_answered(connection)
-            else:
-                self._probations[connection].held.append(frame)
-        elif self._connections.get(connection.peer) is connection and counts(frame, connection.admission):
+        if self._connections.get(connection.peer) is connection and counts(frame, connection.admission):
             self.fence.on_frame(connection.peer, frame)
 
     def on_partial_frame(self, connection: PeerConnection) -> None:
@@ -418,25 +386,17 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
 
     def on_close(self, connection: PeerConnection, reason: str) -> None:
         self._greeting.pop(connection, None)
-        if (probation := self._probations.pop(connection, None)) is not None:
-            probation.deadline.cancel()
-            self.connection_errors.warn(
-                probation.hello.node,
-                f"{connection.peer} did not answer the format probe. If this repeats, it runs 0.1.0 (format 0), "
-                "which cannot form a cluster with this release. See docs/operations/upgrading.md",
-            )
-        elif connection.peer is not None and self._connections.get(connection.peer) is connection:
+        if connection.peer is not None and self._connections.get(connection.peer) is connection:
             del self._connections[connection.peer]
             self.fence.forget(connection.peer)
             log.info("connection lost", peer=connection.peer, reason=reason)
-            self.on_lost(self.hellos[connection.peer])
             self._onNodeDisconnected(self.nodes[connection.peer])
             # A peer that was accepted only for its newer membership is not dialled, so nothing else would remove it.
             if connection.peer not in self._membership.names and connection.peer not in self._dialling:
                 del self.nodes[connection.peer]
         elif connection.dialled is not None and connection.removal is not None:
             self.on_removed(connection.dialled, *connection.removal)
-        elif connection.peer is None and connection.dialled is not None:
+        elif connection.peer is None and connection.dialled is not None and reason != _REFUSED:
             message = f"{connection.dialled} does not accept this node: {reason}; its log says why"
             self.connection_errors.on_refusal(connection.dialled, message)
 
@@ -456,7 +416,7 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
     def _check(self, connection: PeerConnection, hello: Hello) -> Admission:
         """The peer's admission. Raises Refused for an incompatible Hello, and NotAMember for a non-member."""
         ours, peer, names = self._hello, hello.node, connection.names
-        if min(hello.version, ours.version) < max(hello.oldest_version, ours.oldest_version):
+        if hello.oldest_version > ours.version:
             raise Refused(
                 f"{peer} speaks protocols {hello.oldest_version} to {hello.version}, this node "
                 f"{ours.oldest_version} to {ours.version}: upgrade all nodes to a release between the two first"
@@ -481,6 +441,10 @@ class TcpTransport(pysyncobj.transport.Transport):  # type: ignore[misc]  # pysy
         if (index := self.removed_at(hello)) is not None:
             # The log of an earlier generation may be longer than this one, and cannot disprove the notice.
             raise _Removed(NUMBER_MAX if hello.generation < ours.generation else index)
+        if is_too_old(hello):
+            if peer in self.nodes:
+                self._too_old[peer] = monotonic()
+            raise Refused(too_old(peer))
         if (reason := other_generation(ours, hello)) is not None:
             raise NotAMember(reason)  # Briefly normal, while the survivors of partition 0 restart.
         try:

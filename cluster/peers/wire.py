@@ -157,7 +157,10 @@ _HELLO = (*_HELLO_BEFORE_ZONES, name, number, number, number)
 
 
 def hello(raw: Any) -> Hello:
-    """A Hello. Fields that a later release adds are ignored, and those that an earlier one lacks have defaults."""
+    """A Hello. Fields that a later release adds are ignored.
+
+    Those that an old release lacks have defaults, so that its refusal can name the node and the reason.
+    """
     if type(raw) is tuple and len(_HELLO_BEFORE_ZONES) <= len(raw) < len(_HELLO):
         return Hello(*record(*_HELLO[: len(raw)])(raw))
     return Hello(*record(*_HELLO)(raw[: len(_HELLO)] if type(raw) is tuple else raw))

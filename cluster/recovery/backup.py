@@ -9,7 +9,7 @@ With several partitions, the checkpoint must be at the backup's cut instead, the
 
 import asyncio
 import errno
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass
 from functools import partial
@@ -20,7 +20,6 @@ from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster import release
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, no_leader
-from konik.cluster.recovery import backup_file
 from konik.cluster.replica.frontend import Frontend
 from konik.cluster.replica.metrics import LAST_BACKUP
 from konik.cluster.replica.replica import Replica
@@ -100,15 +99,6 @@ class Backup:
     description: BackupDescription
     snapshot: Export
 
-    @property
-    def head(self) -> bytes:
-        """The header of the backup file."""
-        return backup_file.head(self.description)
-
-    def chunks(self) -> Iterator[bytes]:
-        """Yields the rest of the file, in order."""
-        return self.snapshot.chunks()
-
     def close(self) -> None:
         self.snapshot.close()
 
@@ -121,7 +111,7 @@ class Backups:
         self._in_progress = False
 
     @asynccontextmanager
-    async def take(self, *, is_compressed: bool = False) -> AsyncIterator[Backup]:
+    async def take(self) -> AsyncIterator[Backup]:
         """Takes the backup of a cluster with one partition, which can be read inside the `async with` block.
 
         Raises:
@@ -129,16 +119,14 @@ class Backups:
         """
         async with self._turn():
             await self._checkpoint()
-            copy = _Copy(self._replica, self._describe_only_partition, is_compressed)
+            copy = _Copy(self._replica, self._describe_only_partition)
             copy.start()
             backup = await copy.result()
         with closing(backup):
             yield backup
 
     @asynccontextmanager
-    async def take_at_cut(
-        self, number: int, waiting: Callable[[], None], *, is_compressed: bool = False
-    ) -> AsyncIterator[Backup]:
+    async def take_at_cut(self, number: int, waiting: Callable[[], None]) -> AsyncIterator[Backup]:
         """Like `take`, but for one of several partitions: takes its snapshot at the cut of backup `number`.
 
         The backup must not begin in any partition before `waiting` has been called.
@@ -147,7 +135,7 @@ class Backups:
         async with self._turn():
             if backups.number(replica.store) >= number:
                 raise _unavailable("another backup has overtaken this one; try again")
-            copy = _Copy(replica, partial(self._describe_cut, number), is_compressed)
+            copy = _Copy(replica, partial(self._describe_cut, number))
             with closing(CutCheckpoint(replica, number, copy.start, copy.refuse)):
                 waiting()
                 backup = await copy.result()
@@ -227,9 +215,9 @@ class Backups:
 class _Copy:
     """Makes the snapshot for a waiting coroutine, and stops if that is cancelled."""
 
-    def __init__(self, replica: Replica, describe: Callable[[], BackupDescription], is_compressed: bool) -> None:
+    def __init__(self, replica: Replica, describe: Callable[[], BackupDescription]) -> None:
         self._replica, self._describe = replica, describe
-        self._description = BackupDescription(is_compressed=is_compressed)
+        self._description = BackupDescription(is_compressed=True)
         self._outcome: asyncio.Future[Backup] = asyncio.get_running_loop().create_future()
 
     def start(self) -> None:
@@ -240,7 +228,6 @@ class _Copy:
             self._on_copied,
             self._on_failed,
             purpose="backup",
-            is_compressed=self._description.is_compressed,
             on_pinned=lambda: self._description.MergeFrom(self._describe()),
         )
         self._outcome.add_done_callback(lambda _: cancel())

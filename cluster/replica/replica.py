@@ -23,7 +23,7 @@ from konik.cluster.config import Config
 from konik.cluster.config.address import Address
 from konik.cluster.config.resources import Memory, TenantShares
 from konik.cluster.consensus.driver import Driver, core_from_disk
-from konik.cluster.consensus.network import COMPRESSED_SNAPSHOTS_SINCE, PROTOCOL_VERSION, Hello, Network, Peer
+from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, Network, Peer
 from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.maintenance.member_view import SILENT_SECONDS_MAX
@@ -196,14 +196,7 @@ class Replica:
             self._clock.monotonic(),
             random.random(),
         )
-        self.copies = StoreSnapshots(
-            self.store,
-            self.thread,
-            services.applier,
-            _log_snapshot_failure,
-            self._fatal,
-            accepts_compression=self._accepts_compression,
-        )
+        self.copies = StoreSnapshots(self.store, self.thread, services.applier, _log_snapshot_failure, self._fatal)
 
         def driver_over(network: Network) -> Driver:
             return Driver(
@@ -287,13 +280,10 @@ class Replica:
         """Returns the peer address and the client address of the node with that name, as far as they are known."""
         return self._addresses.of(self.driver.core.membership.get(name) or Member(name))
 
-    def _accepts_compression(self, name: str) -> bool:
-        return (peer := self._peer(name)) is not None and peer.protocol >= COMPRESSED_SNAPSHOTS_SINCE
-
     def _peer(self, name: str) -> Peer | None:
         """Returns the process of the connected member with that name."""
         hello = self.transport.member(name)
-        return None if hello is None else Peer(hello.process, hello.machine_version, hello.version)
+        return None if hello is None else Peer(hello.process, hello.machine_version)
 
     # -- lifecycle --------------------------------------------------------------------------------------------------
 
@@ -472,6 +462,7 @@ class Replica:
             listed.directory, listed.round_trip_ms = member.directory, self.transport.round_trip_ms(member.name)
             listed.saturated_bits_per_s = self.transport.saturated_bits_per_s(member.name)
             listed.asks_to_rejoin = self.transport.asks_to_rejoin(member.name)
+            listed.is_too_old = self.transport.is_too_old(member.name)
             if member.name in followers:
                 listed.silent = now - followers[member.name].heard > SILENT_SECONDS_MAX
                 listed.behind = core.log.last - followers[member.name].match

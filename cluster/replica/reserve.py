@@ -24,7 +24,6 @@ from konik.cluster.config import Config
 from konik.cluster.journal.segments import Retention
 from konik.cluster.replica.replica import Replica
 from konik.cluster.store.copy_file import SPARE_BYTES
-from konik.statemachine import version
 
 CHECK_SECONDS: Final = 0.25
 
@@ -48,11 +47,10 @@ def reserve_bytes(config: Config) -> int:
     return min(max(int(DEFAULT_SHARE * shutil.disk_usage(config.data_dir).total), DEFAULT_BYTES_MIN), DEFAULT_BYTES_MAX)
 
 
-def tail_retention(config: Config, spare_bytes: int, machine_version: int) -> Retention:
+def tail_retention(config: Config, spare_bytes: int) -> Retention:
     """Returns the limits of the log's tail. `spare_bytes` is what it could take, including what it has."""
-    seconds = config.log_retention if version.LONG_LOG.is_in(machine_version) else 0.0
     size = min(config.log_retention_bytes, TAIL_SHARE_MAX * spare_bytes)
-    return Retention(seconds, size, PINNED_TAIL_SHARE_MAX * spare_bytes)
+    return Retention(config.log_retention, size, PINNED_TAIL_SHARE_MAX * spare_bytes)
 
 
 class Reserve:
@@ -62,7 +60,8 @@ class Reserve:
         self._config, self._directory, self._has_ballast = replica.config, replica.config.data_dir, has_ballast
         self._store, self._checkpointer = replica.store, replica.checkpointer
         self._alarms = replica.services.disk_alarms
-        self._tail, self._core, self._machine = replica.journal.tail, replica.driver.core, replica.services.machine
+        self._tail = replica.journal.tail
+        self._core = replica.driver.core
         self._ballast: IO[bytes] | None = None
 
     async def run(self) -> None:
@@ -83,7 +82,7 @@ class Reserve:
         self._checkpointer.limit_disk(free)
         self._store.copies.spare_bytes = reserve + SPARE_BYTES
         spare = max(0, free + self._tail.size - 2 * reserve)
-        self._tail.limit(tail_retention(self._config, spare, self._machine.version), self._core.pinned)
+        self._tail.limit(tail_retention(self._config, spare), self._core.pinned)
         reason = None
         if self._is_short(free, reserve):
             reason = f"{free} bytes are left on the disk of {self._directory}, whose reserve is {reserve} bytes"

@@ -290,12 +290,12 @@ class Services:
             self.callers.polls.on_node_lost()
 
     def _on_term(self, term: int) -> None:
-        """Handles the first entry of a term. Its leader proposes entries as soon as it knows a majority's clocks."""
+        """Handles the first entry of a term. Its leader then starts to propose entries."""
         self.callers.polls.on_new_term()
         if self._leads(term):
             self.maintenance.duties.when_founded(
                 lambda: 2 * len(self.member_view.voters()) > self._expected_nodes,
-                lambda: self.maintenance.clock_offsets.when_compared(lambda: self._lead(term)),
+                lambda: self._lead(term),
             )
 
     def _leads(self, term: int) -> bool:

@@ -4,7 +4,7 @@ A snapshot is a packed copy of the LMDB file at the last checkpoint. Its checkpo
 membership and state checksum, so the receiver opens the file as it is and does not replay any keys.
 
 To make one, `export` has `copier` write it to a temporary file. The state is therefore pinned only while the disk is
-read, however slow the receiver is. It is compressed, unless an older release is to receive it.
+read, however slow the receiver is. It is compressed. Only the backups of releases before 0.5.0 hold a plain one.
 
 To install one, the receiver takes these steps:
 
@@ -82,7 +82,6 @@ def export(
     *,
     purpose: Purpose = "snapshot",
     peer: str = "",
-    is_compressed: bool = True,
     on_pinned: Callable[[], None] = lambda: None,
 ) -> Callable[[], None]:
     """Make a snapshot of the last checkpoint, as a `BackgroundRead`. Returns the function that cancels it.
@@ -100,7 +99,7 @@ def export(
 
     def write(pages: PageFile, check: Callable[[], None]) -> tuple[BinaryIO, bytes]:
         with tempfile.TemporaryFile(dir=directory) as file:
-            target = copier.CopyTarget(file.fileno(), str(directory), store.copies.spare_bytes, is_compressed)
+            target = copier.CopyTarget(file.fileno(), str(directory), store.copies.spare_bytes, is_compressed=True)
             checksum = copier.copy(pages, target, progress.checked_by(check))
             return open(os.dup(file.fileno()), "rb", buffering=0), checksum
 

@@ -104,8 +104,6 @@ class StoreSnapshots:
         applier: Applier,
         on_failed: Callable[[BaseException], None],
         fatal: Callable[[BaseException], None],
-        *,
-        accepts_compression: Callable[[str], bool] = lambda peer: True,
     ) -> None:
         """`on_failed` receives the reason if a snapshot cannot be made or installed.
 
@@ -114,7 +112,6 @@ class StoreSnapshots:
         """
         self.store, self.thread, self.applier = store, thread, applier
         self.on_failed, self.fatal = on_failed, fatal
-        self._accepts_compression = accepts_compression
 
     @property
     def applied(self) -> int:
@@ -129,8 +126,7 @@ class StoreSnapshots:
                 self.on_failed(error)
             taken(None)
 
-        is_compressed = self._accepts_compression(peer)
-        return snapshot.export(self.store, self.thread, taken, failed, peer=peer, is_compressed=is_compressed)
+        return snapshot.export(self.store, self.thread, taken, failed, peer=peer)
 
     def membership(self) -> Membership:
         return unpack(self.store.checkpoint.meta[MEMBERS])

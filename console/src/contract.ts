@@ -1461,6 +1461,7 @@ export interface Member {
   roundTripMs?: number;
   asksToRejoin?: boolean;
   saturatedBitsPerS?: number;
+  isTooOld?: boolean;
 }
 
 export interface MetadataOutputTopicRecord {

@@ -42,9 +42,14 @@ async def health_of(client: Client, status: ClusterStatus) -> HealthReport:
     raise Unavailable("Health", grpc.StatusCode.UNAVAILABLE, "no member has answered the health check")
 
 
-def _reach(answer: NodeStatus, status: ClusterStatus) -> tuple[bool, bool, int]:
-    """A node that is cut off would report that all others are down. The leader reaches a majority."""
-    return answer.node == status.leader, bool(answer.leader), sum(member.connected for member in answer.members)
+def _reach(answer: NodeStatus, status: ClusterStatus) -> tuple[bool, bool, bool, int]:
+    """A node that is cut off would report that all others are down. The leader reaches a majority.
+
+    A node that refuses members as too old comes first, because no other node knows that reason.
+    """
+    refuses = any(member.is_too_old for member in answer.members)
+    connections = sum(member.connected for member in answer.members)
+    return refuses, answer.node == status.leader, bool(answer.leader), connections
 
 
 async def _widest_report(client: Client, addresses: Sequence[str]) -> HealthReport | None:

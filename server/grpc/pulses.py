@@ -101,8 +101,7 @@ class PulseWatch:
             self._send_keepalive()
 
     def _send_keepalive(self) -> None:
-        # A cluster has a founding from version 6 on. A node of an earlier release would never end a pulse.
-        asks = self._checks_until_asking <= 0 and bool(self._partitions.records.founding)
+        asks = self._checks_until_asking <= 0
         self._checks_until_asking = SILENT_CHECKS if asks else self._checks_until_asking - 1
         self._stream.send_keepalive(self._mailbox.address if asks else "")
 

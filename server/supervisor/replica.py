@@ -54,9 +54,7 @@ class HostedReplica:
         if number == DEFINITIONS:
             self._buffer.serve(self.local)
             mailboxes.register(self.local)
-            announcements = Announcements(config.node)
-            self.local.operations.update(announcements.operations)
-            self.replica.transport.on_lost = announcements.on_disconnected
+            self.local.operations.update(Announcements(config.node).operations)
             removal.register(self.replica)
         self._forker = Forker(self.replica, config, number, runtime.fatal)
         self.replica.services.courier.connect(self._send)

@@ -237,8 +237,6 @@ EXPLAINED_LOSSES: Final = Change(3)
 """A branch that its group aborts is told whether another one has won or failed."""
 UNCHECKED_DEFAULTS: Final = Change(3)
 """A program that builds a model does not check a default against its constraints, as pydantic does not."""
-ANNOUNCED_STOPS: Final = Change(3)
-"""A node tells the others when it stops. No entry depends on this: the health check asks it of a peer's version."""
 COMPUTED_GROUPS: Final = Change(3)
 """A thread group can be a TaskGroup, and can have a computed number of threads for each of its branches."""
 CHOSEN_CHILD_IDS: Final = Change(3)
@@ -347,8 +345,6 @@ OPTIONAL_LOCKS: Final = Change(5)
 """A limit of one can be declared as no lock, and the incident of a lost lock says so."""
 SWITCH_PLANS: Final = Change(5)
 """The plan of a switch is computed before the log, from compiled code alone, and is stored."""
-LONG_LOG: Final = Change(5)
-"""Replicas keep hours of log. A follower of an earlier release would load all of it into memory."""
 INDEXED_ARGUMENTS: Final = Change(5)
 """A standalone task is indexed by its arguments."""
 START_REMARKS: Final = Change(5)
@@ -383,8 +379,6 @@ WHOLE_RACES: Final = Change(5)
 """A running `first` starts its branches that take events before a handler with steps can hold them."""
 FACTORY_SYNTAX: Final = Change(5)
 """A migration compares the syntax of the default factories that cannot be compiled, instead of their text."""
-COMPRESSED_BACKUPS: Final = Change(5)
-"""A release can restore a compressed backup. No entry depends on this: a node asks it of `max_machine_version`."""
 STRAIGHT_PATH: Final = Change(5)
 """The straight path gives this version's results. No entry depends on this, so raise it instead of gating that path."""
 

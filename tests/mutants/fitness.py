@@ -64,7 +64,7 @@ MUTANTS = (
         DRIVER,
         "isinstance(frame, TimeoutNow)",
         "False",
-        TESTS + "an_unfit_replica_declines_the_lead_of_an_earlier_release",
+        TESTS + "an_unfit_replica_declines_the_lead_if_the_leader_has_misjudged_it",
     ),
     Mutant(
         "fitness: a transfer prefers a fit voter",
@@ -128,13 +128,6 @@ MUTANTS = (
         "= not is_confirmed()",
         "= False",
         TESTS + "of_two_clocks_the_earlier_counts_until_a_third_decides",
-    ),
-    Mutant(
-        "fitness: a leader waits for a majority's clocks",
-        CLOCKS,
-        "if self.error_of(self._view.node) is not None:",
-        "if True:",
-        TESTS + "a_leader_waits_for_the_clock_of_an_earlier_release",
     ),
     Mutant(
         "fitness: clocks are compared on connecting",

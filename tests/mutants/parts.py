@@ -656,10 +656,10 @@ _BACKUP = (
         "unit/sdk/admin/test_encryption.py::test_damage_is_found_without_a_key",
     ),
     Mutant(
-        "a download is no backup",
+        "a backup that has failed does not count",
         "konik.cluster.operations.administration",
-        "if not request.will_report:",
-        "if True:",
+        " and not report.problem:",
+        ":",
         BACKUP + "test_a_backup_counts_when_the_client_has_stored_it",
     ),
     Mutant(
@@ -929,11 +929,11 @@ _FORMATS = (
         RELEASES + "[6bd31b8-backup]",
     ),
     Mutant(
-        "a peer is accepted only after it has answered the format probe",
+        "a peer before the previous release is refused",
         "konik.cluster.peers.transport",
-        "if may_store_format_0(hello):",
+        "if is_too_old(hello):",
         "if False:",
-        TRANSPORT + "test_a_peer_of_format_0_is_never_accepted_and_never_heard",
+        TRANSPORT + "test_a_peer_before_the_previous_release_is_never_accepted_and_never_heard",
     ),
 )
 

@@ -7,7 +7,6 @@ from tests.operations.test_health_runbooks import PARTITIONED, START_SECONDS_MAX
 from tests.polling import eventually
 from tests.processes.health import until_problems
 from tests.processes.server_processes import replicas_of
-from tests.releases.history import release
 
 pytestmark = pytest.mark.slow
 
@@ -71,10 +70,3 @@ def test_one_wrong_clock_has_no_effect_and_the_effect_of_three_is_reported(machi
         machines.clock(name).seconds = 0.0
     for problem in until_problems(addresses(machines), "time-offset 0", "time-offset 1").problems:
         assert "2.0 h ahead" in problem.message and "in about 20.0 h" in problem.message
-
-
-def test_a_lone_founders_wrong_clock_has_no_effect_among_nodes_of_an_earlier_release(machines):
-    for name in machines.nodes.keys() - {WRONG}:
-        machines.nodes[name].command = str(release("cbccb435").konik), "server"
-    start(machines)
-    assert_one_clock_has_no_effect(machines)

@@ -13,8 +13,7 @@ from tests.processes.health import health, names, staying_healthy, until_problem
 from tests.processes.partitioned import PartitionedCluster, children_of
 from tests.processes.server_processes import SERVER, Cluster
 from tests.processes.test_backup import done, konik
-from tests.releases.cases import newest
-from tests.releases.history import RELEASE_0_2, SINCE_0_2, release
+from tests.releases.history import release
 
 pytestmark = pytest.mark.slow
 
@@ -52,13 +51,12 @@ def test_a_split_a_move_and_a_restart_cause_no_problem_and_no_warning(tmp_path):
         assert [each for each in lines if each["level"] != "info" or "not a member" in str(each)] == []
 
 
-@pytest.mark.parametrize("commit", newest(SINCE_0_2))
-def test_a_rolling_upgrade_from_a_release_causes_no_problem(commit, tmp_path):
-    old = (str(release(commit).konik), "server")
+def test_a_rolling_upgrade_from_the_last_release_causes_no_problem(tmp_path):
+    old = (str(release().konik), "server")
     with PartitionedCluster(tmp_path, partitions=2, command=lambda node: old, **PATIENT) as cluster:
         server = "--server", cluster.bootstrap().addresses[0]
         eventually(lambda: konik("status", *server).returncode == 0, "each partition has a leader")
-        assert (json.loads(done("status", "-o", "json", *server))["problems"] is None) == (commit == RELEASE_0_2)
+        assert json.loads(done("status", "-o", "json", *server))["problems"] is not None
         first, *others = cluster.nodes
         with staying_healthy(cluster.addresses) as reports:
             restart(cluster, first)

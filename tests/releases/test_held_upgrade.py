@@ -15,9 +15,17 @@ from tests.processes.server_processes import SERVER, Cluster
 from tests.processes.test_limit_commands import konik
 from tests.releases import finishing, stored
 from tests.releases.api import Api
-from tests.releases.cases import newest
-from tests.releases.history import RELEASES, SINCE_0_3, release
-from tests.releases.test_upgrade import SECONDS_MAX, WORKFLOW, assert_no_errors, deploy, old_cluster, sagas, start
+from tests.releases.history import LAST_RELEASE, release
+from tests.releases.test_upgrade import (
+    SECONDS_MAX,
+    WORKFLOW,
+    assert_no_errors,
+    deploy,
+    old_cluster,
+    sagas,
+    start,
+    versions,
+)
 from tests.samples import fuzzed
 
 
@@ -49,18 +57,14 @@ def test_a_single_node_holds_its_version_and_reports_a_hold_that_comes_too_late(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("partitions", [1, *fuzzed(2)])
-@pytest.mark.parametrize("commit", newest(SINCE_0_3))
-def test_a_held_cluster_returns_to_the_release_and_is_finalised_later(commit, partitions, tmp_path):
-    version, backup = RELEASES.index(commit), tmp_path / "backup"
+def test_a_held_cluster_returns_to_the_release_and_is_finalised_later(partitions, tmp_path):
+    version, backup = KNOWN - 1, tmp_path / "backup"
     hold = "env", f"KONIK_MAX_MACHINE_VERSION={version}"
-    old, held = (*hold, release(commit).konik, "server"), (*hold, *SERVER)
-
-    def versions():
-        return {each.machine_version for replicas in cluster.replicas().values() for each in replicas.values()}
+    old, held = (*hold, release().konik, "server"), (*hold, *SERVER)
 
     def roll(command, meanwhile=lambda: None):
         for node in cluster.nodes:
-            assert versions() == {version}
+            assert versions(cluster) == {version}
             node.terminate()
             if node is first:
                 meanwhile()
@@ -72,11 +76,13 @@ def test_a_held_cluster_returns_to_the_release_and_is_finalised_later(commit, pa
         with callers:
             callers.wait_for_more(300 * partitions)
 
-    with old_cluster(commit, tmp_path / "nodes", partitions, checkpoint_commands=100, log_tail_entries=0) as cluster:
+    with old_cluster(
+        LAST_RELEASE, tmp_path / "nodes", partitions, checkpoint_commands=100, log_tail_entries=0
+    ) as cluster:
         start(cluster, "--bootstrap")
         deploy(cluster)
         first, callers = cluster.nodes[0], Callers(cluster.addresses[1:], WORKFLOW, event=GO)
-        with sagas(commit, cluster, is_light=True) as wait_for_more_sagas:
+        with sagas(cluster, is_light=True) as wait_for_more_sagas:
             roll(held)
             assert f"holds node-1, node-2, node-3 at machine version {version}" in konik(cluster, "status")
             konik(cluster, "backup", str(backup))
@@ -87,15 +93,15 @@ def test_a_held_cluster_returns_to_the_release_and_is_finalised_later(commit, pa
 
             roll(held)
             roll(SERVER)
-            eventually(lambda: versions() == {KNOWN}, "the version rises")
+            eventually(lambda: versions(cluster) == {KNOWN}, "the version rises")
             wait_for_more_sagas()
         assert_no_errors(cluster)
         with PublishedClient(first.client) as client:
             assert (callers.failures, callers.lost(client)) == ([], set())
 
-    with old_cluster(commit, tmp_path / "restored", partitions, size=1, cluster_id="restored") as cluster:
+    with old_cluster(LAST_RELEASE, tmp_path / "restored", partitions, size=1, cluster_id="restored") as cluster:
         (node,) = cluster.nodes
-        subprocess.run([release(commit).konik, "restore", backup, "--config", node.configuration], check=True)
+        subprocess.run([release().konik, "restore", backup, "--config", node.configuration], check=True)
         start(cluster)
         with closing(Api(node.client)) as api:
             assert finishing.runs(api, status="COMPLETED")

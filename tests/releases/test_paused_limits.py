@@ -1,45 +1,32 @@
 """A pause that a release has stored keeps its meaning for the keys that have an override."""
 
+import subprocess
+
 import pytest
 
-from konik.sdk import Limit, SyncClient, workflow
+from konik.sdk import SyncClient
 from konik.statemachine.version import KNOWN
 from tests.polling import eventually
 from tests.processes.server_processes import SERVER
 from tests.processes.test_limit_commands import konik
-from tests.releases.test_upgrade import SECONDS_MAX, assert_no_errors, old_cluster, start
+from tests.releases.history import release
+from tests.releases.recording import paused_limits
+from tests.releases.recording.paused_limits import CANARIES, regions, roll_out
+from tests.releases.test_upgrade import SECONDS_MAX, assert_no_errors, old_cluster, start, versions
 from tests.samples import fuzzed
-
-CANARIES = "abcdefgh"
-"""Enough keys for both partitions."""
-regions = Limit("regions", concurrent=3)
-
-
-@workflow
-def roll_out(region: str) -> str:
-    with regions(region):
-        return region
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("commit", "allowed"), [("cbccb435", 2), *fuzzed(("a70f04fc", 0))], ids=["0.3.0", "0.4.0"])
 def test_overridden_keys_keep_running_or_waiting(commit, allowed, tmp_path):
-    def versions():
-        return {each.machine_version for replicas in cluster.replicas().values() for each in replicas.values()}
-
     with old_cluster(commit, tmp_path, partitions=2, size=1) as cluster:
         (node,) = cluster.nodes
         start(cluster, "--bootstrap")
-        with SyncClient(cluster.addresses) as client:
-            client.deploy(roll_out)
-            client.set_limit(regions, concurrent=0)
-            for key in CANARIES:
-                client.set_limit(regions, key, concurrent=2)
-                assert client.limit(regions, key).concurrent == allowed
+        assert int(subprocess.check_output([release(commit).python, paused_limits.__file__, node.client])) == allowed
         node.terminate()
         node.start(command=SERVER)
         cluster.whole(SECONDS_MAX)
-        eventually(lambda: versions() == {KNOWN}, "the version rises")
+        eventually(lambda: versions(cluster) == {KNOWN}, "the version rises")
 
         with SyncClient(cluster.addresses) as client:
             assert {client.limit(regions, key).concurrent for key in CANARIES} == {allowed}

@@ -6,18 +6,19 @@ from contextlib import closing
 
 import pytest
 
-from konik.sdk import Event, SyncClient, workflow
-from konik.statemachine.version import KNOWN, SWITCHES
+from konik.sdk import SyncClient
+from konik.statemachine.version import KNOWN
 from tests.polling import eventually
-from tests.processes.callers import assert_states_agree
 from tests.processes.server_processes import SERVER
 from tests.releases import finishing, stored
 from tests.releases.api import SECONDS_MAX, Api
 from tests.releases.cases import newest
-from tests.releases.history import SINCE_0_2, SINCE_0_4
+from tests.releases.history import RELEASE_0_4, SINCE_0_2, release
+from tests.releases.recording import subscriptions
+from tests.releases.recording.subscriptions import KEYS, RENEWED, costing, renewed
 from tests.releases.test_data import corrected
 from tests.releases.test_migration import RECORDING
-from tests.releases.test_upgrade import WORKFLOW, assert_no_errors, deploy, old_cluster, start
+from tests.releases.test_upgrade import assert_no_errors, old_cluster, start, versions
 from tests.samples import fuzzed
 
 EDITS = {
@@ -53,82 +54,40 @@ def test_recorded_runs_switch_in_their_loops_and_finish_as_before(commit, tmp_pa
     assert outcomes == expected
 
 
-renewed = Event("renewed", bool, queue=10)
-
-
-def costing(price, bonus=0):
-    """Its round begins with an assignment, so a run switches only when it gets its event."""
-
-    @workflow
-    def subscription(key: str) -> list[int]:
-        paid: list[int] = []
-        while True:
-            paid.append(price)
-            if not renewed.wait(key):
-                return [*paid, bonus]
-
-    return subscription
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("partitions", [1, *fuzzed(2)])
-def test_runs_switch_before_during_and_after_a_rolling_upgrade(partitions, tmp_path):
-    def versions():
-        return {each.machine_version for replicas in cluster.replicas().values() for each in replicas.values()}
-
-    def upgrade(node):
-        node.terminate()
-        node.start(command=SERVER)
-        cluster.whole(SECONDS_MAX)
-
-    def from_now_on(node, price):
-        with SyncClient([node.client]) as gateway:
-            gateway.deploy(costing(price), from_now_on=True)
-
-    def renew(count, price):
-        for key in keys[:count]:
+def test_switches_that_are_pending_from_0_4_keep_their_verdict_and_later_ones_store_a_plan(partitions, tmp_path):
+    def renew(price):
+        for key in KEYS:
             client.send(renewed, key, True)
             paid[key].append(price)
-        eventually(lambda: all(runs[key].variables()["paid"] == paid[key] for key in keys[:count]), f"they pay {price}")
+        eventually(lambda: all(runs[key].variables()["paid"] == paid[key] for key in KEYS), f"they pay {price}")
 
     def has_followed_stored_plan(key):
-        with closing(Api(first.client)) as api:
+        with closing(Api(node.client)) as api:
             return "switched_from" in api.call("GetWfRun", id=key)
 
-    keys = [f"run-{number}" for number in range(12)]
-    paid = {key: [10] for key in keys}
-    with old_cluster(SINCE_0_4[0], tmp_path, partitions, checkpoint_commands=100) as cluster:
+    paid = {key: [10, 11] if key in RENEWED else [10] for key in KEYS}
+    with old_cluster(RELEASE_0_4, tmp_path, partitions, size=1) as cluster:
+        (node,) = cluster.nodes
         start(cluster, "--bootstrap")
-        deploy(cluster)
-        first, second, third = cluster.nodes
+        command = [release(RELEASE_0_4).python, subscriptions.__file__, node.client]
+        subprocess.run(command, check=True, timeout=SECONDS_MAX)
+        cluster.kill()
+        node.start(command=SERVER)
+        cluster.whole(SECONDS_MAX)
+        eventually(lambda: versions(cluster) == {KNOWN}, "the version rises")
         with SyncClient(cluster.addresses) as client:
-            client.deploy(costing(10))
-            runs = {key: client.start(costing(10).options(id=key), key) for key in keys}
-            from_now_on(first, 11)
-            renew(2, 11)
+            runs = {key: client.run(costing(10), key) for key in KEYS}
+            renew(12)
+            assert not any(map(has_followed_stored_plan, KEYS))
+            assert client.deploy(costing(12, bonus=1), migrate=True).moved == len(KEYS)
 
-            upgrade(first)
-            renew(4, 11)
-            from_now_on(first, 12)
-            renew(6, 12)
-            upgrade(second)
-            from_now_on(third, 13)
-            renew(8, 13)
-            assert versions() == {SWITCHES.version}
-            assert_states_agree(cluster, WORKFLOW)
-
-            upgrade(third)
-            eventually(lambda: versions() == {KNOWN}, "the version rises")
-            renew(len(keys), 13)
-            assert not any(map(has_followed_stored_plan, keys))
-            assert client.deploy(costing(13, bonus=1), migrate=True).moved == len(keys)
-
-            from_now_on(second, 14)
-            renew(len(keys), 14)
-            assert all(map(has_followed_stored_plan, keys))
-            assert client.deploy(costing(14, bonus=2), migrate=True).moved == len(keys)
+            client.deploy(costing(14), from_now_on=True)
+            renew(14)
+            assert all(map(has_followed_stored_plan, KEYS))
+            assert client.deploy(costing(14, bonus=2), migrate=True).moved == len(KEYS)
             for key, run in runs.items():
                 client.send(renewed, key, False)
                 assert run.result(SECONDS_MAX) == [*paid[key], 2]
-        assert_states_agree(cluster, WORKFLOW)
         assert_no_errors(cluster)

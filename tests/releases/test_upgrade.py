@@ -1,6 +1,6 @@
-"""Upgrades real nodes of each release to this checkout, as docs/operations/upgrading.md describes.
+"""Upgrades real nodes of the last release, and of format 0, as docs/operations/upgrading.md describes.
 
-The tests export the releases from git history.
+The tests export the releases from git history. `test_full_stop.py` upgrades every release from format 1 on.
 """
 
 import json
@@ -19,7 +19,7 @@ from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER, Cluster
 from tests.releases import finishing, stored
 from tests.releases.api import Api
-from tests.releases.history import FORMAT_0, FORMAT_1, LAST_RELEASE, RELEASES, SINCE_0_2, release
+from tests.releases.history import FORMAT_0, LAST_RELEASE, release
 from tests.releases.record_data import PROGRAMS
 from tests.releases.recording import questions, scenario
 from tests.samples import fuzzed
@@ -47,6 +47,17 @@ def deploy(cluster):
         client.deploy(WORKFLOW, waits_for_go)
 
 
+def versions(cluster):
+    """Returns the active machine versions of the running nodes' replicas."""
+
+    def look():
+        found = cluster.replicas().values()
+        return found if found and all(len(replicas) == len(cluster.running) for replicas in found) else None
+
+    found = eventually(look, "all replicas answer")
+    return {status.machine_version for replicas in found for status in replicas.values()}
+
+
 def assert_no_errors(cluster):
     for node in cluster.nodes:
         lines = [json.loads(line) for line in node.log.read_text().splitlines() if line.startswith("{")]
@@ -66,10 +77,10 @@ def test_konik_server_migrates_a_single_node_of_format_0(tmp_path):
 
 
 @contextmanager
-def sagas(commit, cluster, is_light=False):
+def sagas(cluster, is_light=False):
     """Runs a client and a worker of the release. Yields a function that waits for more finished runs."""
     finished, errors = cluster.directory / "finished", cluster.directory / "errors"
-    command = [release(commit).python, PROGRAMS / "load.py", ",".join(cluster.addresses), str(int(is_light))]
+    command = [release().python, PROGRAMS / "load.py", ",".join(cluster.addresses), str(int(is_light))]
 
     def wait_for_more():
         goal = finished.read_text().count("\n") + (4 if is_light else 20)
@@ -86,29 +97,17 @@ def sagas(commit, cluster, is_light=False):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("commit", "partitions", "runs"),
-    [
-        (LAST_RELEASE, 1, QUICK_RUNS),
-        *fuzzed((FORMAT_1, 1, 50), (LAST_RELEASE, 1, 50), *((commit, 2, 50) for commit in SINCE_0_2)),
-    ],
-)
-def test_three_nodes_of_a_release_are_upgraded_one_at_a_time_under_load(commit, partitions, runs, tmp_path):
-    version = RELEASES.index(commit)  # From format 1 on, each release has added one version.
-
-    def versions():
-        return [each.machine_version for replicas in cluster.replicas().values() for each in replicas.values()]
-
-    with old_cluster(
-        commit, tmp_path, partitions, checkpoint_commands=max(100, 4 * runs), log_tail_entries=0
-    ) as cluster:
+@pytest.mark.parametrize(("partitions", "runs"), [(1, QUICK_RUNS), *fuzzed((1, 50), (2, 50))])
+def test_three_nodes_of_the_last_release_are_upgraded_one_at_a_time_under_load(partitions, runs, tmp_path):
+    settings = {"checkpoint_commands": max(100, 4 * runs), "log_tail_entries": 0}
+    with old_cluster(LAST_RELEASE, tmp_path, partitions, **settings) as cluster:
         start(cluster, "--bootstrap")
         deploy(cluster)
         batches = []
-        with sagas(commit, cluster, is_light=runs == QUICK_RUNS) as wait_for_more_sagas:
+        with sagas(cluster, is_light=runs == QUICK_RUNS) as wait_for_more_sagas:
             for node in cluster.nodes:
                 wait_for_more_sagas()
-                assert versions() == [version] * 3 * partitions
+                assert versions(cluster) == {KNOWN - 1}
                 with Callers(
                     [each.client for each in cluster.nodes if each is not node], WORKFLOW, event=GO
                 ) as callers:
@@ -124,7 +123,7 @@ def test_three_nodes_of_a_release_are_upgraded_one_at_a_time_under_load(commit, 
                 batches.append(callers)
                 if runs > QUICK_RUNS:  # Most of the test's time goes into reaching the next checksum.
                     assert_states_agree(cluster, WORKFLOW)
-            eventually(lambda: versions() == [KNOWN] * 3 * partitions, "the version rises")
+            eventually(lambda: versions(cluster) == {KNOWN}, "the version rises")
             wait_for_more_sagas()
             if runs > QUICK_RUNS:
                 assert_states_agree(cluster, WORKFLOW)
@@ -193,7 +192,7 @@ def test_a_new_node_does_not_form_a_cluster_with_nodes_of_format_0(tmp_path):
         with Callers([node.client for node in old], WORKFLOW, event=GO) as callers:
             eventually(lambda: all(node.figures.mark_index for node in old), "a state checksum", SECONDS_MAX)
         assert callers.failures == []
-        eventually(lambda: new.logged("it runs 0.1.0 (format 0)"), "the new node has probed a peer", SECONDS_MAX)
+        eventually(lambda: new.logged("runs a release before 0.7.0"), "the new node refuses a peer", SECONDS_MAX)
         assert (new.figures.leader, new.figures.commit_index) == ("", 0)
 
 

@@ -13,6 +13,7 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any
 
+from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.backup import Backups
 from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.restore import restore_data_directory
@@ -91,8 +92,8 @@ class BackupAndRestore(Nodes):
             self.counts["backups refused"] += 1
             return
         self._taken.append(taken)
-        file.write_bytes(backup.head)
-        for chunk in backup.chunks():
+        file.write_bytes(backup_file.head(backup.description))
+        for chunk in backup.snapshot.chunks():
             for start in range(0, len(chunk), PIECE_BYTES):
                 await asyncio.sleep(pause)
                 with file.open("ab") as written:

@@ -3,7 +3,6 @@
 import pytest
 
 from konik.cluster.maintenance.apply_lag import LAG_ENTRIES_MAX
-from konik.cluster.maintenance.clock_offsets import BROADCAST_SECONDS
 from konik.cluster.maintenance.fitness import GRACE_SECONDS
 from konik.cluster.raft.ready import Settings
 from tests.sim.faults import stop
@@ -76,12 +75,6 @@ class Cluster(Founders):
         assert core(self.a).log.last > core(self.b).log.last
 
 
-def without_the_rule(node):
-    """Makes the process behave like one of 0.3.0, which has the same frames."""
-    node.services.driver.is_fit = lambda name: True
-    node.services.maintenance.clock_offsets.on_connected = lambda peer: None
-
-
 @pytest.fixture
 def unstarted(tmp_path):
     cluster = Cluster(tmp_path)
@@ -135,9 +128,9 @@ def test_a_stopping_leader_hands_over_to_a_fit_replica(cluster, flaw):
 
 
 @each_flaw
-def test_an_unfit_replica_declines_the_lead_of_an_earlier_release(cluster, flaw):
+def test_an_unfit_replica_declines_the_lead_if_the_leader_has_misjudged_it(cluster, flaw):
     cluster.restart_a(flaw)
-    without_the_rule(cluster.c)
+    cluster.c.services.driver.is_fit = lambda name: True
     stop(cluster, cluster.c, FOREVER)
     cluster.run(1.0)
     assert cluster.elected == {"B"}
@@ -218,17 +211,6 @@ def test_of_two_clocks_the_earlier_counts_until_a_third_decides(unstarted, flaw,
     assert unstarted.write() == error
     unstarted.start(unstarted.c)
     assert unstarted.write() == 0
-
-
-def test_a_leader_waits_for_the_clock_of_an_earlier_release(cluster):
-    cluster.leave_only_a_electable()
-    cluster.a.crash()
-    cluster.b.crash()
-    cluster.start(cluster.a, "ahead")
-    cluster.start(cluster.b)
-    without_the_rule(cluster.b)
-    cluster.run(BROADCAST_SECONDS - 0.2)
-    assert cluster.leads(cluster.a) and cluster.write() == 0
 
 
 def test_when_all_clocks_are_set_back_the_leader_stays_and_the_offset_shrinks(cluster):

@@ -6,10 +6,8 @@
   when a new one stores its first backup of that kind.
 * The cluster keeps 32 records, one for each destination and command. It first drops those of commands that ran once. A
   restored cluster starts with none.
-* If a proxy does not forward `ReportBackup`, the client reports through `Backup`. That needs a node of 0.7.0 or later.
-  With a node of 0.6.0, the client warns that the backup does not count.
-* Destinations are recorded from machine version 6 on. A client of 0.5.0 or earlier cannot report: its download counts
-  as a backup, and a working continuous backup hides its lag.
+* If a proxy does not forward `ReportBackup`, the client reports through `Backup`.
+* Destinations are recorded from machine version 6 on.
 
 A destination of `konik backups take` is `backup-old` if the next backup is overdue, or if the last attempt failed and
 no backup is younger than two days. A command is *overdue* after twice the time between its last two runs, and after two
@@ -38,7 +36,7 @@ def problems(survey: Survey) -> Iterator[Problem]:
         return
     now_ms = survey.time_ms + leader.time_offset_ms
     followers = [each for each in leader.backups.records if each.kind == BackupReport.CONTINUOUS]
-    if leader.restorable_ms and not followers:  # The client or the active version has no reports.
+    if leader.restorable_ms and not followers:  # The active version has no reports.
         followers = [BackupRecord(restorable_ms=leader.restorable_ms)]
     for record in followers:
         yield from _of_follower(record, now_ms)
@@ -66,7 +64,7 @@ def _leader(survey: Survey) -> NodeStatus | None:
 def _of_cluster(survey: Survey) -> Iterator[Problem]:
     """A backup may be known only to the node that counted it, so the rule needs the word of every node."""
     statuses = [each.status for each in survey.replicas(DEFINITIONS).values()]
-    if len(statuses) < len(survey.members) or not all(each.HasField("last_backup_ms") for each in statuses):
+    if len(statuses) < len(survey.members):
         return
     records = [record for each in statuses for record in each.backups.records]
     recorded_ms = max((each.restorable_ms for each in records if each.kind == BackupReport.SINGLE), default=0)

@@ -56,6 +56,12 @@ class Survey:
         members = (member for each in self.replicas(DEFINITIONS).values() for member in each.status.members)
         return {member.node for member in members if member.asks_to_rejoin} - self.facts.keys()
 
+    @property
+    def too_old(self) -> set[str]:
+        """The members that some node refuses because of their release."""
+        members = (member for each in self.replicas(DEFINITIONS).values() for member in each.status.members)
+        return {member.node for member in members if member.is_too_old}
+
     def holders(self, number: int) -> list[str]:
         """Returns the nodes that should serve the partition. The target of a move is not among them yet."""
         return sorted(self.members if number == DEFINITIONS else self.table.placements[number].nodes)
@@ -93,8 +99,7 @@ class Surveyor:
             asking = self._facts_of(node) if relay is None else self._ask_through(relay, node)
             if (found := await asking) is not None:
                 facts[node] = found
-                if found.is_complete:
-                    offsets[node] = found.time_ms - _now_ms()
+                offsets[node] = found.time_ms - _now_ms()
 
         await asyncio.gather(*map(collect, members))
         # Only its answer tells a node that is cut off from this one from a frozen node, which stays connected too.
@@ -106,7 +111,7 @@ class Surveyor:
     async def _own_facts(self) -> NodeFacts:
         partitions, me = self._partitions, self._config.node
         facts = NodeFacts(is_complete=True, crashes=Crashes(self._config.data_dir).recent())
-        await asyncio.gather(self._add_replicas(facts, me), self._add_presence(facts))
+        await asyncio.gather(self._add_replicas(facts), self._add_presence(facts))
         for number in partitions.routing.partitions:
             if not partitions.is_serving(number):
                 facts.unserved.append(number)
@@ -125,9 +130,7 @@ class Surveyor:
         with suppress(Rejection):
             facts.presence.ParseFromString(await ask(own, requests.PRESENCE, seconds=REPLICA_SECONDS_MAX))
 
-    async def _add_replicas(self, facts: NodeFacts, node: str) -> None:
-        """Uses only operations that every release has."""
-
+    async def _add_replicas(self, facts: NodeFacts) -> None:
         async def add(replica: Partition) -> None:
             names = requests.STATUS, requests.READINESS, requests.TROUBLE
             with suppress(Rejection):
@@ -138,7 +141,7 @@ class Surveyor:
                 found.status.ParseFromString(status)
                 found.is_current, found.disk_trouble = not unready, trouble.decode()
 
-        await asyncio.gather(*map(add, held_replicas(self._partitions, node)))
+        await asyncio.gather(*map(add, held_replicas(self._partitions, self._config.node)))
 
     async def _facts_of(self, node: str) -> NodeFacts | None:
         return await (self._own_facts() if node == self._config.node else self.ask_node(node))
@@ -165,18 +168,14 @@ class Surveyor:
         replica = self._partitions.replica(number, node)
         try:
             return NodeFacts.FromString(await ask(replica, requests.NODE_FACTS, seconds=NODE_SECONDS_MAX))
-        except Rejection as refusal:
-            if refusal.code is not Code.UNIMPLEMENTED:
-                return None
-        facts = NodeFacts()
-        await self._add_replicas(facts, node)
-        return facts
+        except Rejection:
+            return None
 
 
 def _connected_to(node: str, facts: Mapping[str, NodeFacts], me: str) -> str | None:
     """Returns a third node that has a connection to `node`, and can relay a request."""
     for relay, known in facts.items():
-        if relay != me and known.is_complete and DEFINITIONS in known.replicas:
+        if relay != me and DEFINITIONS in known.replicas:
             members = known.replicas[DEFINITIONS].status.members
             if any(member.node == node and member.connected for member in members):
                 return relay

@@ -13,11 +13,9 @@ from time import monotonic
 from typing import Final
 
 from konik.api.pb.health_pb2 import Announcement, CertificateUse, Presence
-from konik.cluster.consensus.network import Hello
 from konik.cluster.operations import requests
 from konik.cluster.operations.health import callers
 from konik.cluster.partitions.interface import Partitions
-from konik.statemachine import version
 from konik.statemachine.entry import Result, ok
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.topology.routing import DEFINITIONS
@@ -39,16 +37,9 @@ class Announcements:
     def __init__(self, node: str, now: Callable[[], float] = monotonic) -> None:
         self._node, self._now = node, now
         self._stopped_at: dict[str, float] = {}
-        self._lost: dict[str, bytes] = {}
-        """By node of an earlier release, the last process whose connection was lost."""
         self._pulse_at: float | None = None
         self._callers: list[CertificateUse] = []
         self.operations = {requests.ANNOUNCE: self._on_announcement, requests.PRESENCE: self._presence}
-
-    def on_disconnected(self, hello: Hello) -> None:
-        """An earlier release cannot announce its stop, so the loss of its connection counts as an announcement."""
-        if not version.ANNOUNCED_STOPS.is_in(hello.machine_version) and self._lost.get(hello.node) != hello.process:
-            self._lost[hello.node], self._stopped_at[hello.node] = hello.process, self._now()
 
     async def _on_announcement(self, raw: bytes) -> Result:
         announcement = Announcement.FromString(raw)
@@ -96,7 +87,7 @@ def _others(partitions: Partitions, node: str) -> list[str]:
 
 async def _tell(partitions: Partitions, nodes: Iterable[str], announcement: Announcement, seconds: float) -> None:
     async def tell(node: str) -> None:
-        with suppress(Rejection):  # The node is down, or has an earlier release.
+        with suppress(Rejection):  # The node is down.
             replica = partitions.replica(DEFINITIONS, node)
             await requests.ask(replica, requests.ANNOUNCE, announcement.SerializeToString(), seconds=seconds)
 

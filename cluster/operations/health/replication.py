@@ -8,6 +8,7 @@ from konik.api.pb.splits_pb2 import Split
 from konik.cluster.operations.health import kinds
 from konik.cluster.operations.health.facts import Survey
 from konik.cluster.operations.health.kinds import ProblemKind
+from konik.cluster.peers.admission import too_old
 from konik.statemachine.topology.routing import DEFINITIONS, dead_nodes, replicas_of
 
 FORK_SECONDS_MAX: Final = 30
@@ -30,13 +31,15 @@ class _Fault(NamedTuple):
 _OF_ONE_REPLICA: Final = (kinds.REPLICA_DOWN, kinds.REPLICA_WITHOUT_VOTE, kinds.REPLICA_BEHIND)
 """The other faults are reported once for a node or a link, instead of once for each partition."""
 
-_CURABLE: Final = (kinds.CERTIFICATE_EXPIRES, kinds.DISK_FULL, kinds.REPLICA_DOWN)
+_CURABLE: Final = (kinds.RELEASE_TOO_OLD, kinds.CERTIFICATE_EXPIRES, kinds.DISK_FULL, kinds.REPLICA_DOWN)
 """The faults that are no sign of lost data, in the order in which to cure them."""
 
 
 def problems(survey: Survey) -> Iterator[Problem]:
     running, restarting = _running(survey), survey.restarting
-    for node in sorted(set(survey.members) - restarting - survey.rejoining):
+    for node in sorted(survey.too_old):
+        yield kinds.RELEASE_TOO_OLD(too_old(node), node)
+    for node in sorted(set(survey.members) - restarting - survey.rejoining - survey.too_old):
         if node not in running:
             yield kinds.NODE_DOWN(f"{node} does not answer", node)
         elif node in survey.facts and survey.facts[node].presence.gateway_is_silent:
@@ -99,10 +102,7 @@ class _Partition:
         self._is_available = (
             self._is_slowed
             or any(each.is_current for each in self._replicas.values())
-            or any(
-                facts.is_complete and number not in facts.unserved and self._holders_are_out_of_sight()
-                for facts in survey.facts.values()
-            )
+            or any(number not in facts.unserved and self._holders_are_out_of_sight() for facts in survey.facts.values())
         )
         self._leaders = {each.status.leader for each in self._replicas.values() if each.is_current}
         self._faults = {node: fault for node in self._holders if (fault := self._fault(node)) is not None}
@@ -125,6 +125,8 @@ class _Partition:
         if node in self._survey.rejoining:
             return _Fault(kinds.REPLICA_WITHOUT_VOTE, f"{node} has lost its data, and waits to be admitted again")
         if node not in self._running:
+            if node in self._survey.too_old:
+                return _Fault(kinds.RELEASE_TOO_OLD, f"the release of {node} is too old")
             if self._has_expired(me := self._survey.node):
                 return _Fault(kinds.CERTIFICATE_EXPIRES, f"{node} does not answer {me}, whose certificate has expired")
             return _Fault(kinds.NODE_DOWN, f"{node} does not answer")
@@ -195,7 +197,9 @@ class _Partition:
             causes = f"{reason}; {causes}" if causes else reason
             of_cut = kinds.CERTIFICATE_EXPIRES if any(map(self._has_expired, cut)) else kinds.LINK_DOWN
             runbook = (of_cut if cut else kinds.REPLICA_BEHIND).runbook
-        message = f"{self._name} has no working leader and serves no calls: {causes}"
+        # Nodes that are too old may have a majority of their own, which this node cannot see.
+        where = " on the upgraded nodes" if runbook == kinds.RELEASE_TOO_OLD.runbook else ""
+        message = f"{self._name} has no working leader and serves no calls{where}: {causes}"
         return kinds.PARTITION_UNAVAILABLE(message, partition=self._number, runbook=runbook)
 
     def _cure(self) -> str:

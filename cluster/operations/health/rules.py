@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Iterator
-from math import inf
 from statistics import median
 from typing import Final
 
@@ -157,12 +156,10 @@ def _clocks(survey: Survey) -> Iterator[Problem]:
 
 
 def _time_offsets(survey: Survey) -> Iterator[Problem]:
-    """The followers' estimates count only if the leader runs an earlier release, which reports no offset."""
+    """Only a leader knows its partition's time."""
     for number in range(max(1, len(survey.table.placements))):
-        statuses = [each.status for each in survey.replicas(number).values() if each.is_current]
-        reporting = [each for each in statuses if each.HasField("time_offset_ms")]
-        leaders = [each for each in reporting if each.leader == each.node]
-        offset_ms = max((each.time_offset_ms for each in leaders or reporting), default=0)
+        statuses = (each.status for each in survey.replicas(number).values() if each.is_current)
+        offset_ms = max((status.time_offset_ms for status in statuses if status.leader == status.node), default=0)
         if abs(offset_ms) > MARGIN_MS:
             seconds, slew = abs(offset_ms) / 1000, LeaderClock.SLEW_MAX
             direction, pace = ("ahead of", "slower") if offset_ms > 0 else ("behind", "faster")
@@ -195,7 +192,7 @@ def _versions(survey: Survey) -> Iterator[Problem]:
         offered = status.max_machine_version or status.machine_version_known
         held = "held at " if offered < status.machine_version_known else ""
         releases.setdefault((offered, f"{status.version} ({held}machine version {offered})"), []).append(node)
-    youngest_s = min((each.uptime_s or inf for each in statuses.values()), default=0)  # Earlier releases report none.
+    youngest_s = min((each.uptime_s for each in statuses.values()), default=0)
     if len(releases) > 1 and youngest_s > UPGRADE_PAUSE_SECONDS_MAX and not survey.restarting:
         listed = (f"{release} on {', '.join(nodes)}" for (_, release), nodes in sorted(releases.items()))
         yield kinds.MIXED_VERSIONS(f"the nodes have different versions: {'; '.join(listed)}")

@@ -1,4 +1,4 @@
-"""Workers with shared slots, those of 0.4.0 and those of LittleHorse take the calls of one task."""
+"""Today's workers, those of the last release and those of LittleHorse take the calls of one task."""
 
 import asyncio
 from pathlib import Path
@@ -13,7 +13,6 @@ from tests.processes.partitioned import PartitionedCluster
 from tests.processes.published_client import PublishedClient
 from tests.releases.history import release
 
-RELEASE_0_4 = "a70f04fc"
 JOBS = 60
 """More than all workers have slots, so that each must get some."""
 
@@ -31,12 +30,12 @@ def test_each_kind_of_worker_gets_jobs_and_each_job_runs_once(ledger, start_work
     with PartitionedCluster(tmp_path / "nodes", 1, partitions) as cluster:
         [address] = cluster.bootstrap().addresses
         start_worker(cluster, "threads")
-        start_worker(cluster, "0.4.0", konik=[str(release(RELEASE_0_4).konik)])
+        start_worker(cluster, "released", konik=[str(release().konik)])
         start_worker(cluster, "processes", "--processes", "2")
         with PublishedClient(address) as published, SyncClient(address) as client:
             published.work(of_littlehorse, hold_a_slot.name)
             runs = client.start_many(hold_a_slot, [(str(file),)] * JOBS)
-            kinds = {"threads", "processes", "0.4.0", "littlehorse"}
+            kinds = {"threads", "processes", "released", "littlehorse"}
             eventually(lambda: {each["worker"] for each in ledger.read("start")} == kinds, "each worker has a job")
             file.touch()
             results = [(run.id, run.result(60)) for run in runs]

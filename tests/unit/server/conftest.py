@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 from typing import Any
@@ -105,16 +105,16 @@ def task_in(response: bytes) -> str:
 
 
 class FakeBackup:
-    """One that has the chunks of `copy`."""
+    """A backup of `size` zeros, which is its own snapshot."""
 
-    description = BackupDescription(cluster_id="c", node="n1", index=9)
+    def __init__(self, size: int) -> None:
+        self.description = BackupDescription(cluster_id="c", node="n1", index=9, size=size)
+        self.snapshot = self
+        self.reads = 0
 
-    def __init__(self, copy: Iterator[bytes]) -> None:
-        self.copy = copy
-        self.closed = asyncio.Event()
-
-    def chunks(self) -> Iterator[bytes]:
-        return self.copy
+    def read(self, offset: int, size: int) -> bytes:
+        self.reads += 1
+        return bytes(min(size, self.description.size - offset))
 
 
 class FakeServing:
@@ -139,7 +139,6 @@ class FakeServing:
         self.cancellations = Cancellations(self.state)
         self.transfers: list[str | None] = []
         self.backup: FakeBackup | None = None
-        self.backups_given = 0
         self.submitted: list[tuple[Any, bytes, Callable[[Result], None]]] = []
         self.stirred = asyncio.Event()
 
@@ -206,22 +205,14 @@ class FakeServing:
         members = [Member(node=f"n{number}", address=f"konik-{number}:2023") for number in (1, 2)]
         return NodeStatus(node="n1", term=7, members=members)
 
-    def given(self) -> None:
-        """As `Backups.given`."""
-        self.backups_given += 1
-
-    def has_backup(self, chunks: Iterator[bytes]) -> None:
-        """From now on it gives a backup with these chunks."""
-        self.backup = FakeBackup(chunks)
+    def has_backup(self, size: int) -> None:
+        self.backup = FakeBackup(size)
 
     @asynccontextmanager
     async def take(self) -> AsyncIterator["FakeBackup"]:
         if self.backup is None:
             raise Rejection(Code.UNAVAILABLE, "another backup is being taken from n1; wait until it finishes")
-        try:
-            yield self.backup
-        finally:
-            self.backup.closed.set()
+        yield self.backup
 
 
 def routed(serving: FakeServing) -> Router:

@@ -106,18 +106,16 @@ async def test_a_command_runs_once_although_its_replica_is_lost_before_it_answer
     assert (await command("DeleteExternalEventDef", delete)).code is Code.NOT_FOUND
 
 
-async def test_a_replica_of_an_earlier_release_gets_only_the_callers_name(nodes, gateway):
-    async def seen_by(node, groups):
-        call = Call("GetCaller", "default", CallerIdentity("sam", groups, is_login=True).pack(), stale=True)
-        return await gateway.replica(0, node).query(call, b"", None)
+async def test_a_replica_on_another_node_gets_the_callers_whole_identity(gateway):
+    call = Call("GetCaller", "default", CallerIdentity("sam", ("credit",), is_login=True).pack(), stale=True)
+    caller = Caller.FromString((await gateway.replica(0, "c").query(call, b"", None)).body)
+    assert (caller.name, caller.groups, caller.is_login) == ("sam", ["credit"], True)
 
-    roster = nodes["b"].partitions.roster
-    earlier = roster._replace(hello=roster.hello._replace(machine_version=5))
-    nodes["b"].links._cluster = SimpleNamespace(roster=earlier, routing=nodes["b"].partitions.routing)
-    caller = Caller.FromString((await seen_by("b", None)).body)
-    assert (caller.name, caller.is_login) == ("sam", False)
-    assert await seen_by("b", ()) is client.NO_GROUPS
-    assert Caller.FromString((await seen_by("c", ("credit",))).body).groups == ["credit"]
+
+async def test_a_node_before_the_previous_release_gets_no_link(nodes):
+    roster, other = nodes["b"].partitions.roster, nodes["c"].partitions.roster.hello
+    assert roster.objection(other._replace(version=4, machine_version=7), None) is None
+    assert "before 0.7.0" in roster.objection(other._replace(version=4, machine_version=6), None)
 
 
 async def test_a_link_leaves_the_connections_between_replicas_alone(nodes, gateway):

@@ -97,9 +97,3 @@ def test_an_answer_to_an_earlier_process_of_the_leader_is_ignored(pair):
     assert not pair.step()
     pair.leader.on_answer("d", 10**12)
     assert not pair.step()
-
-
-def test_a_learner_of_an_earlier_release_gets_no_probe_and_is_ready(pair):
-    pair.process = Peer(b"p" * 16, 1, protocol=frames.LAG_PROBE_SINCE - 1)
-    assert pair.step()
-    assert pair.sent == []

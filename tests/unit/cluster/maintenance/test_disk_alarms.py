@@ -69,10 +69,9 @@ def test_an_alarm_ends_when_it_is_withdrawn_or_not_repeated():
     assert world.alarms.refusal("RunWf") is None
 
 
-def test_only_peers_that_know_the_frame_are_told_and_only_of_trouble():
+def test_only_connected_peers_are_told_and_only_of_trouble():
     world = World()
-    world.connected.update(c=Peer(b"", 1, frames.DISK_ALARM_SINCE - 1))
-    del world.connected["d"]
+    del world.connected["c"], world.connected["d"]
     for reason in (None, "full", "full", None, None):
         world.alarms.on_checked(reason)
     assert world.sent == [("b", frames.disk_alarm(is_raised=each)) for each in (True, True, False)]

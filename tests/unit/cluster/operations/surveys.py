@@ -15,7 +15,7 @@ class Sketch:
 
     def __init__(self, nodes="abcde", placements=("abc", "cde")):
         self.nodes, self.table = nodes, routing.even([[], *map(list, placements)])
-        self.facts = {node: NodeFacts(is_complete=True) for node in nodes}
+        self.facts = {node: NodeFacts() for node in nodes}
         self.offsets = dict.fromkeys(nodes, 0)
         for number, holders in enumerate((nodes, *placements)):
             members = [Member(node=node, votes=True, connected=True) for node in holders]

@@ -80,6 +80,6 @@ async def test_an_audit_trail_that_breaks_off_is_an_error(node, administration):
         await audited(administration)
 
 
-async def test_a_client_that_knows_no_partitions_gets_no_backup(administration):
-    with pytest.raises(Rejection, match="has 4 partitions.*upgrade it"):
-        await anext(administration.backup(BackupRequest()))
+async def test_a_client_that_would_not_report_its_backup_gets_none(administration):
+    with pytest.raises(Rejection, match="too old to take a backup: upgrade it"):
+        await anext(administration.backup(BackupRequest(accepts_partitions=True, accepts_compression=True)))

@@ -73,12 +73,8 @@ async def test_a_restart_is_excused_until_the_node_is_ready_or_overdue():
 
     assert await after(node="b", is_stopping=True) == Presence(restarting=["b"])
     assert await after(node="b") == await after(node="a") == Presence()
-    old, new = (SimpleNamespace(node=name, process=b"p", machine_version=n) for name, n in (("old", 2), ("new", 3)))
-    for hello in (old, new):
-        told.on_disconnected(hello)
-    assert await after() == Presence(restarting=["old"])
+    assert await after(node="c", is_stopping=True) == Presence(restarting=["c"])
     clock.now += RESTART_SECONDS_MAX
-    told.on_disconnected(old)
     assert await after() == Presence(gateway_is_silent=True)
 
 

@@ -223,7 +223,7 @@ def test_the_new_partition_of_a_split_may_take_some_time_to_start(cluster):
 
 def test_an_offset_of_a_partitions_time_is_reported_with_its_end(cluster):
     cluster.status("a").time_offset_ms, cluster.status("b").time_offset_ms = 4_000, 60_000
-    cluster.status("b", 1).time_offset_ms = 7_200_000  # Its leader runs an earlier release.
+    cluster.status("a", 1).time_offset_ms = 7_200_000
     cluster.status("c", 2).time_offset_ms, cluster.status("d", 2).time_offset_ms = -30_000, 0
     assert {name: each.message for name, each in cluster.problems().items()} == {
         "time-offset 1": "the time of partition 1 is 2.0 h ahead of the nodes' clocks; "
@@ -271,8 +271,8 @@ def test_the_latest_backup_of_any_node_counts(cluster, last_ms, uptime_s, is_old
     for node in cluster.nodes:
         cluster.status(node).last_backup_ms, cluster.status(node).uptime_s = last_ms * (node == "c"), uptime_s
     assert ("backup-old" in cluster.problems()) == is_old
-    cluster.status("c").ClearField("last_backup_ms")  # An earlier release does not report it.
-    assert cluster.problems() == {}
+    cluster.kill("c")
+    assert "backup-old" not in cluster.problems()
 
 
 @pytest.mark.parametrize(("restorable_ms", "lags"), [(0, False), (NOW_MS - 45_000, False), (NOW_MS - 61_000, True)])
@@ -288,10 +288,21 @@ def test_a_paused_cluster_says_how_it_is_resumed(cluster):
 
 
 def test_mixed_versions_are_a_problem_only_once_the_upgrade_has_stalled(cluster):
-    cluster.status("b").version, cluster.status("b").uptime_s, cluster.facts["b"].is_complete = "0", 0, False
+    cluster.status("b").version = "0"
     assert "0 (machine version 0) on b; 1 " in cluster.problems()["mixed-versions"].message
     cluster.status("c").uptime_s = 600
     assert cluster.problems() == {}
+
+
+def test_nodes_that_are_too_old_explain_an_outage_and_are_no_reason_to_recover(cluster):
+    cluster.kill("d", "e")
+    cluster.lose_leader(2)
+    for member in (*cluster.listings("d"), *cluster.listings("e")):
+        member.is_too_old = True
+    problems = cluster.problems()
+    assert list(problems)[:3] == ["release-too-old d", "release-too-old e", "partition-unavailable 2"]
+    assert problems["partition-unavailable 2"].runbook == "upgrade" and "node-down d" not in problems
+    assert "serves no calls on the upgraded nodes" in problems["partition-unavailable 2"].message
 
 
 def hold(cluster, nodes):

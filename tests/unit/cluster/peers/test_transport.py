@@ -14,8 +14,9 @@ from structlog.testing import capture_logs
 
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, SnapshotChunk
-from konik.cluster.peers import connection, frames
+from konik.cluster.peers import connection
 from konik.cluster.peers import transport as transports
+from konik.cluster.peers.admission import too_old
 from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
 from konik.cluster.peers.transport import TcpTransport
 from konik.cluster.peers.wire import Wire, number
@@ -123,30 +124,32 @@ async def complaint(logs: list[Any], words: str) -> None:
 # -- meeting --------------------------------------------------------------------------------------------------------
 
 
-@contextlib.asynccontextmanager
-async def with_a_peer_of_protocol_1(known_frames: dict[str, Any]) -> AsyncIterator[tuple[Member, Member]]:
-    """Member "a", and a member "b" of an earlier release that sends a heartbeat as soon as it is connected."""
-    a = Member("a", {"b": NOWHERE}, frames=frames.FIELDS)
-    async with running(a):
-        b = Member("b", {"a": a.address}, frames=known_frames, version=1)
-        b.transport.setOnNodeConnectedCallback(lambda node: b.send("a", Heartbeat(1, 2, 3)))
-        async with running(b):
-            yield a, b
+@pytest.mark.parametrize(("protocol", "machine_version"), [(1, 1), (3, 4), (4, 6)], ids=["0.1.0", "0.4.0", "0.6.0"])
+@pytest.mark.parametrize("dials", [False, True])
+async def test_a_peer_before_the_previous_release_is_never_accepted_and_never_heard(
+    protocol: int, machine_version: int, dials: bool
+) -> None:
+    async def greet(_: object, writer: asyncio.StreamWriter) -> None:
+        hello = Member("a", {}, version=protocol, oldest_version=1, machine_version=machine_version).transport.hello
+        writer.write(Wire().encode(hello) + Wire().encode(Heartbeat(1, 2, 3)))
+        writer.close()
 
-
-async def test_a_peer_of_format_0_is_never_accepted_and_never_heard() -> None:
     with capture_logs() as logs:
-        async with with_a_peer_of_protocol_1({}) as (a, _):
-            await complaint(logs, "it runs 0.1.0 (format 0)")
-            assert a.reports.empty() and a.memory.directories == {}
+        async with await asyncio.start_server(greet, "127.0.0.1", 0) as old:
+            b = Member("b", {"a": Address(*old.sockets[0].getsockname()) if dials else NOWHERE})
+            async with running(b):
+                if not dials:
+                    await greet(*await asyncio.open_connection(*b.address))
+                await complaint(logs, "a runs a release before 0.7.0")
+                assert b.transport.is_too_old("a") and b.memory.directories == {}
+                assert ("a", "up") not in [b.reports.get_nowait() for _ in range(b.reports.qsize())]
+    assert [entry["event"] for entry in logs] == [too_old("a")]
 
 
-async def test_a_peer_of_protocol_1_is_accepted_with_its_early_frames_once_it_answers_the_probe() -> None:
-    async with with_a_peer_of_protocol_1(frames.FIELDS) as (a, b):
-        assert await b.report() == ("a", frames.outcome(0, b"", asks=True))
-        assert a.reports.empty()
-        b.send("a", frames.outcome(0, b"", asks=False))
-        assert [await a.report(), await a.report()] == [("b", "up"), ("b", Heartbeat(1, 2, 3))]
+@pytest.mark.parametrize(("protocol", "machine_version"), [(4, 7), (5, 3)], ids=["0.7.0", "held"])
+async def test_the_previous_release_and_a_held_node_are_accepted(protocol: int, machine_version: int) -> None:
+    async with pair(version=protocol, machine_version=machine_version) as (a, _):
+        assert await a.report() == ("b", "up")
 
 
 async def test_two_members_meet_and_talk() -> None:

@@ -23,6 +23,7 @@ from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing
 
+NEW_BACKUP = BackupRequest(accepts_partitions=True, accepts_compression=True, will_report=True)
 COUNT = 3
 SECONDS_MAX = 60
 
@@ -53,8 +54,10 @@ class Replicas(list[LocalPartition]):
         return await answer
 
     async def back_up(self, file: Path) -> Path:
-        parts = Administration(self, self.config).backup(BackupRequest(accepts_partitions=True))
-        file.write_bytes(b"".join([part.data async for part in parts]))
+        admin = Administration(self, self.config)
+        parts = [part async for part in admin.backup(NEW_BACKUP) if part.data]
+        assert not [part async for part in admin.backup(BackupRequest(resume_id=parts[0].resume_id, release=True))]
+        file.write_bytes(b"".join(part.data for part in parts))
         return file
 
 

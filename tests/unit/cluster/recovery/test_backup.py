@@ -25,11 +25,12 @@ from konik.cluster.callers.polls import PollStream
 from konik.cluster.config import Config
 from konik.cluster.data_directory import STATE_DIRECTORY, make_data_directory
 from konik.cluster.links.partitions import ClusterPartitions
-from konik.cluster.operations import downloads, requests
+from konik.cluster.operations import downloads
 from konik.cluster.operations.administration import Administration
 from konik.cluster.operations.replica import register
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.recovery import backup as module
+from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.backup import Backups
 from konik.cluster.recovery.restore import restore_data_directory
 from konik.cluster.replica.frontend import Call, Frontend
@@ -44,6 +45,7 @@ from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.storage import keys
 from tests.polling import until
 from tests.unit.cluster.recovery.backup_making import NEW, OLD, configuration
+from tests.unit.cluster.recovery.partition_making import NEW_BACKUP
 
 pytestmark = pytest.mark.asyncio
 
@@ -74,8 +76,8 @@ async def call(node: Replica, method: str, request: Message) -> None:
 
 
 async def taken(node: Replica, file: Path) -> Path:
-    async with Backups(node).take(is_compressed=True) as backup:
-        file.write_bytes(backup.head + b"".join(backup.chunks()))
+    async with Backups(node).take() as backup:
+        file.write_bytes(backup_file.head(backup.description) + b"".join(backup.snapshot.chunks()))
     return file
 
 
@@ -132,7 +134,7 @@ async def test_it_says_what_it_is_of(node: Replica) -> None:
         assert (found.cluster_id, found.node, found.machine_version) == (OLD, "n1", node.services.machine.version)
         assert (found.index, found.term) == (node.store.checkpoint.index, node.status().term)
         assert abs(found.time_ms - time.time() * 1000) < 60_000
-        assert found.size == sum(map(len, backup.chunks()))
+        assert found.size == sum(map(len, backup.snapshot.chunks()))
 
 
 async def test_nothing_of_it_remains_on_the_disk_of_the_node(node: Replica) -> None:
@@ -205,16 +207,15 @@ async def test_a_node_that_has_no_room_for_a_copy_gives_none_and_goes_on(
     await taken(node, tmp_path / "backup")
 
 
-def gateway(node: Replica, without: str = "") -> Administration:
+def gateway(node: Replica) -> Administration:
     register(local := LocalPartition(node))
-    local.streams.pop(without, None)
     return Administration(ClusterPartitions(node.config, local), node.config)
 
 
 async def parts(admin: Administration, count: int = -1, **request: Any) -> list[BackupPart]:
-    """Reads a backup, and leaves after `count` parts with data."""
+    """Reads a new backup, or sends that request, and leaves after `count` parts with data."""
     found: list[BackupPart] = []
-    async with aclosing(admin.backup(BackupRequest(**request))) as call:
+    async with aclosing(admin.backup(BackupRequest(**request) if request else NEW_BACKUP)) as call:
         async for part in call:
             found += [part] if part.data else []
             if len(found) == count:
@@ -229,22 +230,19 @@ async def test_a_download_resumes_at_any_offset(
 ) -> None:
     monkeypatch.setattr(downloads, "CHUNK_BYTES", 10)
     await call(node, "PutExternalEventDef", PutExternalEventDefRequest(name="first"))
-    head, *start = await parts(admin := gateway(node), 4, accepts_compression=True)
+    head, *start = await parts(admin := gateway(node), 4)
     await call(node, "PutExternalEventDef", PutExternalEventDefRequest(name="second"))
     rest = await parts(admin, resume_id=head.resume_id, offset=offset)
     content = b"".join(each.data for each in start)[:offset] + b"".join(each.data for each in rest)
     (file := tmp_path / "backup").write_bytes(head.data + content)
     assert names(file, tmp_path / NEW) == {"first"} and not node.status().last_backup_ms
-    await parts(admin, resume_id=head.resume_id, offset=len(content), release=True)
+    await parts(admin, resume_id=head.resume_id, release=True)
     await until(lambda: not node.status().transfers)
-    assert node.status().last_backup_ms
 
 
-@pytest.mark.parametrize("is_compressed", [False, pytest.param(True, marks=pytest.mark.slow)])
-async def test_a_backup_counts_when_the_client_has_stored_it(node: Replica, is_compressed: bool) -> None:
-    head, *_ = await parts(admin := gateway(node), accepts_compression=is_compressed, will_report=True)
-    if is_compressed:
-        await parts(admin, resume_id=head.resume_id, offset=head.description.size, release=True, will_report=True)
+async def test_a_backup_counts_when_the_client_has_stored_it(node: Replica) -> None:
+    head, *_ = await parts(admin := gateway(node))
+    await parts(admin, resume_id=head.resume_id, release=True)
     await admin.report_backup(BackupReport(destination="/a", problem="403"))
     assert not node.status().last_backup_ms
     await admin.report_backup(BackupReport(destination="/a", restorable_ms=head.description.time_ms))
@@ -282,19 +280,13 @@ async def test_a_report_passes_a_proxy_that_lacks_its_method(node: Replica, code
 
 
 async def test_an_abandoned_download_is_replaced_or_expires(node: Replica, monkeypatch: pytest.MonkeyPatch) -> None:
-    (first,) = await parts(admin := gateway(node), 1, accepts_compression=True)
+    (first,) = await parts(admin := gateway(node), 1)
     monkeypatch.setattr(downloads, "IDLE_SECONDS_MAX", 0.0)
-    (second,) = await parts(admin, 1, accepts_compression=True)
+    (second,) = await parts(admin, 1)
     await until(lambda: not node.status().transfers)
     for head in (first, second):
         with pytest.raises(Rejection, match="no longer holds this backup"):
             await parts(admin, resume_id=head.resume_id)
-
-
-async def test_an_older_client_or_replica_gets_the_uncompressed_format(node: Replica) -> None:
-    for admin, accepts in ((gateway(node), False), (gateway(node, requests.RESUMABLE_BACKUP), True)):
-        head, start, *_ = await parts(admin, accepts_compression=accepts)
-        assert head.data.startswith(b"KONIKBAK\0\0\0\1") and start.data.startswith(bytes(8)) and not head.resume_id
 
 
 def has_a_task(wf: ThreadBuilder) -> None:

@@ -116,14 +116,3 @@ def test_the_time_advances_at_replicas_that_have_lost_their_leader():
     assert_suits(deposed.services.now_ms, elsewhere)
     assert_suits(follower.services.now_ms, elsewhere)
     assert frames.LEADER_TIME not in [frame[0] for _, frame in deposed.frames]
-
-
-def test_a_peer_of_protocol_2_gets_no_time_and_as_the_leader_is_known_only_by_its_entries():
-    leader, follower = restarted(), restarted(down_s=0, wrong_s=HOUR_S)
-    for world in (leader, follower):
-        world.hellos["b"] = world.hellos["b"]._replace(protocol=2)
-    leader.lead()
-    leader.services.on_connection("b", True)
-    follower.follow()
-    assert frames.LEADER_TIME not in [frame[0] for _, frame in leader.frames]
-    assert follower.services.now_ms == follower.services.machine.time_ms

@@ -20,8 +20,8 @@ class Disk:
         self.config = SimpleNamespace(
             disk_reserve_bytes=configured, data_dir="/data", log_retention=60, log_retention_bytes=1_000
         )
-        self.journal = self.tail = self.driver = self.core = self.machine = self
-        self.size, self.pinned, self.version = 0, None, 5
+        self.journal = self.tail = self.driver = self.core = self
+        self.size, self.pinned = 0, None
         self.store = self.copies = self.image = self.checkpointer = self.services = self.disk_alarms = self
         monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=self.unused, total=self.total))
         monkeypatch.setattr(reserve, "_allocate", self.allocate)
@@ -64,14 +64,6 @@ async def test_the_tail_of_the_log_is_gone_before_the_alarm(monkeypatch):
     for free, limits in {101_900: (1_000, 50_000), 2_900: (100, 500), 1_900: (0, 0)}.items():
         assert await disk.at(free) == (False, 400)
         assert disk.retention == (60, *limits)
-
-
-@pytest.mark.asyncio
-async def test_no_tail_is_kept_for_followers_of_an_earlier_release(monkeypatch):
-    disk = Disk(monkeypatch)
-    disk.version = 4
-    await disk.at(100_000)
-    assert disk.retention.seconds == 0
 
 
 @pytest.mark.asyncio

@@ -1,7 +1,7 @@
 """What operators ask of one node."""
 
 import asyncio
-from collections.abc import Iterator
+from contextlib import suppress
 from unittest.mock import AsyncMock
 
 import grpc
@@ -11,6 +11,7 @@ from structlog.testing import CapturingLogger
 from konik.api.pb.cluster_pb2 import (
     AddMemberRequest,
     BackupPart,
+    BackupRequest,
     RebalanceRequest,
     RemoveMemberRequest,
     TransferLeadershipRequest,
@@ -19,10 +20,12 @@ from konik.api.pb.ids_pb2 import PrincipalId
 from konik.api.pb.security_pb2 import ACL_ALL_RESOURCES, ACL_WORKFLOW, ALL_ACTIONS, Principal, ServerACL, ServerACLs
 from konik.cluster.operations.administration import Administration
 from konik.cluster.recovery import backup_file
+from konik.cluster.store.snapshot import CHUNK_BYTES
 from konik.server.auth.operators import is_loopback
 from konik.server.grpc import admin
 from konik.server.grpc.admin import ADD_MEMBER_PATH, AUDIT_PATH, BACKUP_PATH, REMOVE_MEMBER_PATH, TRANSFER_PATH
 from konik.statemachine.entry import ok
+from tests.unit.cluster.recovery.partition_making import NEW_BACKUP
 from tests.unit.server.conftest import Client, FakeServing
 
 pytestmark = pytest.mark.asyncio
@@ -59,7 +62,7 @@ async def refusals(client: Client) -> set[tuple[grpc.StatusCode, str]]:
 
 async def test_who_may_not_do_everything_is_no_operator(serving, client):
     as_whom(serving, "clerk", SOMETHING)
-    serving.has_backup(iter([b"one"]))
+    serving.has_backup(1)
     [(code, message)] = await refusals(client)
     assert code is grpc.StatusCode.PERMISSION_DENIED
     assert message.startswith("clerk may not do this: it takes a principal with ALL_ACTIONS over ACL_ALL_RESOURCES")
@@ -68,9 +71,9 @@ async def test_who_may_not_do_everything_is_no_operator(serving, client):
 
 async def test_the_log_says_which_operator_has_asked_for_what(serving, client, monkeypatch):
     monkeypatch.setattr("konik.server.grpc.admin.log", log := CapturingLogger())
-    serving.has_backup(iter([b"one"]))
+    serving.has_backup(1)
     await client.call(TRANSFER_PATH, TransferLeadershipRequest(node="n2").SerializeToString())
-    await client.channel.unary_stream(BACKUP_PATH)(b"").read()
+    await download(client).read()
     assert [call.kwargs for call in log.calls] == [
         {"principal": "anonymous", "method": "TransferLeadership", "request": {"node": "n2"}},
         {"principal": "anonymous", "method": "Backup"},
@@ -87,7 +90,7 @@ async def test_a_poll_for_the_progress_of_moves_is_not_logged(client, monkeypatc
 
 async def test_nobody_unknown_is_an_operator_from_another_machine(serving, client, monkeypatch):
     monkeypatch.setattr("konik.server.auth.operators.is_loopback", lambda peer: False)
-    serving.has_backup(iter([b"one"]))
+    serving.has_backup(1)
     [(code, message)] = await refusals(client)
     assert code is grpc.StatusCode.PERMISSION_DENIED
     assert "from other machines only a known administrator may do this" in message
@@ -139,53 +142,49 @@ async def test_a_question_to_the_audit_that_cannot_be_read_is_refused(serving, c
     assert refused.value.details().startswith("the request cannot be read as AuditRequest")
 
 
-MEGABYTE = bytes(1 << 20)
+AHEAD_BYTES_MAX = 20 << 20
+"""What a connection holds between the two sides, loosely."""
+ENDLESS = 1 << 50
 
-AHEAD_MAX = 20
-"""Chunks that a connection holds between the two sides, loosely."""
 
-
-def endless(given: list[bytes]) -> Iterator[bytes]:
-    """Chunks of a copy that is larger than any memory; those that were asked for are noted."""
-    while True:
-        given.append(MEGABYTE)
-        yield MEGABYTE
+def download(client: Client) -> grpc.aio.UnaryStreamCall:
+    return client.channel.unary_stream(BACKUP_PATH, BackupRequest.SerializeToString, BackupPart.FromString)(NEW_BACKUP)
 
 
 async def test_a_backup_comes_in_parts_of_which_the_first_says_what_it_is(serving, client):
-    serving.has_backup(iter([b"one", b"two"]))
-    parts = [BackupPart.FromString(raw) async for raw in client.channel.unary_stream(BACKUP_PATH)(b"")]
-    assert [part.data for part in parts] == [backup_file.head(serving.backup.description), b"one", b"two"]
+    serving.has_backup(CHUNK_BYTES + 1)
+    parts = [part async for part in download(client) if not part.HasField("progress")]
+    assert [part.data for part in parts] == [backup_file.head(serving.backup.description), bytes(CHUNK_BYTES), b"\0"]
     assert [part.HasField("description") for part in parts] == [True, False, False]
     assert parts[0].description == serving.backup.description
-    assert serving.backup.closed.is_set() and serving.backups_given == 1
 
 
 async def test_a_node_that_has_no_backup_to_give_says_why(serving, client):
     with pytest.raises(grpc.aio.AioRpcError) as refused:
-        async for _ in client.channel.unary_stream(BACKUP_PATH)(b""):
+        async for _ in download(client):
             pass
     assert refused.value.code() is grpc.StatusCode.UNAVAILABLE
     assert "another backup is being taken" in refused.value.details()
 
 
-async def test_a_backup_is_given_no_faster_than_it_is_taken_and_ends_with_its_caller(serving, client):
-    given: list[bytes] = []
-    serving.has_backup(endless(given))
-    call = client.channel.unary_stream(BACKUP_PATH)(b"")
-    for taken in range(1, 65):
+async def test_a_backup_is_given_no_faster_than_it_is_taken(serving, client):
+    serving.has_backup(ENDLESS)
+    call = download(client)
+    for taken in range(1, 3 * AHEAD_BYTES_MAX // CHUNK_BYTES):
         await call.read()
-        assert len(given) - taken < AHEAD_MAX
+        assert (serving.backup.reads - taken) * CHUNK_BYTES < AHEAD_BYTES_MAX
     call.cancel()
-    async with asyncio.timeout(5):
-        await serving.backup.closed.wait()
-    assert serving.backups_given == 0
 
 
-async def test_a_caller_that_takes_nothing_for_long_gets_no_more(serving, client, monkeypatch):
+async def test_a_caller_that_takes_nothing_for_long_lets_another_take_a_backup(serving, client, monkeypatch):
     monkeypatch.setattr(admin, "STALL_SECONDS_MAX", 0.2)
-    serving.has_backup(endless([]))
-    call = client.channel.unary_stream(BACKUP_PATH)(b"")
-    await call.read()
-    async with asyncio.timeout(5):
-        await serving.backup.closed.wait()
+    serving.has_backup(ENDLESS)
+    stalled = download(client)
+    while not (await stalled.read()).HasField("description"):
+        pass
+    serving.has_backup(1)
+    async with asyncio.timeout(30):
+        while not serving.backup.reads:
+            with suppress(grpc.aio.AioRpcError):
+                assert [part async for part in download(client)]
+            await asyncio.sleep(0.05)
