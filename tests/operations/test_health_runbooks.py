@@ -43,8 +43,11 @@ from konik.sdk.cli.main import main
 rules.UPGRADE_PAUSE_SECONDS_MAX = 1
 main()
 """
-IMPATIENT_SERVER = (sys.executable, "-c", IMPATIENT, "server")
-"""A node for which an upgrade has stalled after a second, instead of an hour."""
+IMPATIENT_SERVER = (sys.executable, "-P", "-c", IMPATIENT, "server")
+"""A node for which an upgrade has stalled after a second, instead of an hour.
+
+Without `-P`, a release's interpreter would find the checkout's entry points in the working directory.
+"""
 
 
 def addresses(machines: Machines) -> list[str]:

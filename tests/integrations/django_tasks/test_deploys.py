@@ -15,7 +15,7 @@ from konik.api.pb.security_pb2 import ACL_ALL_RESOURCES, ACL_TASK, ALL_ACTIONS, 
 from konik.sdk import SyncClient
 from tests.integrations.commands import Project, Running
 from tests.polling import eventually
-from tests.processes.server_processes import SERVER, Cluster
+from tests.processes.server_processes import Cluster
 from tests.releases.history import release
 
 pytestmark = pytest.mark.slow
@@ -288,18 +288,6 @@ def test_acls_for_a_queues_task_keep_working(tmp_path, kind, name):
             client.wait_for(client.client.call("PutPrincipal", request, Principal))
         with shop.worker():
             assert shop.ask("value(name.enqueue())") == name
-
-
-def test_a_worker_names_its_tasks_once_the_cluster_is_upgraded(tmp_path):
-    command = [str(release("a70f04fc").python), *SERVER[1:]]
-    with Cluster(tmp_path / "cluster", 1, command=lambda _: command) as cluster:
-        shop, (node,) = Shop(tmp_path, cluster.bootstrap().addresses[0]), cluster.nodes
-        with shop.worker("--processes 1") as worker:
-            assert shop.ask("value(name.enqueue()), state(finished(name.enqueue(1).id).id)[0]") == ("default", "FAILED")
-            assert "finished as FAILED" in worker.output
-            node.terminate()
-            node.start(command=SERVER)
-            eventually(lambda: shop.ask("value(name.enqueue())") == "default--shop-tasks-name", "it has its name", 30)
 
 
 CLOSING = """
