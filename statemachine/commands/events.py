@@ -66,7 +66,7 @@ def put_external_event(context: Context, request: PutExternalEventRequest) -> St
             setattr(event, field, getattr(request, field))
     queue_limit = event_def.correlated_event_config.queue_limit
     if queue_limit and external_events.has_backlog(context, event, queue_limit):
-        raise queues.full(event_def.id.name, f"WfRun {keys.wf_run_text(event.id.wf_run_id)}", queue_limit)
+        raise queues.full(context, event_def.id.name, f"WfRun {keys.wf_run_text(event.id.wf_run_id)}", queue_limit)
     external_events.store(context, event)
     dispatch.announce(context, event.id)
     return StoredAnswer(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id))

@@ -32,6 +32,7 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId, NodeRunId, WfRunId
 from konik.api.pb.internal_pb2 import BatchedEvent, CorrelationWaiter, EventOffer, EventOfferAnswer, EventQueue, Timer
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
+from konik.statemachine.limits import EVENTS_QUEUED_MAX
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.runs import deliveries
 from konik.statemachine.runs.events import broadcasts, drops, external_events, guids, loans, offer_records, offers
@@ -55,13 +56,13 @@ _FIRST_NUMBER: Final = 2**32
 """Leaves numbers for the events that return from the loans of an earlier queue of the key."""
 
 
-def full(name: str, place: str, limit: int) -> Rejection:
+def full(context: Context, name: str, place: str, limit: int) -> Rejection:
     """Returns the refusal of an event for which `place`, a key or a WfRun, has no capacity."""
-    return Rejection(
-        Code.RESOURCE_EXHAUSTED,
-        f"the queue of {name} for {place} is full: its limit is {limit}. "
-        "Send the event again after a run has taken one, or declare a longer queue",
-    )
+    message = f"the queue of {name} for {place} is full: its limit is {limit}. "
+    message += "Send the event again after a run has taken one"
+    if limit < EVENTS_QUEUED_MAX or not version.LONGEST_QUEUES.is_active(context.txn):
+        message += ", or declare a longer queue"
+    return Rejection(Code.RESOURCE_EXHAUSTED, message)
 
 
 def find(context: Context, id: CorrelatedEventId) -> EventQueue | None:
@@ -97,7 +98,7 @@ def append(context: Context, event: CorrelatedEvent, limit: int) -> int:
     queue = _found_or_new(context, event.id)
     ahead = queue.end - queue.first
     if ahead >= limit:
-        raise full(event.id.external_event_def_id.name, "this key", limit)
+        raise full(context, event.id.external_event_def_id.name, "this key", limit)
     context.create(*_place(context, event.id, queue, queue.end), event)
     queue.end += 1
     context.save(EVENT_QUEUES, event_queue_key(context.tenant, event.id), queue)

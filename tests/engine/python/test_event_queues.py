@@ -26,9 +26,10 @@ from konik.sdk import (
     workflow,
 )
 from konik.statemachine import limits
+from konik.statemachine.runs.events import queues
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from konik.testing.engine import Engine
+from konik.testing.engine import Engine, Refused
 from tests.engine import invariants
 from tests.samples import sample
 
@@ -118,6 +119,20 @@ def test_a_full_queue_refuses_an_event_until_one_is_taken():
     assert cluster.start(collect, "k", 1).result == [1]
     send(cluster, item, 7)
     assert cluster.start(collect, "k", 5).result == [2, 3, 4, 5, 7]
+
+
+@pytest.mark.parametrize(("active", "longest", "is_advised"), [(8, 6, True), (8, 5, False), (7, 5, True)])
+def test_a_longer_queue_is_advised_only_if_one_can_be_declared(active, longest, is_advised, monkeypatch):
+    monkeypatch.setattr(queues, "EVENTS_QUEUED_MAX", longest)
+    engine = Engine(active_version=active)
+    definition = PutExternalEventDefRequest(name="item", correlated_event_config={"queue_limit": 5})
+    engine.call("PutExternalEventDef", definition)
+    with pytest.raises(Refused, match="is full") as refused:
+        for _ in range(6):
+            engine.call(
+                "PutCorrelatedEvent", PutCorrelatedEventRequest(key="k", external_event_def_id={"name": "item"})
+            )
+    assert refused.value.message.endswith("taken one, or declare a longer queue") == is_advised
 
 
 def test_the_events_that_are_sent_to_a_run_have_the_same_limit():
