@@ -65,7 +65,7 @@ def test_a_new_project_is_tested_and_run(system, dev_on_macos, tmp_path):
     ) as worker:
         try:
             assert b"working" in worker.stdout.readline()
-            result = run(system, *KONIK, "run", "welcome", "name=Łucja", "--wait", "--server", dev_on_macos)
+            result = run(system, *KONIK, "start", "welcome", "name=Łucja", "--wait", "--server", dev_on_macos)
         finally:
             worker.terminate()
     assert result == "told Łucja\n"
