@@ -96,7 +96,7 @@ async def finish(client):
     assert_equal((await client.deploy(flows.pricing(30), migrate=True)).moved, len(REPAIRED))
     await client.set_limit(flows.seats, reset=True)
     await client.complete(Path("token").read_text(), "from outside")
-    await client.run(flows.compensating, "compensating").retry_compensations()
+    await client.run(flows.compensating, "compensating").rescue(compensations=True)
     await runs["held"].rescue()
     await runs["given-up"].fail()
     await runs["stuck"].abort()
