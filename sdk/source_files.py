@@ -79,11 +79,10 @@ def users_line(error: BaseException) -> str | None:
 
     If all the code is installed, the user's code is the first module that was being imported.
     """
-    places = [
-        (frame.f_code.co_filename, line, frame.f_code.co_name)
-        for frame, line in traceback.walk_tb(error.__traceback__)
-        if not str(frame.f_globals.get("__name__")).startswith("konik.")
-    ]
+    konik_modules = [module for name, module in sys.modules.copy().items() if name.startswith("konik.")]
+    konik_files = {getattr(module, "__file__", None) for module in konik_modules}
+    frames = traceback.extract_tb(error.__traceback__)
+    places = [(frame.filename, frame.lineno, frame.name) for frame in frames if frame.filename not in konik_files]
     if isinstance(error, SyntaxError) and error.filename and error.lineno:
         places.append((error.filename, error.lineno, "<module>"))
     places = [place for place in places if not place[0].startswith("<")]

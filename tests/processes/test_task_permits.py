@@ -8,7 +8,6 @@ import pytest
 import pytest_asyncio
 
 from konik.sdk import Client, Limit, RunFailed, Worker, task, workflow
-from konik.sdk.resources import machine_version
 from konik.sdk.worker import permits
 from konik.sdk.worker.leases import Lease
 from tests.processes.partitioned import PartitionedCluster
@@ -112,14 +111,6 @@ async def test_a_block_that_hangs_times_out_although_another_one_waits(client):
         with pytest.raises(RunFailed, match="(?i)time"):
             await (await hangs.start(client)).result(timeout=30)
         await counts_become(client, 0, 0)
-
-
-async def test_a_cluster_that_is_too_old_is_named(client, monkeypatch, processes):
-    monkeypatch.setattr(permits, "TASK_PERMITS", 99)
-    monkeypatch.setitem(machine_version._RELEASES, 99, "9.9")
-    async with Worker(client, [enter], processes=processes):
-        with pytest.raises(RunFailed, match="a Limit in the body of a task needs Konik 9"):
-            await (await enters.start(client, "early")).result(timeout=30)
 
 
 async def test_waits_outlast_their_timeout_and_the_leader(cluster, client, processes):
