@@ -144,7 +144,6 @@ def test_values_are_nested_only_so_deep_that_clients_can_read_them(cluster: Clus
 # --- Computing ------------------------------------------------------------------------------------------------------
 
 AB = mapping({"a": 1, "b": 2})
-FORMAT = "format_string { format { literal_value { str: '{0}' } } args { variable_name: 'stock' } }"
 LITERAL_STOCK = "map_builder { entries { key { literal_value { str: 'a' } } value { literal_value { int: 9 } } } }"
 
 

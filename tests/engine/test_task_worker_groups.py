@@ -14,9 +14,6 @@ from konik.api.pb.task_requests_pb2 import (
 from konik.testing.engine import Refused
 from tests.engine.workshop import Cluster
 
-OTHER_NONCE = b"o" * 16
-LOST = "node-2"
-
 
 def configure(cluster: Cluster, *nodes: str) -> None:
     request = ConfigureCluster()

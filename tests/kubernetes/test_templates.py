@@ -12,7 +12,7 @@ from konik.cluster.config.address import Address
 from konik.cluster.partitions.layout import peer_address
 from konik.statemachine.topology.routing import PARTITIONS_MAX
 from tests import programs
-from tests.releases.history import RELEASES, release
+from tests.releases.history import release
 
 pytestmark = pytest.mark.slow
 
@@ -220,10 +220,9 @@ def test_the_alert_for_a_cluster_that_is_down_names_the_job_of_the_release():
     assert rules["KonikClusterDown"] == 'absent(konik_role{namespace="work", job="konik-nodes"})'
 
 
-@pytest.mark.parametrize("commit", RELEASES[1:])
-def test_the_values_of_a_release_are_enough(commit, tmp_path):
+def test_the_values_of_the_last_release_are_enough(tmp_path):
     """`helm upgrade --reuse-values` leaves out the defaults of values that are new."""
-    released = release(commit).source / CHART.relative_to(CHART.parents[2])
+    released = release().source / CHART.relative_to(CHART.parents[2])
     chart = shutil.copytree(CHART, tmp_path / "konik")
     shutil.copy(released / "values.yaml", chart)
     for file in (released / "ci").iterdir():

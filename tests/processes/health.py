@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from konik.api.pb.cluster_pb2 import HealthReport
 from konik.sdk import Client
 from konik.sdk.admin.health import cluster_health
-from konik.sdk.errors import Unimplemented
 from tests.polling import eventually
 
 SECONDS_MAX = 90.0
@@ -52,8 +51,6 @@ def staying_healthy(addresses: Sequence[str], *, asserts: bool = True) -> Iterat
         while not over.wait(PAUSE_SECONDS):
             try:
                 reports.append(health(addresses))
-            except Unimplemented:  # No node has been upgraded yet.
-                continue
             except Exception as error:
                 errors.append(error)
 

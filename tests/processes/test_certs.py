@@ -13,7 +13,6 @@ from tests.operations.machines import Machines
 from tests.ports import free_ports
 from tests.processes.published_client import PublishedClient
 
-DEPLOY = Path(__file__).parents[2] / "deploy"
 KONIK = (sys.executable, "-m", "konik.sdk.cli")
 
 

@@ -12,7 +12,6 @@ from konik.api.pb.queries_pb2 import ListTaskRunsRequest, ListUserTaskRunRequest
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RescueThreadRunRequest
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.sdk import ask, parallel, sleep, task, task_context, to_value, workflow
-from konik.sdk.resources import machine_version
 from konik.statemachine import version
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
@@ -152,7 +151,6 @@ def test_a_rescued_call_outlives_its_dropped_steps_and_is_dropped_with_the_last(
 def test_a_run_of_the_last_release_keeps_its_key():
     cluster, bank.is_down = Cluster(), True
     activate(cluster, 2)
-    machine_version._ACTIVE.clear()  # The client has seen version 3.
     cluster.deploy(pay)
     run = cluster.start(pay.options(id="cart-7"))
     activate(cluster, 3)

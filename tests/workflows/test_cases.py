@@ -612,16 +612,6 @@ def test_a_workflow_that_asks_for_no_comments_reads_an_answer_that_has_some():
     assert run.result is True
 
 
-def test_a_workflow_that_asks_for_no_comments_has_the_answer_of_earlier_releases():
-    @workflow
-    def plain() -> Answer[Vote]:
-        answer = ask.answer(Vote, group="board")
-        return answer
-
-    assert "Comment" not in str(plain.compiled.request)
-    assert "answer" in json.loads(plain.compiled.request.module)["locals"]
-
-
 def test_a_users_own_subclass_of_answer_keeps_its_class():
     @dataclass(frozen=True)
     class Noted(Answer[str]):

@@ -515,28 +515,6 @@ def test_such_a_body_replaces_the_code_before_it():
     assert cluster.start(unfinished, "a").status == "ERROR"
 
 
-@workflow
-def stock(item: str, at_least: int = 1) -> int: ...
-
-
-@workflow
-def reorder(item: str) -> int:
-    try:
-        return 10 - stock(item)
-    except Failure as error:
-        record(str(error))
-        return 0
-
-
-@workflow
-def restock(item: str) -> int:
-    try:
-        return reorder(item)
-    except Failure as error:
-        record(str(error))
-        return 0
-
-
 def test_a_parent_gets_a_new_version_when_its_empty_child_becomes_a_declaration():
     def parent_of(child):
         @workflow

@@ -317,13 +317,6 @@ def test_a_workflow_of_the_builder_waits_with_its_interrupts():
     assert (run.status, cluster.calls) == ("COMPLETED", [("record", "handler"), ("record", "body")])
 
 
-def test_an_older_cluster_does_not_drop_the_delay():
-    client = EngineClient(Engine(active_version=3))
-    client._clock = type("Clock", (), {"monotonic": iter(range(0, 1000, 100)).__next__})()
-    with pytest.raises(WorkflowError, match="a delayed start needs Konik 0.7"):
-        run_blocking(client.start(LATER, "a"))
-
-
 def test_a_standalone_task_waits_and_can_be_cancelled():
     cluster = Cluster(now=NOON)
     kept, aborted, paused = (cluster.start(record.options(delay=HOUR), text) for text in ("kept", "aborted", "paused"))

@@ -9,7 +9,6 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import Var, from_value, parallel, sleep, task, workflow
-from konik.sdk.resources import machine_version
 from konik.statemachine import limits, version
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES
@@ -73,7 +72,6 @@ def test_the_first_value_of_a_reassigned_input_is_kept():
 def test_a_later_value_is_not_mistaken_for_the_first_in_a_run_of_the_last_release():
     cluster = Cluster()
     cluster.engine.view.put(version.KEY, keys.number(2))
-    machine_version._ACTIVE.clear()  # The client has seen version 3.
     cluster.deploy(count_down)
     cluster.start(count_down, 3, 7, None)
     cluster.skip(SECOND)

@@ -252,8 +252,7 @@ def test_a_filter_that_would_select_nothing_is_refused(sold, settings, message):
         sold.subscribe("wrong", **settings)
 
 
-def test_before_version_4_no_filter_and_no_workflow_is_stored(monkeypatch):
-    monkeypatch.setattr("konik.sdk.resources.machine_version._ACTIVATION_WAIT_S", 0)
+def test_before_version_4_no_filter_and_no_workflow_is_stored():
     engine = Engine(active_version=3)
     request = PutSubscriptionRequest(name="feed", workflows=["a"], statuses=[ERROR])
     stored = engine.call("PutSubscription", request, Subscription)
@@ -263,8 +262,6 @@ def test_before_version_4_no_filter_and_no_workflow_is_stored(monkeypatch):
     run_blocking(client.run_wf("old"))
     assert [(each.kind, each.workflow) for each in feed.read()] == [(CHANGE_DEFINITION, ""), (CHANGE_WF_RUN, "")]
     assert [Change(each, None).workflow for each in Feed(engine).read()] == [None, "old"]
-    with pytest.raises(WorkflowError, match=r"needs Konik 0\.7"):
-        run_blocking(client.subscribe("feed", statuses=["failed"]))
 
 
 def test_the_type_of_status_lists_every_status():

@@ -29,7 +29,6 @@ def main() -> int:
     parser.add_argument("--mode", choices=MODES, default="processes")
     parser.add_argument("--partitions", type=int, default=1)
     parser.add_argument("--seed", type=int, default=secrets.randbelow(1 << 32))
-    parser.add_argument("--release", metavar="COMMIT", help="run the nodes and the workers of this commit")
     parser.add_argument("--nginx", action="store_true", help="connect the workers through deploy/nginx/grpc.conf")
     parser.add_argument("--ledger", type=Path, help="only check the ledger of an earlier day")
     given = parser.parse_args()
@@ -38,7 +37,7 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     directory = Path(tempfile.mkdtemp(prefix="konik-bad-day-"))
     print(f"seed {given.seed}; the ledger and the logs will be in {directory}", flush=True)
-    plan = Plan(60 * given.minutes, given.mode, given.seed, given.partitions, given.release, given.nginx)
+    plan = Plan(60 * given.minutes, given.mode, given.seed, given.partitions, given.nginx)
     try:
         with Day(plan, directory) as day:
             history = asyncio.run(day.run())

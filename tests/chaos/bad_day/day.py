@@ -21,8 +21,6 @@ from tests.chaos.bad_day.workers import KONIK, WorkerProcess
 from tests.chaos.network import Network
 from tests.polling import eventually
 from tests.processes.partitioned import PartitionedCluster, children_of, wait_for_exit
-from tests.processes.server_processes import SERVER
-from tests.releases.history import release
 
 MACHINES = ("a", "b", "c")
 SLOTS, CONCURRENCY, GRACE_S = 4, 8, 5
@@ -39,13 +37,12 @@ LEDGER = "ledger.jsonl"
 
 @dataclass(frozen=True)
 class Plan:
-    """Jobs and faults start for `seconds`. With `release`, the nodes and the workers are those of that commit."""
+    """Jobs and faults start for `seconds`."""
 
     seconds: float
     mode: str
     seed: int
     partitions: int = 1
-    release: str | None = None
     has_proxy: bool = False
 
     @property
@@ -63,7 +60,6 @@ class Day:
 
     def __init__(self, plan: Plan, directory: Path) -> None:
         self._plan, self._directory, self._ledger = plan, directory, Ledger(directory / LEDGER)
-        self._konik = (str(release(plan.release).konik),) if plan.release else KONIK
         self._workers: dict[str, WorkerProcess] = {}
         self._reserved = set[str]()
         self._numbers = count(1)
@@ -76,11 +72,7 @@ class Day:
             self._network = stack.enter_context(Network(MACHINES)) if self._plan.needs_network else None
             host = self._network.clients if self._network else "127.0.0.1"
             self._cluster = PartitionedCluster(
-                self._directory,
-                partitions=self._plan.partitions,
-                host=host,
-                command=lambda node: (*self._konik, "server") if self._plan.release else SERVER,
-                allow_anonymous=True,
+                self._directory, partitions=self._plan.partitions, host=host, allow_anonymous=True
             )
             self._proxy = stack.enter_context(nginx(self._cluster, host)) if self._plan.has_proxy else None
             self._servers = ",".join(stack.enter_context(self._cluster).bootstrap().addresses)
@@ -149,7 +141,7 @@ class Day:
     async def _start_worker(self, machine: str) -> None:
         arguments = [tasks.__name__, "--server", self._proxy or self._servers, *MODES[self._plan.mode]]
         arguments += ["--grace", f"{GRACE_S}s", "--concurrency", str(CONCURRENCY)]
-        konik, host = self._konik, "127.0.0.1"
+        konik, host = KONIK, "127.0.0.1"
         if self._network:
             konik, host = (*self._network.command(machine), *konik), self._network.hosts[machine]
         worker = WorkerProcess(f"worker-{next(self._numbers)}", self._ledger, arguments, konik, host)

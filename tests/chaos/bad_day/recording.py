@@ -1,4 +1,4 @@
-"""Writes a worker's attempts to the ledger. Workers of earlier releases import this too."""
+"""Writes a worker's attempts to the ledger. Workers of the last release import this too."""
 
 import logging
 import os

@@ -1,4 +1,4 @@
-"""Django's tasks while their workers are replaced, by other code or by another release of Konik."""
+"""Django's tasks while their workers are replaced."""
 
 import ast
 import secrets
@@ -16,7 +16,6 @@ from konik.sdk import SyncClient
 from tests.integrations.commands import Project, Running
 from tests.polling import eventually
 from tests.processes.server_processes import Cluster
-from tests.releases.history import release
 
 pytestmark = pytest.mark.slow
 
@@ -89,13 +88,13 @@ class Shop(Project):
     def configure(self, queues=("default", "mail"), **options) -> None:
         self.write("settings.py", SETTINGS.format(queues=list(queues), options={"prefix": self.prefix, **options}))
 
-    def ask(self, expression: str, python=sys.executable):
-        output = self.run(f"exec {python} caller.py {shlex.quote(expression)}")
+    def ask(self, expression: str):
+        output = self.run(f"exec {sys.executable} caller.py {shlex.quote(expression)}")
         return ast.literal_eval(output.replace(f"{self.prefix}-", ""))
 
     @contextmanager
-    def worker(self, options: str = "", python=sys.executable) -> Generator[Running]:
-        line = f"{python} -m konik.sdk.cli worker shop.tasks {options}"
+    def worker(self, options: str = "") -> Generator[Running]:
+        line = f"{sys.executable} -m konik.sdk.cli worker shop.tasks {options}"
         with self.running(line, secrets.token_hex(4)) as worker:
             worker.expect("working on")
             yield worker
@@ -252,25 +251,6 @@ def test_the_tasks_of_a_queue_share_eight_slots_and_connections(shop):
     ids = shop.ask("[globals()[f'query{number % 12}'].enqueue().id for number in range(48)]")
     with shop.worker():
         assert len(shop.ask(f"{{finished(id).return_value for id in {ids}}}")) == 8
-
-
-def test_callers_and_workers_of_0_4_work_with_new_ones(shop):
-    old = release("a70f04fc").python
-    shop.configure(concurrent=2)
-    mail = "value(name.using(queue_name='mail', priority=5).enqueue())"
-    with shop.worker(python=old):
-        assert shop.ask(f"value(name.enqueue()), {mail}") == ("default", "mail")
-    of_old = shop.ask("name.enqueue().id", old)
-    with shop.worker():
-        of_new = shop.ask("name.using(priority=5).enqueue().id")
-        for python in (old, sys.executable):
-            names = shop.ask(f"finished({of_old!r}).return_value, finished({of_new!r}).return_value, {mail}", python)
-            assert names == ("default", "default--shop-tasks-name", "mail")
-    with shop.worker(python=old):
-        waiting = shop.ask("name.enqueue().id")
-        assert shop.ask(f"value(name.enqueue()), state({waiting!r})", old) == ("default", ("READY", 0, 0))
-    with shop.worker():
-        assert shop.ask(f"state(finished({waiting!r}).id)") == ("SUCCESSFUL", 1, 0)
 
 
 @pytest.mark.parametrize(("kind", "name"), [("name", "default"), ("prefix", "default--shop-tasks-name")])

@@ -294,10 +294,6 @@ def test_a_step_cannot_expire():
         flow.compile()
 
 
-def untyped(value):
-    return value
-
-
 @pytest.mark.parametrize(
     ("first", "second", "is_dropped"),
     [

@@ -1,6 +1,7 @@
 """LittleHorse would drop these fields, and so list every run or lose the event. The client refuses first."""
 
 import asyncio
+from datetime import timedelta
 
 import grpc
 import pytest
@@ -27,8 +28,10 @@ class LittleHorse(Client):
         lambda client: anext(client.runs(buy, where={"customer": "Ada"})),
         lambda client: anext(client.runs(buy, status="failed")),
         lambda client: client.start(buy.options().with_event(paid, 1), "Ada"),
+        lambda client: client.start(buy.options(delay=timedelta(hours=1)), "Ada"),
+        lambda client: client.subscribe("feed", statuses=["failed"]),
     ],
-    ids=["where", "failed", "with_event"],
+    ids=["where", "failed", "with_event", "delay", "subscribe"],
 )
 def test_a_feature_that_the_cluster_lacks_is_refused(use):
     async def attempt():
