@@ -1,6 +1,6 @@
 """What a command or a query reads follows from what it touches, however much else there is."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -14,30 +14,16 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.statemachine import dedup
 from konik.statemachine.registry import METHODS
-from konik.testing.engine import NODE, NONCE, MemoryView
+from konik.testing.engine import NODE, NONCE
 from tests.engine import key_writes
 from tests.engine.reading import status_of
+from tests.engine.test_what_steps_touch import CountingView
 from tests.engine.workshop import Cluster, compiled, value
 
 pytestmark = pytest.mark.slow
 
 GONE = "node-2"
 """Whose process is dropped; that of NODE stays."""
-
-
-class CountingView(MemoryView):
-    """Counts the keys that are looked at."""
-
-    reads = 0
-
-    def get(self, key: bytes) -> bytes | None:
-        self.reads += 1
-        return super().get(key)
-
-    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        for pair in super().scan(start, stop):
-            self.reads += 1
-            yield pair
 
 
 @pytest.fixture

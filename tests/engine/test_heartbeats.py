@@ -9,6 +9,7 @@ from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from tests.engine.invariants import check_far_timers
 from tests.engine.reading import attempts, status_of
+from tests.engine.test_checkpoints import begin
 from tests.engine.workshop import Cluster, value
 
 
@@ -25,12 +26,6 @@ def begun(cluster: Cluster, timeout_s: int) -> Cluster:
     cluster.put_workflow(workflow)
     cluster.start()
     return cluster
-
-
-def begin(cluster: Cluster) -> ScheduledTask:
-    task = cluster.poll("bake")
-    assert task is not None
-    return task
 
 
 def beat(cluster: Cluster, task: ScheduledTask) -> None:

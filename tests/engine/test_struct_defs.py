@@ -24,12 +24,7 @@ from konik.statemachine.limits import VALUE_DEPTH_MAX
 from konik.statemachine.rejection import Code
 from konik.testing.engine import Refused
 from tests.engine.workshop import Cluster
-
-
-def field(name: str, type: str = "STR", more: str = "") -> str:
-    written = type if "{" in type else f"primitive_type: {type}"
-    return f"fields {{ key: '{name}' value {{ field_type {{ {written} }} {more} }} }}"
-
+from tests.unit.statemachine.known_struct_defs import field
 
 CAR = field("model") + field("year", "INT") + field("isSold", "BOOL")
 

@@ -16,6 +16,7 @@ from konik.sdk import WorkflowSyntaxError
 from tests.explorer import workflows
 from tests.explorer.clusters import OnePartition
 from tests.explorer.constructs import OnInterrupt, Repairable, Until
+from tests.explorer.extension import Extension
 from tests.explorer.programs import Program
 from tests.explorer.scripts import Script
 from tests.explorer.search import Space
@@ -92,32 +93,15 @@ class Sampled(NamedTuple):
         return [each.weight for each in choices]
 
 
-class Repaired(NamedTuple):
+class Repaired(Extension):
     """Another campaign, whose runs are also migrated, assigned to and rewound."""
 
-    plain: Exhaustive | Sampled
-
-    @property
-    def name(self):
-        return f"repairs-{self.plain.name}"
-
-    @property
-    def cluster(self):
-        return self.plain.cluster
-
-    def __str__(self):
-        return f"{self.plain}, with repairs"
-
-    def jobs(self):
-        return self.plain.jobs()
+    addition = "repairs"
 
     def workflow(self, job):
         workflow = self.plain.workflow(job)
         handlers = [each for each in workflow if isinstance(each, OnInterrupt)]
         return (*handlers, Repairable(), *workflow[len(handlers) :])
-
-    def search(self, space, job):
-        self.plain.search(space, job)
 
 
 @dataclass

@@ -4,7 +4,7 @@ from dataclasses import replace
 from random import Random
 
 from tests.explorer.constructs import Child, Compound, Construct, First, Form, RetriedTask, Sleep, Task, Wait, construct
-from tests.explorer.variants import Varied
+from tests.explorer.extension import Extension
 
 
 @construct
@@ -95,15 +95,10 @@ class Spawn(Construct):
         to.mark(site, "spawned")
 
 
-class Exchanging(Varied):
+class Exchanging(Extension):
     """Another campaign, in whose workflows most waits and tasks are those of this module."""
 
-    @property
-    def name(self):
-        return f"exchanges-{self.plain.name}"
-
-    def __str__(self):
-        return f"{self.plain}, with exchanges"
+    addition = "exchanges"
 
     def workflow(self, job):
         random = Random(f"exchanges {job}")

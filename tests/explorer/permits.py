@@ -1,7 +1,6 @@
 """Campaigns whose workflows have limits."""
 
 from random import Random
-from typing import NamedTuple
 
 from tests.explorer.campaigns import Sampled
 from tests.explorer.constructs import (
@@ -26,33 +25,17 @@ from tests.explorer.constructs import (
     Undo,
     Until,
 )
+from tests.explorer.extension import Extension
 from tests.explorer.mixed import Mixed
 
 
-class Limited(NamedTuple):
+class Limited(Extension):
     """Another campaign, in whose workflows most tasks have a limit, and some statements are inside blocks."""
 
-    plain: NamedTuple
-
-    @property
-    def name(self):
-        return f"limits-{self.plain.name}"
-
-    @property
-    def cluster(self):
-        return self.plain.cluster
-
-    def __str__(self):
-        return f"{self.plain}, with limits"
-
-    def jobs(self):
-        return self.plain.jobs()
+    addition = "limits"
 
     def workflow(self, job):
         return _limited(self.plain.workflow(job), Random(f"limits {job}"))
-
-    def search(self, space, job):
-        self.plain.search(space, job)
 
 
 class Locking(Mixed):

@@ -86,6 +86,16 @@ def parse(text):
     return eval(text, {name: each for module in modules for name, each in vars(module).items()} | {"Script": Script})
 
 
+def play(text):
+    """Requires that each stimulus of the script is possible and that the laws hold. Returns the last edge."""
+    script = parse(text)
+    history, violations = script.replay()
+    assert not violations, script.described()
+    played = history[1 : 1 + len(script.stimuli)]
+    assert [each.stimulus for each in played] == script.stimuli, "a stimulus was not possible"
+    return played[-1]
+
+
 @lru_cache(maxsize=64)
 def _space(workflow, cluster):
     return Space(Program(workflow), cluster)

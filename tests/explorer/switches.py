@@ -5,12 +5,7 @@ from tests.explorer.constructs import Repairable, Switchable
 
 
 class Switched(Repaired):
-    @property
-    def name(self):
-        return f"switches-{self.plain.name}"
-
-    def __str__(self):
-        return f"{super().__str__()} and switches"
+    addition = "switches"
 
     def workflow(self, job):
         return tuple(Switchable() if each == Repairable() else each for each in super().workflow(job))

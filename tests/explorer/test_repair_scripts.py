@@ -110,7 +110,4 @@ SCRIPTS = {
 
 @pytest.mark.parametrize("name", sample(SCRIPTS, every=8))
 def test_the_laws_hold_in_a_script(name):
-    script = scripts.parse(f"Script({SCRIPTS[name]})")
-    history, violations = script.replay()
-    assert not violations, script.described()
-    assert [each.stimulus for each in history[1 : 1 + len(script.stimuli)]] == script.stimuli
+    scripts.play(f"Script({SCRIPTS[name]})")

@@ -55,7 +55,4 @@ SCRIPTS = {
 
 @pytest.mark.parametrize("name", sample(SCRIPTS, every=3))
 def test_the_laws_hold_in_a_script(name):
-    script = scripts.parse(SCRIPTS[name])
-    history, found = script.replay()
-    assert not found, script.described()
-    assert len(history) > len(script.stimuli), "a stimulus was not possible"
+    scripts.play(SCRIPTS[name])

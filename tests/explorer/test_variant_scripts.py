@@ -64,7 +64,4 @@ SCRIPTS = {
 @pytest.mark.slow
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_the_laws_hold_in_a_script(name):
-    script = scripts.parse(f"Script({SCRIPTS[name]})")
-    history, found = script.replay()
-    assert not found, script.described()
-    assert [each.stimulus for each in history[1:]][: len(script.stimuli)] == script.stimuli
+    scripts.play(f"Script({SCRIPTS[name]})")

@@ -1,7 +1,6 @@
 """Task groups, computed races, chosen ids, shared updates and sent events, and the campaign that adds them."""
 
 from random import Random
-from typing import NamedTuple
 
 from tests.explorer.constructs import (
     Child,
@@ -15,6 +14,7 @@ from tests.explorer.constructs import (
     Repairable,
     construct,
 )
+from tests.explorer.extension import Extension
 
 
 @construct
@@ -127,30 +127,13 @@ class CreatedTasks(Parallel):
         to.line(f"await join_{site.number}()")
 
 
-class Varied(NamedTuple):
+class Varied(Extension):
     """Another campaign, in whose workflows most groups and children are variants, and some statements count or send."""
 
-    plain: NamedTuple
-
-    @property
-    def name(self):
-        return f"variants-{self.plain.name}"
-
-    @property
-    def cluster(self):
-        return self.plain.cluster
-
-    def __str__(self):
-        return f"{self.plain}, with variants"
-
-    def jobs(self):
-        return self.plain.jobs()
+    addition = "variants"
 
     def workflow(self, job):
         return _varied(self.plain.workflow(job), Random(f"variants {job}"), is_racing=False)
-
-    def search(self, space, job):
-        self.plain.search(space, job)
 
 
 _VARIANTS = {Child: NamedChild, First: FirstOfItems, Parallel: Tasks}

@@ -2,7 +2,6 @@
 
 import re
 import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,32 +10,13 @@ from littlehorse.model import ExternalEventDefId, LHStatus, PutExternalEventRequ
 
 from tests.polling import eventually
 from tests.processes.callers import GO, Callers, assert_states_agree, runs, waits_for_go
-from tests.processes.fork_server import run_konik
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster, Node
+from tests.processes.test_backup import done, konik, refusal
 
 WORKFLOW = "waits-for-go"
 OLD, NEW = "before", "after"
 SECONDS_MAX = 60.0
-
-
-def konik(*arguments: object) -> "subprocess.CompletedProcess[str]":
-    """What the command line says to somebody who answers no question."""
-    return run_konik(*arguments, timeout=SECONDS_MAX)
-
-
-def done(*arguments: object) -> str:
-    """The same of a command that must succeed."""
-    ran = konik(*arguments)
-    assert ran.returncode == 0, ran.stderr
-    return ran.stdout
-
-
-def refusal(*arguments: object) -> str:
-    """The same of one that must not."""
-    ran = konik(*arguments)
-    assert ran.returncode == 1, ran.stdout
-    return ran.stderr
 
 
 @pytest.fixture

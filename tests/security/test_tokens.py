@@ -9,9 +9,9 @@ from hashlib import sha256
 from pathlib import Path
 from random import Random
 from time import time
-from types import SimpleNamespace
 from typing import Any
 
+import httpx2
 import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1
@@ -23,6 +23,7 @@ from konik.cluster.config import OAuth
 from konik.server.auth import provider
 from konik.server.auth.tokens import Tokens
 from konik.statemachine.rejection import Code, Rejection
+from tests.security.provider import call_with
 
 pytestmark = pytest.mark.asyncio
 
@@ -159,37 +160,33 @@ def known(monkeypatch: pytest.MonkeyPatch) -> Tokens:
 
 
 def answered_with(monkeypatch: pytest.MonkeyPatch, documents: dict[str, Any]) -> None:
-    async def answer(this: provider.Provider, url: str, **form: Any) -> Any:
-        return documents[url]
+    async def answer(this: provider.Provider, method: str, url: str, **options: Any) -> httpx2.Response:
+        return httpx2.Response(200, text=json.dumps(documents[url]))
 
     monkeypatch.setattr(provider.Provider, "_request", answer)
 
 
-def call(token: str) -> Any:
-    return SimpleNamespace(invocation_metadata=lambda: [("authorization", f"Bearer {token}")])
-
-
 async def is_refused(known: Tokens, token: str) -> None:
     with pytest.raises(Rejection) as refused:
-        await known.identify(call(token))
+        await known.identify(call_with(token))
     assert refused.value.code is Code.UNAUTHENTICATED
     assert refused.value.message.isprintable(), "it travels in a header"
 
 
 async def test_a_good_token_is_believed(known: Tokens) -> None:
     """So the others are refused for what is wrong with them."""
-    assert await known.identify(call(token())) == "billing"
+    assert await known.identify(call_with(token())) == "billing"
 
 
 @pytest.mark.parametrize(("claim", "off_s"), [("exp", -10), ("nbf", 20), ("iat", 20)])
 async def test_the_clock_of_the_provider_may_be_some_seconds_off(known: Tokens, claim: str, off_s: int) -> None:
-    assert await known.identify(call(token(payload=claims(**{claim: int(time()) + off_s})))) == "billing"
+    assert await known.identify(call_with(token(payload=claims(**{claim: int(time()) + off_s})))) == "billing"
 
 
 async def test_a_key_that_the_provider_has_given_up_signs_nothing_after_ten_minutes(
     known: Tokens, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    await known.identify(call(token()))
+    await known.identify(call_with(token()))
     answered_with(monkeypatch, DOCUMENTS | {f"{ISSUER}/keys": {"keys": DOCUMENTS[f"{ISSUER}/keys"]["keys"][:1]}})
     later = provider.monotonic() + 601
     monkeypatch.setattr(provider, "monotonic", lambda: later)
@@ -242,6 +239,6 @@ async def test_what_the_provider_does_not_clearly_say_does_not_count(
     documents = {f"{ISSUER}{provider.DISCOVERY}": discovered, where: claims() | {"active": True}}
     answered_with(monkeypatch, documents)
     settings = OAuth(issuer=ISSUER, audience=AUDIENCE, client_id="konik", client_secret_file=secret)
-    assert await Tokens(settings).identify(call("opaque")) == "billing"
+    assert await Tokens(settings).identify(call_with("opaque")) == "billing"
     documents[where] = (claims() | said) if said else {}
     await is_refused(Tokens(settings), "opaque")

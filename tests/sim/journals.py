@@ -65,12 +65,14 @@ class Log(Protocol):
 class FaultyEnvironment:
     """An LMDB environment whose disk can stall or fill up."""
 
-    def __init__(self, environment: lmdb.Environment) -> None:
-        self.environment, self.full, self.is_writable = environment, False, threading.Event()
+    def __init__(self, environment: lmdb.Environment, full: bool = False) -> None:
+        self.environment, self.full, self.is_writable = environment, full, threading.Event()
+        self.attempts = 0
         self.is_writable.set()
 
     def begin(self, write: bool = False) -> Any:
         if write:
+            self.attempts += 1
             self.is_writable.wait(WAIT_SECONDS_MAX)
         if write and self.full:
             error = lmdb.DiskError("mdb_txn_commit: No space left on device")

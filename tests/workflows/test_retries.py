@@ -5,12 +5,12 @@ from datetime import timedelta
 import pytest
 
 from konik.api.pb.enums_pb2 import TASK_PENDING
-from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.sdk import TaskSignatureError, WorkflowSyntaxError, task, task_context, timeout, undo, workflow
 from konik.sdk.language.rehearsal import EndlessRetries
 from konik.statemachine.runs.tasks.history import latest_number
 from konik.testing import Cluster, rehearse
 from konik.testing.engine import Refused
+from tests.workflows.test_calls import task_runs
 
 pytestmark = pytest.mark.slow
 
@@ -96,10 +96,6 @@ def patient(seconds: int) -> int:
             return fetch.options(retries="unlimited")(4)
     except TimeoutError:
         return -1
-
-
-def task_runs(cluster, run):
-    return cluster.engine.get("ListTaskRuns", ListTaskRunsRequest(wf_run_id=run.id), TaskRunList).results
 
 
 def delays_s(cluster, run):

@@ -342,7 +342,7 @@ def run(
     kind: type[Partitioned] = Partitioned,
     short: bool = False,
 ) -> Partitioned:
-    """Runs one simulation. Raises FailedLife."""
+    """Runs one simulation. Raises SimulationFailure."""
     cluster = kind(seed, directory, left_out)
     cluster.is_short = short
     try:

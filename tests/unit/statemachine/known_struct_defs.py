@@ -28,7 +28,7 @@ class KnownStructDefs:
         return found
 
 
-def field(name: str, type: str, more: str = "") -> str:
+def field(name: str, type: str = "STR", more: str = "") -> str:
     """A field of a StructDef; the type is a primitive one, or written out as `struct_def_id {…}`."""
     written = type if "{" in type else f"primitive_type: {type}"
     return f"fields {{ key: '{name}' value {{ field_type {{ {written} }} {more} }} }}"

@@ -4,11 +4,9 @@ import asyncio
 import textwrap
 from datetime import timedelta
 
-import pytest
-
-from konik.sdk import WorkflowSyntaxError
 from konik.testing import Cluster, rehearse
 from tests.workflows.python import locally, module_of, outcome_of
+from tests.workflows.values import assert_refused
 
 HEAD = """\
 import asyncio
@@ -112,8 +110,5 @@ def _on_asyncio(flow):
         loop.close()
 
 
-def require_refusal(body, marked, message, parameters="card: Secret"):
-    with pytest.raises(WorkflowSyntaxError) as refusal:
-        flow_of(body, parameters).compile()
-    error = refusal.value
-    assert (error.text[error.offset - 1 : error.end_offset - 1], message in error.msg) == (marked, True), error.msg
+def require_refusal(body, marked, message):
+    assert_refused(flow_of(body, "card: Secret"), marked, message)

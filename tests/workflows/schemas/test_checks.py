@@ -21,6 +21,7 @@ from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.schemas.loans import GOOD, Decision, Review, request_for, reviewed, value_of, valued, wrong_fields
+from tests.workflows.schemas.test_schemas import asking
 
 DECIMAL, DATE = "a decimal number, such as 1234.50", "a date, as YYYY-MM-DD"
 CAR = {"kind": "car", "value": "1"}
@@ -36,14 +37,6 @@ def asked(shared):
     run = shared.start(reviewed)
     yield shared, run
     run.terminate()
-
-
-def asking(form):
-    @workflow(name="asks")
-    def asks() -> bool:
-        return ask(form, group="credit") is not None
-
-    return asks
 
 
 def opened(form):

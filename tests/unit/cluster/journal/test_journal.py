@@ -2,7 +2,6 @@
 forgotten."""
 
 import contextlib
-import errno
 import os
 import queue
 import signal
@@ -28,6 +27,7 @@ from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
 from konik.cluster.syncobj import Disabled
 from tests.polling import eventually
+from tests.sim.journals import FaultyEnvironment
 
 CLUSTER, DIRECTORY = bytes(range(16)), bytes(16)
 WAIT_SECONDS_MAX = float(os.environ.get("KONIK_TEST_SECONDS_MAX", "20"))
@@ -130,25 +130,6 @@ def test_entries_replace_everything_from_the_first_ones_index_on(path: Path) -> 
         journal.write(2, HardState(2, None, 0), entries(4, 5, term=2, data=b"new"))
         loop.until_synced(2)
     assert stored(path)[1] == [BASE, *entries(1, 3), *entries(4, 5, term=2, data=b"new")]
-
-
-def test_a_write_may_start_the_log_anew(path: Path) -> None:
-    with running(path) as (journal, loop):
-        journal.write(1, HardState(1, None, 0), entries(1, 9))
-        journal.write(2, HardState(3, None, 50), (Entry(50, 3, b""), Entry(51, 3, b"y")), reset=True)
-        loop.until_synced(2)
-    assert stored(path) == (HardState(3, None, 50), [Entry(50, 3, b""), Entry(51, 3, b"y")])
-
-
-def test_a_reset_before_the_start_is_durable_at_once(path: Path) -> None:
-    with running(path) as (journal, loop):
-        journal.write(1, HardState(4, "b", 3), entries(1, 9))
-        loop.until_synced(1)
-    journal = opened(path, Loop())
-    journal.load()
-    assert journal.reset(Entry(70, 4, b"")) == (HardState(4, "b", 70), [Entry(70, 4, b"")])
-    journal.close()
-    assert stored(path) == (HardState(4, "b", 70), [Entry(70, 4, b"")])
 
 
 def test_a_cut_keeps_its_entry_and_what_follows(path: Path) -> None:
@@ -473,29 +454,11 @@ def test_what_a_reset_replaces_is_not_waited_for(path: Path) -> None:
     assert stored(path) == (HardState(3, None, 50), [*entries(50, 51, term=3)])
 
 
-class FullDisk:
-    """An environment whose disk has no room while `full`."""
-
-    def __init__(self, environment: lmdb.Environment) -> None:
-        self.environment, self.full, self.attempts = environment, True, 0
-
-    def begin(self, write: bool = False) -> Any:
-        self.attempts += write
-        if write and self.full:
-            error = lmdb.DiskError("mdb_txn_commit: No space left on device")
-            error.code = errno.ENOSPC  # type: ignore[attr-defined]
-            raise error
-        return self.environment.begin(write=write)
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self.environment, name)
-
-
 def test_a_full_disk_is_reported_once_and_loses_nothing(path: Path) -> None:
     loop = Loop()
     journal = opened(path, loop, retry_seconds_min=0.001, retry_seconds_max=0.002)
     journal.load()
-    disk = FullDisk(journal._environment)
+    disk = FaultyEnvironment(journal._environment, full=True)
     journal._environment = disk  # type: ignore[assignment]
     journal.start(loop.synced.append, loop.troubles.append)
     journal.write(1, HardState(1, None, 0), entries(1, 2))
@@ -520,7 +483,7 @@ def test_a_disk_that_is_still_full_does_not_hold_up_the_close(path: Path) -> Non
     loop = Loop()
     journal = opened(path, loop)
     journal.load()
-    journal._environment = FullDisk(journal._environment)  # type: ignore[assignment]
+    journal._environment = FaultyEnvironment(journal._environment, full=True)  # type: ignore[assignment]
     journal.start(loop.synced.append, loop.troubles.append)
     journal.write(1, NO_HARD_STATE, entries(6, 6))
     journal.cut(3)

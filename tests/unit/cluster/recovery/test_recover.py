@@ -260,26 +260,13 @@ def test_an_entry_of_a_later_release_is_refused(tmp_path: Path) -> None:
 # what an interruption leaves
 
 KILLED = """
-import os, signal, sys
+import sys
 from pathlib import Path
 from tests.unit.cluster.recovery.survivor_making import NEW, configuration
 from konik.cluster.recovery import recover
 from konik.cluster.journal import journal, layout
 from konik.cluster.store.image import Image
-
-def die(*_, **__):
-    os.kill(os.getpid(), signal.SIGKILL)
-
-def after(owner, name):
-    real = getattr(owner, name)
-    def wrapped(*arguments, **options):
-        result = real(*arguments, **options)
-        die()
-        return result
-    setattr(owner, name, wrapped)
-
-def before(owner, name):
-    setattr(owner, name, die)
+from tests.unit.cluster.kills import after, before, die
 
 {kill}
 with recover.survivor(configuration(Path(sys.argv[1]), NEW)) as left:

@@ -12,7 +12,7 @@ from konik.cluster.config import Config, ConfigurationError
 from konik.cluster.data_directory import AUDIT_DIRECTORY, STATE_DIRECTORY, make_data_directory, restored_from
 from konik.cluster.journal import layout
 from konik.cluster.journal.identity import DirectoryRefused, NotBootstrapped, WrongDirectory
-from konik.cluster.journal.journal import LINEAGE_TERMS, LmdbJournal
+from konik.cluster.journal.journal import LINEAGE_TERMS
 from konik.cluster.journal.layout import Extent
 from konik.cluster.raft.membership import unpack
 from konik.cluster.raft.messages import Entry
@@ -27,6 +27,7 @@ from konik.statemachine import meta
 from konik.statemachine.version import KNOWN, UnknownVersion
 from tests.samples import sample
 from tests.unit.cluster.recovery.backup_making import INDEX, OLD, TERM, backup_of, configuration, state
+from tests.unit.cluster.recovery.test_recover import files, opened
 
 ROOT = Path(__file__).parents[4]
 PAIRS = {b"t%04d" % number: b"%d" % number * 20 for number in range(2_000)}
@@ -44,12 +45,6 @@ def backup(tmp_path: Path) -> Path:
 @pytest.fixture
 def config(tmp_path: Path) -> Config:
     return configuration(tmp_path / "data")
-
-
-def opened(config: Config) -> LmdbJournal:
-    """The log as `konik server` opens it."""
-    path = str(config.data_dir / "log.lmdb")
-    return LmdbJournal.open(path, config.node, config.cluster_bytes, lambda work: None, lambda error: None)
 
 
 def content(config: Config) -> dict[bytes, bytes]:
@@ -132,12 +127,6 @@ def test_a_directory_that_was_made_before_is_refused_and_left_as_it_was(
     with pytest.raises(WrongDirectory, match="holds a node already, and a restore creates a new one"):
         restore_data_directory(config, backup)
     assert files(config.data_dir) == before
-
-
-def files(directory: Path) -> dict[str, bytes]:
-    """All that is in a directory, but for what LMDB keeps of its readers."""
-    found = (path for path in directory.rglob("*") if path.is_file() and path.name != "lock.mdb")
-    return {str(path.relative_to(directory)): path.read_bytes() for path in found}
 
 
 @pytest.mark.parametrize("place", ["first", "middle", "last"])
@@ -254,26 +243,13 @@ def test_the_state_is_on_the_disk_before_its_name_is_and_both_before_the_log_cou
 
 
 KILLED = """
-import os, signal, sys
+import sys
 from pathlib import Path
 from tests.unit.cluster.recovery.backup_making import configuration
 from konik.cluster.recovery import backup_file, restore
 from konik.cluster.journal import journal, layout
 from konik.cluster.store.image import Image
-
-def die(*_, **__):
-    os.kill(os.getpid(), signal.SIGKILL)
-
-def after(owner, name):
-    real = getattr(owner, name)
-    def wrapped(*arguments, **options):
-        result = real(*arguments, **options)
-        die()
-        return result
-    setattr(owner, name, wrapped)
-
-def before(owner, name):
-    setattr(owner, name, die)
+from tests.unit.cluster.kills import after, before, die
 
 def in_the_middle_of_the_copy():
     real = backup_file.read_copy

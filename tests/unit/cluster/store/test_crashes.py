@@ -8,29 +8,17 @@ import pytest
 
 from tests.samples import sample
 
+ROOT = Path(__file__).parents[4]
+
 PREPARE = """
-import os, signal, sys
+import sys
 from collections import deque
 from pathlib import Path
 from konik.cluster.store import checkpoint, image, snapshot, thread
 from konik.cluster.store.checkpoint import Checkpointer
 from konik.cluster.store.image import Checkpoint, Image
 from konik.cluster.store.startup import open_store
-
-def die(*_):
-    os.kill(os.getpid(), signal.SIGKILL)
-
-def after(owner, name, when=lambda: True):
-    real = getattr(owner, name)
-    def wrapped(*arguments, **options):
-        result = real(*arguments, **options)
-        if when():
-            die()
-        return result
-    setattr(owner, name, wrapped)
-
-def before(owner, name):
-    setattr(owner, name, die)
+from tests.unit.cluster.kills import after, before, die
 
 def write(store, index, value):
     pairs = {b"t%04d" % number: value for number in range(1000)}
@@ -80,7 +68,8 @@ die()
 
 def state_after(directory: Path, script: str) -> tuple[int, bytes]:
     """Run `script`, which kills itself; open what it left, twice."""
-    killed = subprocess.run([sys.executable, "-c", PREPARE + script, str(directory)], capture_output=True, check=False)
+    command = [sys.executable, "-c", PREPARE + script, str(directory)]
+    killed = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
     assert killed.returncode == -9, killed.stderr.decode()
     found = {look(directory) for _ in range(2)}
     assert len(found) == 1

@@ -2,8 +2,6 @@
 
 import errno
 import os
-from collections.abc import Callable
-from concurrent.futures import Executor, Future
 from pathlib import Path
 from typing import Any
 
@@ -15,18 +13,9 @@ from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.thread import StateThread
 from konik.statemachine.version import UnknownVersion
+from tests.unit.cluster.store.conftest import OnTheSpot
 
 CLUSTER = b"c" * 16
-
-
-class AtOnce(Executor):
-    def submit(self, job: Callable[..., Any], /, *args: Any, **kwargs: Any) -> "Future[Any]":
-        future: Future[Any] = Future()
-        try:
-            future.set_result(job(*args, **kwargs))
-        except Exception as error:
-            future.set_exception(error)
-        return future
 
 
 class Applier:
@@ -52,7 +41,7 @@ class Side:
         self.applier = Applier()
         self.failures: list[BaseException] = []
         self.fatal: list[BaseException] = []
-        thread = StateThread(lambda work, *args: work(*args), AtOnce())
+        thread = StateThread(lambda work, *args: work(*args), OnTheSpot())
         applier: Any = self.applier
         self.copies = StoreSnapshots(self.store, thread, applier, self.failures.append, self.fatal.append)
 
