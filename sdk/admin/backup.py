@@ -195,7 +195,7 @@ class _Download:
             except RequestError as error:
                 if error.code is grpc.StatusCode.NOT_FOUND:  # The node has lost this backup. Others can make a new one.
                     raise Unavailable("Backup", grpc.StatusCode.UNAVAILABLE, error.message) from None
-                if not self._rest.resume_id or error.code not in _BROKEN:
+                if error.code not in _BROKEN:
                     raise
                 if deadline is None:
                     deadline = clock.monotonic() + RESUME_MAX_S

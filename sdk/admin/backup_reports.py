@@ -20,7 +20,6 @@ CALL_S: Final = 10.0
 TEXT_BYTES_MAX: Final = 1_024
 """The cluster's limit for a destination and for a problem."""
 
-_ALLOW_IT: Final = "a proxy does not forward ReportBackup; allow that method, or upgrade the node"
 _URL: Final = re.compile(r"://(?:[^\s/]*@|[^\s/]*:\S*@)?(?P<location>[^\s?#]*)\S*")
 """A password may contain a slash, as AWS's secret keys do."""
 _STORE_ERROR: Final = re.compile(r"(?P<url>://.*?: )(?:.*?status code: (?P<status>\d{3}))?.*", re.DOTALL)
@@ -61,7 +60,7 @@ async def send_report(client: Client, report: BackupReport, note: Callable[[str]
             await _send_to(client, address, report)
             return
         except grpc.aio.AioRpcError as error:
-            failure = f"{address}: {_ALLOW_IT if error.code() is grpc.StatusCode.NOT_FOUND else error.details()}"
+            failure = f"{address}: {error.details()}"
         except KonikError as error:
             failure = str(error)
     if failure is not None:
@@ -76,7 +75,7 @@ async def _send_to(client: Client, address: str, report: BackupReport) -> None:
     except grpc.aio.AioRpcError as error:
         if error.code() not in (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED):
             raise
-        request = BackupRequest(release=True, report=report)
+        request = BackupRequest(report=report)
         await channel.unary_stream(BACKUP)(request.SerializeToString(), **options).read()
 
 

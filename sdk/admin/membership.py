@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 from konik.api.pb.cluster_pb2 import AddMemberRequest, ChangeOfMembers, RemoveMemberRequest
 from konik.sdk.admin.leadership import route_to_leader, transfer_leadership
 from konik.sdk.admin.node_calls import call_node
-from konik.sdk.admin.partitions import REPLICAS_BEFORE_SETTING, plan_rebalance
+from konik.sdk.admin.partitions import plan_rebalance
 from konik.sdk.admin.status import ClusterStatus, cluster_status
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import FailedPrecondition, KonikError
@@ -20,6 +20,8 @@ REMOVE = "/konik.v1.Cluster/RemoveMember"
 TIMEOUT_S = 120.0
 """Long enough for a new member to copy the state."""
 ASK_EVERY_S = 0.2
+REPLICAS_DEFAULT = 3
+"""The number of replicas that is assumed while no leader reports it."""
 CALL_S = 5.0
 
 OnProgress = Callable[[str], None]
@@ -49,13 +51,13 @@ async def add_member(
 async def replicas_without(client: Client, node: str) -> tuple[int, int]:
     """Returns how many replicas the cluster has nodes for now, and without `node`, up to the wanted number."""
     found = await cluster_status(client)
-    nodes, wanted = {member.node for member in found.members}, REPLICAS_BEFORE_SETTING
+    nodes, wanted = {member.node for member in found.members}, REPLICAS_DEFAULT
     if found.leader:
         with suppress(KonikError):  # The removal reports the cause itself.
             plan = await plan_rebalance(client)
             nodes |= {each.node for each in plan.nodes if each.replicas}  # A recovery may have left these behind.
             nodes -= {each.node for each in plan.nodes if each.draining and each.node != node}
-            wanted = plan.replicas or wanted
+            wanted = plan.replicas
     return min(wanted, len(nodes)), min(wanted, len(nodes - {node}))
 
 

@@ -17,8 +17,6 @@ POLL_S = 0.25
 REBALANCE = "/konik.v1.Cluster/Rebalance"
 ASK_EVERY_S = 0.5
 CALL_S = 10.0
-REPLICAS_BEFORE_SETTING = 3
-"""The number of replicas in releases that do not report it."""
 LEADER_S = 30.0
 """How long a call is repeated while partition 0 has no leader."""
 
@@ -73,10 +71,7 @@ async def stop_rebalance(client: Client) -> RebalancePlan:
 
 async def set_replicas(client: Client, replicas: int) -> RebalancePlan:
     """Sets the number of replicas of each partition but 0. The cluster then makes the plan's required moves."""
-    plan, _ = await _ask(client, RebalanceRequest(action=RebalanceRequest.SET_REPLICAS, replicas=replicas))
-    if not plan.replicas:
-        raise KonikError("the number of replicas can change only when every node has been upgraded")
-    return plan
+    return (await _ask(client, RebalanceRequest(action=RebalanceRequest.SET_REPLICAS, replicas=replicas)))[0]
 
 
 async def follow_rebalance(client: Client) -> AsyncIterator[tuple[RebalancePlan, ClusterStatus]]:

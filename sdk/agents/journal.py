@@ -7,8 +7,7 @@ secret can be guessed from its hash, and only values can be sealed.
 The task's own types decide the marking, so that it cannot be forgotten. If an input or the result has a `Sealed` part,
 every checkpoint is sealed. If it has a `Stored` part, the large checkpoints are stored.
 
-Each model call takes the permits of the task's own `limit=` inside the attempt. A cluster before version 4 cannot grant
-those, so there an attempt calls the model once, and ends before the next call.
+Each model call takes the permits of the task's own `limit=` inside the attempt.
 """
 
 import asyncio
@@ -30,7 +29,6 @@ from konik.sdk.agents.supervision import CONTROL_ERRORS, AgentLoop, current_loop
 from konik.sdk.errors import WorkerError
 from konik.sdk.language import pieces
 from konik.sdk.language.limits import CallPermit
-from konik.sdk.language.retries import RetryAfter
 from konik.sdk.language.streams import Stream
 from konik.sdk.language.task_context import TaskContext, stored_keys, task_context
 from konik.sdk.logs import logger
@@ -54,8 +52,6 @@ NAME_CHARACTERS_MAX: Final = 100
 SHOWN_CHARACTERS_MAX: Final = 2_000
 PIECE_CHARACTERS_MAX: Final = 8_000
 """Fits a stream's piece, even if JSON escapes every character."""
-UNMATCHED_MODEL_CALLS_MAX: Final = 10
-"""Where a limit ends attempts, an agent whose requests differ in every attempt would call the model for ever."""
 
 _KEY: Final = re.compile(r"(?:model|tool|graph) (\d+) ([0-3]) .*", re.DOTALL)
 _ANNOTATIONS: Final[dict[Marking, Any]] = {
@@ -85,11 +81,6 @@ class Record(pieces.Kept):
     effects: NotRequired[dict[str, Any]]
     """What else the call has done to the framework's run, in the adapter's own form."""
     run: NotRequired[Origin]
-
-
-class NextPermit(RetryAfter):
-    def __str__(self) -> str:
-        return "the agent's next model call needs a permit of its own"
 
 
 def is_in_call() -> bool:
@@ -126,7 +117,6 @@ class Journal:
         """The stored records that no call of this attempt has taken, by id."""
         self._marking = _marking_of(context)
         self._permits = context._scheduled.call_permits  # pyright: ignore[reportPrivateUsage]
-        self._has_one_permit = context.is_limited and not self._permits
         self._asked: set[str] = set()
         """The series in which this attempt has called a model."""
         self._loop = asyncio.get_running_loop()
@@ -142,7 +132,6 @@ class Journal:
         self._loaded: set[str] = set()
         """The ids of the earlier attempts' records."""
         self._warnings: set[str] = set()
-        self._has_stored_call = False
         self._changed = asyncio.Event()
         self._stop_reason: BaseException | None = None
         self._is_over = False
@@ -251,11 +240,6 @@ class Journal:
         for number in range(1, self._permits + 1):
             await (permit := CallPermit(number)).__aenter__()
             call.held.push(permit)
-        if self._has_one_permit:
-            # A call that fails passes the permit on. Otherwise no attempt would reach a fallback model.
-            await self._until(lambda: all(each.kind != "model" for each in self._running))
-            if self._has_stored_call:  # Even a tool: after slow ones, old permits would be used in a burst.
-                await self.stop(NextPermit(0))
 
     async def _admit_tool(self, call: "Call", name: str, scope: str) -> None:
         skipped = {each.get("series") for each in self.unmatched.values()}
@@ -288,7 +272,6 @@ class Journal:
         marking = self._marking if len(value) > INLINE_CHARACTERS_MAX else self._marking & Marking.SEALED
         key = f"{record['kind']} {self._number} {marking.value} {name[:NAME_CHARACTERS_MAX]}"
         await _checkpoint(key, value, marking)
-        self._has_stored_call |= record["kind"] != "graph"
 
     def kept(self, streamed: pieces.Recording, beside: object) -> pieces.Kept:
         """Returns the pieces that fit into a record with this content."""
@@ -349,23 +332,14 @@ class Journal:
                 raise loop.control_error
             if loop.task.done() and not self._is_over:  # Another agent of the task may have ended the attempt.
                 return loop.task.result()
-            raise self._checked_stop_reason()
+            assert self._stop_reason is not None
+            raise self._stop_reason
         finally:
             self._is_over = self._stop_reason is not None
             self._changed.set()
             await loop.cancel()
             if (run := current_run.get(None)) is not None:
                 run.on_ended()
-
-    def _checked_stop_reason(self) -> BaseException:
-        assert self._stop_reason is not None
-        unmatched = sum(each["kind"] == "model" for each in self.unmatched.values())
-        if isinstance(self._stop_reason, NextPermit) and unmatched >= UNMATCHED_MODEL_CALLS_MAX:
-            return WorkerError(
-                f"{unmatched} stored model calls match no request of this attempt, so the agent would never finish; "
-                "compute values that vary, such as the time in a message, in the workflow"
-            )
-        return self._stop_reason
 
     async def stop(self, reason: BaseException) -> NoReturn:
         """Raises `reason` from `supervise`. Raised here, it could be caught by the framework."""

@@ -230,7 +230,7 @@ async def abort(
     include_waiting: bool,
     dry_run: bool = False,
 ) -> Resolution:
-    if incident.queue and not include_waiting:  # A cluster before machine version 6 would abort them.
+    if incident.queue and not include_waiting:  # The cluster would count each call as a refused run.
         why = "only wait for a worker; pass include_waiting=True to abort them anyway"
         log.warning("The runs of incident %s %s", incident.id, why)
         refusals = {incident.latest_run: f"the incident's runs {why}"}

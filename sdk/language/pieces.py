@@ -34,7 +34,7 @@ class Kept(TypedDict, total=False):
 
     streamed: list[Written]
     streamed_tags: dict[str, str]
-    """By index. They are separate, because a released worker sends each string of `streamed` as JSON."""
+    """By index. Only checkpoints from before 0.8.0 have their tags apart from the pieces."""
 
 
 def append_to(chunk: StreamChunk, piece: str) -> None:
@@ -94,13 +94,7 @@ class Recording:
         with self._lock:
             self._shrink_to(max(0, CHECKPOINT_BYTES_MAX - result_bytes))
             written: list[Written] = [*self._dropped.items(), *self._written]
-        kept = Kept(streamed=written) if written else Kept()
-        for index, (name, piece) in enumerate(written):
-            text, _, tags = str(piece).partition("\n")
-            if tags:
-                written[index] = name, text
-                kept.setdefault("streamed_tags", {})[str(index)] = tags
-        return kept
+        return Kept(streamed=written) if written else Kept()
 
     def _shrink_to(self, size: int) -> None:
         while self._bytes > size:
@@ -110,5 +104,4 @@ class Recording:
 
 
 def _size(name: str, piece: str | int) -> int:
-    key_of_tags = len('"99999": "", ') if "\n" in str(piece) else 0
-    return len(json.dumps((name, piece))) + len(", ") + key_of_tags
+    return len(json.dumps((name, piece))) + len(", ")

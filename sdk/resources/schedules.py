@@ -310,12 +310,6 @@ async def put_schedule(
     client: "ApiClient", request: ScheduleWfRequest, workflow: TypedWorkflow | None
 ) -> ScheduledWfRun:
     """Creates or updates a schedule. One with a derived id is also found after a class of its inputs has changed."""
-    if request.options.headers or request.options.HasField("expires_ms"):
-        await require_konik(client, "a schedule with expires= or headers=")
-    if request.interval_seconds:
-        await require_konik(client, "a schedule with an interval", ", or use a cron expression")
-    if request.options.HasField("calendar"):
-        await require_konik(client, "a schedule with start=, end=, phase=, jitter= or skip=")
     if workflow is not None and schedule_ids.may_change(request):
         with suppress(PermissionDenied):
             schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)

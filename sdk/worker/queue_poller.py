@@ -1,4 +1,4 @@
-"""Polls for one queue of one task, on LittleHorse, or for a worker with too many queues for a shared poll."""
+"""Polls for one queue of one task, in a worker that has too many queues for a shared poll."""
 
 from math import ceil
 

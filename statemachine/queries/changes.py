@@ -46,9 +46,6 @@ def list_subscriptions(reader: Reader, request: Empty) -> pb.SubscriptionList:
         queue = Queue(reader, subscription.id)
         state = queue.state
         summary = listed.results.add(subscription=subscription, size_bytes=state.size_bytes)
-        for kind in sorted(set(subscription.kinds) - subscriptions.DEFAULT_KINDS):
-            summary.subscription.kinds.remove(kind)
-            summary.added_kinds.append(kind)
         summary.has_gap = queue.has_gap
         summary.waiting, oldest = queue.changes_after(state.acknowledged)
         if oldest is not None:

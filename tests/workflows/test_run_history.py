@@ -7,7 +7,7 @@ import pytest
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
-from konik.api.pb.changes_pb2 import CHANGE_WF_RUN, PutSubscriptionRequest, SubscriptionList
+from konik.api.pb.changes_pb2 import CHANGE_ACTION, CHANGE_WF_RUN, PutSubscriptionRequest, SubscriptionList
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.run_actions_pb2 import ListRunActionsRequest, RunAction, RunActionList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
@@ -337,11 +337,11 @@ def test_a_bulk_job_takes_its_name_to_every_partition_and_a_split_keeps_it(actio
         assert (it.caller, it.reason, it.via_id) == ("anonymous", WHY, job.id.id)
 
 
-def test_listed_kinds_are_only_those_that_released_clients_know(monkeypatch):
+def test_a_subscription_to_actions_lists_that_kind(monkeypatch):
     cluster = connect(monkeypatch, Cluster())
     cluster.sync_client().subscribe("feed", ["wf_run", "action"])
     (listed,) = cluster.engine.get("ListSubscriptions", Empty(), SubscriptionList).results
-    assert listed.subscription.kinds == [CHANGE_WF_RUN]
+    assert listed.subscription.kinds == [CHANGE_WF_RUN, CHANGE_ACTION]
     assert cluster.sync_client().subscriptions()[0].kinds == ["wf_run", "action"]
     assert "action" in konik("subscription", "list").stdout
 

@@ -228,14 +228,22 @@ def test_streams_checkpoints_and_events_keep_the_set_fields():
     assert shop.save(run.stream(shop.changes)) == "[['email']]"
 
 
-def test_released_readers_and_workers_get_plain_json_pieces():
-    chunk, recording, read = StreamChunk(name="s"), pieces.Recording(), StreamPieces()
+def test_readers_get_the_tags_apart_from_the_json():
+    chunk, read = StreamChunk(name="s"), StreamPieces()
     for piece in ("1", "2\n[]", "3"):
         pieces.append_to(chunk, piece)
-        recording("s", piece)
     StreamPosition("", "s").read(1, 1, chunk, read)
     assert [(each.json, each.tags) for each in read.items] == [("1", ""), ("2", "[]"), ("3", "")]
-    assert recording.kept(0)["streamed"] == [("s", "1"), ("s", "2"), ("s", "3")]
+
+
+def test_the_pieces_of_a_checkpoint_keep_their_tags_in_both_stored_forms():
+    recording = pieces.Recording()
+    recording("s", "1")
+    recording("s", "2\n[]")
+    for kept in (recording.kept(0), {"streamed": [["s", "1"], ["s", "2"]], "streamed_tags": {"1": "[]"}}):
+        with pieces.sent_to(replayed := pieces.Recording()):
+            pieces.replay(kept)
+        assert replayed.kept(0) == {"streamed": [("s", "1"), ("s", "2\n[]")]}
 
 
 def test_a_job_has_the_set_fields_of_its_default():

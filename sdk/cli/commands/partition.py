@@ -9,7 +9,6 @@ from rich.table import Table
 from konik.api.pb.cluster_pb2 import RebalancePlan, ReplicaMove
 from konik.api.pb.splits_pb2 import Split
 from konik.sdk.admin.partitions import (
-    REPLICAS_BEFORE_SETTING,
     follow_moves,
     follow_rebalance,
     follow_split,
@@ -150,7 +149,7 @@ async def _follow_required(client: Client) -> RebalancePlan:
 
 
 def _describe_replicas(plan: RebalancePlan, status: ClusterStatus) -> str:
-    wanted = plan.replicas or REPLICAS_BEFORE_SETTING
+    wanted = plan.replicas
     nodes = sum(not (node.draining or node.dead) for node in plan.nodes)
     if not plan.nodes:
         return f"{wanted} replicas for each partition, from the first split on; the only partition is on every node"

@@ -9,9 +9,8 @@ from functools import partial
 import pytest
 
 from konik.api.pb.queries_pb2 import ListUserTaskRunRequest, UserTaskRunList
-from konik.sdk import RunFailed, WorkerError, task_context
+from konik.sdk import WorkerError, task_context
 from konik.sdk.agents import ToolApproval
-from konik.statemachine.entry import Delivery
 from konik.testing import worker
 from tests.integrations.agents.model_server import THINKING
 from tests.integrations.agents.support import (
@@ -38,13 +37,6 @@ def framework(request, server):
 @pytest.fixture
 def shop():
     return Shop()
-
-
-@pytest.fixture
-def old_cluster(monkeypatch):
-    """Before version 4, a cluster grants no permit inside an attempt, and its deliveries say so."""
-    response = Delivery.response
-    monkeypatch.setattr(Delivery, "response", lambda self: response(self._replace(call_permits=0)))
 
 
 def notes(cluster, run):
@@ -167,27 +159,6 @@ def test_concurrent_agents_in_one_task_share_its_permit(framework, shop, server)
         cluster.skip(MINUTE)
         assert len(server.requests) <= before + 1
     assert "found" in run.result and (shop.calls, len(server.requests)) == (["lookup 1"] * 2, 4)
-
-
-@pytest.mark.slow
-def test_a_request_that_differs_in_every_attempt_does_not_call_the_model_for_ever(framework, shop, server, old_cluster):
-    adapter, numbers = framework(shop), itertools.count()
-    cluster = cluster_with(lambda message, previous, **options: adapter(f"lookup {next(numbers)}", previous))
-    run = cluster.start(limited, "")
-    cluster.skip(60 * MINUTE)
-    with pytest.raises(RunFailed, match="match no request of this attempt"):
-        _ = run.result
-    assert len(server.requests) == 14
-
-
-@pytest.mark.slow
-def test_on_an_old_cluster_each_model_call_is_an_attempt(framework, shop, server, old_cluster):
-    cluster = cluster_with(framework(shop))
-    run = cluster.start(limited, "lookup 1; lookup 2")
-    for minute in range(3):
-        assert len(server.requests) == minute + 1
-        cluster.skip(MINUTE)
-    assert (run.status, shop.calls, len(cluster.calls)) == ("COMPLETED", ["lookup 1", "lookup 2"], 3)
 
 
 @pytest.mark.slow

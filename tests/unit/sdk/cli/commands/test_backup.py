@@ -11,7 +11,7 @@ import grpc
 import pytest
 from typer.testing import CliRunner
 
-from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart
+from konik.api.pb.cluster_pb2 import BackupDescription, BackupPart, BackupRequest
 from konik.sdk.admin import backup as taking
 from konik.sdk.cli.commands import backup as backup_command
 from konik.sdk.cli.main import app
@@ -38,9 +38,11 @@ def description(copy: list[bytes], **changes: Any) -> BackupDescription:
 
 
 def gives(*parts: BackupPart, ends: grpc.StatusCode | None = None, waits_s: float = 0.0) -> Any:
-    """A node that gives these parts, then perhaps waits, then ends well or with that status."""
+    """A node that gives these parts, then perhaps waits, then ends well or with that status. It cannot resume."""
 
     async def serve(requests: AsyncIterator[bytes], context: Any) -> AsyncIterator[bytes]:
+        if BackupRequest.FromString(await anext(aiter(requests))).resume_id:
+            await context.abort(grpc.StatusCode.NOT_FOUND, "it says why")
         for part in parts:
             yield part.SerializeToString()
         await asyncio.sleep(waits_s)
@@ -51,7 +53,7 @@ def gives(*parts: BackupPart, ends: grpc.StatusCode | None = None, waits_s: floa
 
 
 def backup(copy: list[bytes] = COPY, **changes: Any) -> list[BackupPart]:
-    first = BackupPart(description=description(COPY, **changes), data=b"head")
+    first = BackupPart(description=description(COPY, **changes), data=b"head", resume_id=b"id")
     return [first, *(BackupPart(data=chunk) for chunk in copy)]
 
 

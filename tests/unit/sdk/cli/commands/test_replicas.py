@@ -14,7 +14,7 @@ from tests.unit.sdk.cli.test_one_address import NO_ROUTE, answer_as, konik
 WARNING = "the number of replicas falls from 3 to 2, and the cluster survives no failure"
 
 
-def cluster_of(node, size, plan=None):
+def cluster_of(node, size, plan):
     """Returns the list of the removals that the leader gets."""
     removals = []
 
@@ -24,8 +24,7 @@ def cluster_of(node, size, plan=None):
 
     answer_as(node, "n0", leader="n0", addresses=[node.address, *[NO_ROUTE] * (size - 1)])
     node.answers["RemoveMember"] = remove
-    if plan is not None:
-        node.answers["Rebalance"] = always(plan)
+    node.answers["Rebalance"] = always(plan)
     return removals
 
 
@@ -33,13 +32,13 @@ def cluster_of(node, size, plan=None):
 @pytest.mark.parametrize(
     ("size", "plan", "said"),
     [
-        (3, None, WARNING),
+        (3, RebalancePlan(replicas=3), WARNING),
         (4, RebalancePlan(replicas=3), ""),
         (4, RebalancePlan(replicas=3, nodes=[NodeLoad(node="n3", draining=True)]), WARNING),
         (1, RebalancePlan(replicas=3, nodes=[NodeLoad(node=f"n{n}", replicas=1) for n in range(3)]), WARNING),
         (5, RebalancePlan(replicas=5), "falls from 5 to 4, and the cluster survives one failure"),
     ],
-    ids=["an earlier release", "a spare node", "another removal", "left behind by a recovery", "five replicas"],
+    ids=["three nodes", "a spare node", "another removal", "left behind by a recovery", "five replicas"],
 )
 async def test_a_script_is_warned_but_not_asked(nodes, size, plan, said):
     removals = cluster_of(nodes[0], size, plan)
@@ -54,15 +53,13 @@ async def test_a_terminal_is_asked(nodes, monkeypatch, flags, answer, code):
     terminal = SimpleNamespace(isatty=lambda: True)
     monkeypatch.setattr(member, "sys", SimpleNamespace(stdin=terminal, stdout=terminal))
     monkeypatch.setattr(member, "confirmed", lambda question: answer)
-    removals = cluster_of(nodes[0], 3)
+    removals = cluster_of(nodes[0], 3, RebalancePlan(replicas=3))
     result = await konik(nodes[0], "member", "remove", "n1", *flags)
     assert (result.exit_code, bool(removals)) == (code, not code) and WARNING in result.stderr
 
 
 @pytest.mark.asyncio
-@pytest.mark.parametrize(
-    ("count", "current", "said"), [("4", 3, "3, 5 or 7"), ("3", 5, "add --yes"), ("5", 0, "has been upgraded")]
-)
+@pytest.mark.parametrize(("count", "current", "said"), [("4", 3, "3, 5 or 7"), ("3", 5, "add --yes")])
 async def test_a_number_that_cannot_be_set_is_refused_with_the_reason(nodes, count, current, said):
     cluster_of(nodes[0], 3, RebalancePlan(replicas=current))
     result = await konik(nodes[0], "partition", "replicas", count)
