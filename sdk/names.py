@@ -60,8 +60,3 @@ def step_label(node_name: str) -> str:
     if kind == "EXIT" and label == "restart":
         return label
     return _STEP_KINDS.get(kind) or label or node_name
-
-
-def is_generated_variable(name: str) -> bool:
-    """Whether the compiler of release 0.1 made the variable up. Today's compiler stores none of its own."""
-    return re.fullmatch(r"caught-by|(choice|failure|finally|found|kept|place|text|undo-armed)-\d+", name) is not None

@@ -33,13 +33,6 @@ _HELPERS_FOLDER = "konik/"
 
 A version stores the files of the user's functions without a folder.
 """
-_HELPERS_OF_0_5 = frozenset(
-    """
-    _take_arguments:24 _set_unawaited:51 _on_finished:56 done:60 exception:63 result:68 _claim_outcome:82
-    check_gathered:88 locked:111 _request_slot:114 _release_slot:121
-    """.split()
-)
-"""The functions of `asyncio_objects.py` that release 0.5.0 has stored without the folder, each with its line."""
 _HELPER_FIELDS = frozenset({"_arguments", "_unawaited", "_resumed", "_tickets"})
 """Each of those classes has one of these fields, and no public one. A version does not record a class's file."""
 
@@ -105,8 +98,7 @@ def _lists_constants(source: SourceText) -> bool:
 
 
 def _is_helper(source: SourceText) -> bool:
-    is_of_0_5 = source.file == "asyncio_objects.py" and f"{source.name}:{source.first_line}" in _HELPERS_OF_0_5
-    return is_of_0_5 or source.file.startswith(_HELPERS_FOLDER)
+    return source.file.startswith(_HELPERS_FOLDER)
 
 
 def _changed_constants(old: Version, new: Version) -> list[str]:

@@ -1,7 +1,5 @@
 """A deploy after an upgrade tells the compiler's changes from the user's."""
 
-import ast
-
 import pytest
 
 from konik.sdk.cli.commands import deploy
@@ -10,7 +8,6 @@ from konik.sdk.client.deployment import plans
 from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import version
 from tests.earlier_versions import sdk_of_any_version
-from tests.releases import history
 from tests.workflows.branches.library import flow_of
 from tests.workflows.generated.comparison import load
 from tests.workflows.test_language_versions import activate, cluster_of_version
@@ -70,13 +67,3 @@ def test_a_users_file_may_have_the_name_of_the_compilers():
         "+    return FEE + 2",
         "+FEE = 2  # asyncio_objects.py:7",
     ]
-
-
-@pytest.mark.parametrize("has_them_first", [True, False])
-def test_the_helpers_that_release_0_5_has_stored_are_left_out(has_them_first):
-    plain, stored = flow_of("return 1").compile(), flow_of("return 2").compile()
-    text = (history.release("82b460df").source / "sdk/compiler/constructs/asyncio_objects.py").read_text()
-    for each in ast.walk(ast.parse(text)):
-        if isinstance(each, ast.FunctionDef) and each.name != "method":
-            stored.sources.add(name=each.name, file="asyncio_objects.py", first_line=each.lineno, text="def helper")
-    assert "helper" not in str(workflow_difference(*((stored, plain) if has_them_first else (plain, stored))))

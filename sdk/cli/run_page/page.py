@@ -45,7 +45,7 @@ from konik.sdk.cli.run_page.history import (
 from konik.sdk.cli.values import shortened
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied, Unimplemented
-from konik.sdk.names import TASK_OPTIONS, is_generated_variable, step_label
+from konik.sdk.names import TASK_OPTIONS, step_label
 from konik.sdk.resources import job_states, repairs, run_history
 from konik.sdk.resources.failures import read_sealed_compensations
 from konik.sdk.resources.searches import every_page
@@ -223,7 +223,7 @@ class _Reader:
         request = ListVariablesRequest(wf_run_id=self._run.id, limit=VARIABLES_MAX)
         listed = await self.get("ListVariables", request, VariableList) or VariableList()
         own = (each for each in listed.results if each.id.thread_run_number == 0 and each.value.WhichOneof("value"))
-        return [each for each in own if not is_generated_variable(each.id.name) and each.id.name != TASK_OPTIONS]
+        return [each for each in own if each.id.name != TASK_OPTIONS]
 
     async def _read_queue(self, step: Step, task: TaskRun) -> None:
         wanted = QueueSelection(task=task.task_def_id.name, queue=task.queue or "default")

@@ -8,14 +8,10 @@ const LINE = /^((.*?) = .*?)(?: {2}# ([^#]+):\d+)?$/;
 
 /** The compiler adds functions and constants of its own to a workflow. Only their files have a folder. */
 const HELPERS_FOLDER = "konik/";
-/** The functions of `asyncio_objects.py` that release 0.5.0 has stored without the folder, each with its line. */
-const HELPERS_OF_0_5 = `_take_arguments:24 _set_unawaited:51 _on_finished:56 done:60 exception:63 result:68
-  _claim_outcome:82 check_gathered:88 locked:111 _request_slot:114 _release_slot:121`.split(/\s+/);
 
 /** A patch leaves the compiler's own functions out. */
-export function isHelper({ name, file = "", firstLine }: SourceText): boolean {
-  const isOf05 = file === "asyncio_objects.py" && HELPERS_OF_0_5.includes(`${name}:${firstLine}`);
-  return isOf05 || file.startsWith(HELPERS_FOLDER);
+export function isHelper({ file = "" }: SourceText): boolean {
+  return file.startsWith(HELPERS_FOLDER);
 }
 
 export function listsConstants(source: SourceText): boolean {

@@ -13,7 +13,7 @@ from konik.sdk import Event, RunFailed, parallel, sleep, task, undo, workflow
 from konik.sdk.cli.outline import outline
 from konik.sdk.cli.output import console
 from konik.sdk.cli.values import duration, moment
-from konik.sdk.names import is_generated_variable, step_label
+from konik.sdk.names import step_label
 from konik.testing import Cluster
 from tests.workflows.goldens import workflows
 
@@ -94,10 +94,6 @@ def test_failures_use_the_names_of_the_source():
 )
 def test_a_node_is_named_as_its_author_would(node, label):
     assert step_label(node) == label
-
-
-def test_the_variables_that_an_earlier_compiler_made_up_are_recognised():
-    assert list(filter(is_generated_variable, ["found-1", "found", "caught-by", "line-1"])) == ["found-1", "caught-by"]
 
 
 @pytest.mark.parametrize(
