@@ -146,6 +146,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.resources.stream_readers import StreamReader as StreamReader
     from konik.sdk.resources.stream_readers import SyncStreamReader as SyncStreamReader
     from konik.sdk.values.annotations import Masked as Masked
+    from konik.sdk.values.annotations import Var as Var
     from konik.sdk.values.conversion import from_value as from_value
     from konik.sdk.values.conversion import to_value as to_value
     from konik.sdk.values.files import File as File
@@ -159,7 +160,6 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.values.registry import convert as convert
     from konik.sdk.values.registry import struct as struct
     from konik.sdk.values.settings import configure_values as configure_values
-    from konik.sdk.values.typedefs import Var as Var
     from konik.sdk.worker.worker import Worker as Worker
     from konik.sdk.workflow_function import WorkflowFunction as WorkflowFunction
     from konik.sdk.workflow_function import workflow as workflow
@@ -216,12 +216,11 @@ _NAMES_BY_MODULE = {
     "resources.starts": "WithOptions",
     "resources.stream_readers": "StreamReader SyncStreamReader",
     "values.conversion": "from_value to_value",
-    "values.annotations": "Masked",
+    "values.annotations": "Masked Var",
     "values.files": "File",
     "values.markers": "Buttons Fixed Labels Multiline Sealed Stored Total",
     "values.registry": "convert struct",
     "values.settings": "configure_values",
-    "values.typedefs": "Var",
     "worker.worker": "Worker",
     "workflow_function": "WorkflowFunction workflow",
 }

@@ -29,6 +29,7 @@ from konik.sdk.language.retries import CLASS_LISTS, ExceptionClasses, InvalidOpt
 from konik.sdk.language.task_context import TaskContext
 from konik.sdk.names import is_a_name, prefixed
 from konik.sdk.options import takes_options
+from konik.sdk.values.annotations import remarks
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.losses import losses_in
 from konik.sdk.values.schema import (
@@ -37,7 +38,7 @@ from konik.sdk.values.schema import (
     is_masked,
     warn_of_problem,
 )
-from konik.sdk.values.typedefs import remarks, task_type
+from konik.sdk.values.typedefs import task_type
 
 if typing.TYPE_CHECKING:
     pass

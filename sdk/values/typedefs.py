@@ -10,7 +10,7 @@ from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.metadata_requests_pb2 import PutStructDefRequest, StructDefCompatibilityType
 from konik.api.pb.values_pb2 import InlineArrayDef, InlineMapDef, TypeDefinition
 from konik.sdk.errors import TaskSignatureError
-from konik.sdk.values.annotations import Var, bare, may_be_none, remarks
+from konik.sdk.values.annotations import bare, may_be_none, remarks
 from konik.sdk.values.codec.choices import Choice, Enumeration
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
@@ -21,8 +21,6 @@ from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.conversion import within_struct
 from konik.sdk.values.records import MISSING, STRUCTS, record_of
 from konik.sdk.values.schema import has_content, is_masked, require_sendable
-
-__all__ = ["Var", "bare", "may_be_none", "remarks", "struct_definition", "structs_in", "type_definition"]
 
 LATEST = -1
 COMPATIBLE = StructDefCompatibilityType.FULLY_COMPATIBLE_SCHEMA_UPDATES

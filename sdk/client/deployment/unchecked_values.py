@@ -6,12 +6,11 @@ from typing import Any, Final
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import Validation
 from konik.sdk.logs import logger
-from konik.sdk.values.annotations import bare
+from konik.sdk.values.annotations import bare, remarks
 from konik.sdk.values.marked_fields import readable_paths, secret_fields
 from konik.sdk.values.notes import NoteReader, has_checks
 from konik.sdk.values.records import is_record, library_of, record_of
 from konik.sdk.values.schema import has_constant_default, has_mask_outside_envelopes, is_masked
-from konik.sdk.values.typedefs import remarks
 
 log = logger(__name__)
 

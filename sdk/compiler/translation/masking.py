@@ -21,8 +21,8 @@ from konik.sdk.compiler.types import Annotation, class_of, is_immutable
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language.primitives import Failure
 from konik.sdk.values import schema
+from konik.sdk.values.annotations import remarks
 from konik.sdk.values.records import is_record
-from konik.sdk.values.typedefs import remarks
 
 _SECRET = Sensitivity(None, True)
 

@@ -4,7 +4,6 @@ import asyncio
 import re
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
-from pathlib import Path
 from typing import Final, cast
 from urllib.parse import parse_qsl, unquote
 
@@ -73,9 +72,9 @@ _PATTERNS: Final = {each.path: re.compile(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", e
 class PlainRoutes(BaseRoute):
     """All plain routes of one listener. Starlette's own would decode a path first, but an id can contain a slash."""
 
-    def __init__(self, serving: Router, listener: Listener, origins: Origins, files: FileStore | None = None) -> None:
+    def __init__(self, serving: Router, listener: Listener, origins: Origins, files: FileStore) -> None:
         self._serving, self._listener, self._origins = serving, listener, origins
-        self._files = files or FileStore(None, 0, Path())
+        self._files = files
 
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
         is_own = scope["path"].startswith(http_routes.PREFIX) or scope["path"] == _DOCUMENT.path

@@ -341,7 +341,7 @@ def await_value(node: ast.expr, to: Translator) -> Operand:
 
 
 def _is_lean(value: Expression, to: Translator) -> bool:
-    """Code without tasks stays as released, because a run that cannot be retraced moves only to equal branches."""
+    """Only code with tasks is shortened, because a run that cannot be retraced moves only to equal branches."""
     flows = to.call_flows
     tasks = (each for each in flows.sites if isinstance(each, TaskSite))
     return any(each.is_being_translated or each in flows.sites_in(flows.read(value, ())) for each in tasks)

@@ -75,7 +75,7 @@ def is_standard(called: Any) -> bool:
 def call_standard(name: str, node: ast.Call, to: Translator) -> Operand:
     arguments = arguments_of(node, to)
     has_fields = name == "exception" or not arguments.keywords.keys().isdisjoint({"extra", "exc_info"})
-    unused = [each for keyword, each in arguments.keywords.items() if keyword in _FOR_STACKS or not has_fields]
+    unused = [each for keyword, each in arguments.keywords.items() if keyword in _FOR_STACKS]
     if to.has_effects(*unused) or any(map(_looks_up_or_computes, unused)):
         arguments = saved(arguments, to)
     keywords: Keywords = []

@@ -1,7 +1,7 @@
 """Lets the sequence patterns of `match` accept a deque.
 
-Only a workflow that makes a deque can meet one. The programs of all others must stay as they are, and fit the first
-language version, so the patterns are widened once the whole workflow is translated.
+Only a workflow that makes a deque can meet one. A move compares the programs of all others with those of stored
+versions, so the patterns are widened once the whole workflow is translated.
 """
 
 from dataclasses import dataclass
