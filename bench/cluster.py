@@ -8,6 +8,7 @@ import signal
 import socket
 import sys
 import tempfile
+from asyncio.subprocess import PIPE
 from collections.abc import AsyncIterator, Awaitable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -212,6 +213,21 @@ async def child_process(*command: str | Path, **options: Any) -> AsyncIterator[a
         if process.returncode is None:
             process.kill()
         await process.wait()
+
+
+async def output_of(*command: Any) -> bytes:
+    """Runs a program and returns its output. Raises KonikError if it fails."""
+    words = list(map(str, command))
+    process = await asyncio.create_subprocess_exec(*words, stdout=PIPE, stderr=PIPE, env=own_packages_only())
+    try:
+        output, errors = await process.communicate()
+    finally:
+        if process.returncode is None:
+            process.terminate()
+            await process.wait()
+    if process.returncode:
+        raise KonikError(f"`{' '.join(words)}` failed: {errors.decode()}")
+    return output
 
 
 def own_packages_only() -> dict[str, str]:

@@ -4,6 +4,7 @@ The value is a number or an order. Each order has the run's id and its step, so 
 """
 
 import json
+import sys
 from dataclasses import asdict, dataclass
 from enum import StrEnum
 from functools import cached_property
@@ -12,6 +13,7 @@ from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.values_pb2 import VariableValue
+from konik.bench.cluster import output_of
 from konik.bench.load import STEPS, TASK, WORKFLOW, define_task, success, ten_steps
 from konik.sdk import workflow
 from konik.sdk.builder import ThreadBuilder, Workflow
@@ -23,6 +25,17 @@ LINES_MAX = 10_000
 
 _STEP = '"step":'
 _BUILT_ORDERS, _BUILT_ORDER_TASK = "bench-built-orders", "bench-built-order"
+_REGISTRATION = """
+import asyncio, sys
+from konik.bench.workloads import Style, Workload
+from konik.sdk import Client
+
+async def register(addresses, style, lines):
+    async with Client(addresses, credentials=None, token=None) as client:
+        await Workload(Style(style), int(lines)).register(client)
+
+asyncio.run(register(*sys.argv[1:]))
+"""
 
 
 @dataclass
@@ -115,6 +128,16 @@ class Workload:
         else:
             await define_task(client, self.task, "number", VariableType.INT)
             await Workflow(self.workflow, ten_steps).register(client)
+
+    async def register_with(self, python: str, client: Client) -> None:
+        """Registers with the SDK that `python` imports, because a release's nodes cannot run what a later SDK compiles.
+
+        Another interpreter uses only the client's addresses, and does not authenticate.
+        """
+        if python == sys.executable:
+            await self.register(client)
+        else:
+            await output_of(python, "-c", _REGISTRATION, ",".join(client.servers.addresses), self.style, self.lines)
 
     def run_request(self, id: str) -> bytes:
         variables = {"key": VariableValue(str=id)}

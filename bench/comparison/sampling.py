@@ -74,7 +74,7 @@ async def register(servers: Servers, workload: Workload) -> None:
     async with Client(servers.addresses, **servers.caller) as client:
         for attempt in range(1, DEFINE_ATTEMPTS + 1):
             try:
-                await workload.register(client)
+                await workload.register_with(servers.python, client)
                 break
             except RequestError:
                 if attempt == DEFINE_ATTEMPTS:

@@ -11,13 +11,13 @@ from dataclasses import astuple, dataclass, field, replace
 from enum import StrEnum
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import psutil
 from rich.progress import Progress
 
 from konik.bench import machine
-from konik.bench.cluster import child_process, own_packages_only, started
+from konik.bench.cluster import child_process, output_of, own_packages_only, started
 from konik.bench.comparison import job_lives, sampling, sizes, worker_cpu
 from konik.bench.comparison.sampling import Sample, Window
 from konik.bench.comparison.servers import NODES, Security, Servers, Subject, in_turn, new_cluster
@@ -261,11 +261,11 @@ async def _count_instructions(settings: Settings, found: Results, progress: Prog
 
 
 async def _pauses(settings: Settings, subject: Subject) -> dict[str, float]:
-    return dict(json.loads(await _output(_python(subject, settings), settings.programs / "longest_pauses.py")))
+    return dict(json.loads(await output_of(_python(subject, settings), settings.programs / "longest_pauses.py")))
 
 
 async def _key_writes(settings: Settings, subject: Subject) -> float:
-    return float(await _output(_python(subject, settings), settings.programs / "key_writes.py"))
+    return float(await output_of(_python(subject, settings), settings.programs / "key_writes.py"))
 
 
 async def _general_path(settings: Settings, subject: Subject) -> dict[str, float]:
@@ -295,7 +295,7 @@ async def _general_path(settings: Settings, subject: Subject) -> dict[str, float
 
 async def _fan_outs(settings: Settings) -> dict[str, dict[str, float]]:
     cases = sorted({each for case, baseline, _ in FAN_OUTS for each in (case, baseline)})
-    costs = json.loads(await _output(sys.executable, settings.programs / "fan_out_costs.py", *cases))
+    costs = json.loads(await output_of(sys.executable, settings.programs / "fan_out_costs.py", *cases))
     return dict(zip(cases, costs, strict=True))
 
 
@@ -303,7 +303,7 @@ async def _saga(settings: Settings, subject: Subject) -> Report:
     """Each version runs its own `konik bench saga`, and so its own SDK."""
     file, runs = settings.directory / "saga.json", round(SAGAS_PER_S * settings.seconds)
     options = ("--runs", runs, "--data-dir", settings.directory, "--json", file)
-    await _output(_python(subject, settings), "-m", "konik.sdk.cli", "bench", "saga", *options)
+    await output_of(_python(subject, settings), "-m", "konik.sdk.cli", "bench", "saga", *options)
     return Report(**json.loads(file.read_text()))
 
 
@@ -322,29 +322,14 @@ async def _jobs(settings: Settings, subject: Subject) -> dict[str, float]:
     python = _python(subject, settings)
     async with new_cluster(python, Security.PLAIN, settings.directory) as servers:
         arguments = json.dumps([servers.addresses, servers.pids, settings.seconds])
-        return dict(json.loads(await _output(python, job_lives.__file__, arguments)))
+        return dict(json.loads(await output_of(python, job_lives.__file__, arguments)))
 
 
 async def _workers(settings: Settings, subject: Subject) -> dict[str, float]:
     python = _python(subject, settings)
     async with new_cluster(python, Security.PLAIN, settings.directory) as servers:
         arguments = json.dumps([servers.addresses, settings.seconds])
-        return dict(json.loads(await _output(python, worker_cpu.__file__, arguments)))
-
-
-async def _output(*command: Any) -> bytes:
-    """Runs a program and returns its output. Raises KonikError if it fails."""
-    words = list(map(str, command))
-    process = await asyncio.create_subprocess_exec(*words, stdout=PIPE, stderr=PIPE, env=own_packages_only())
-    try:
-        output, errors = await process.communicate()
-    finally:
-        if process.returncode is None:
-            process.terminate()
-            await process.wait()
-    if process.returncode:
-        raise KonikError(f"`{' '.join(words)}` failed: {errors.decode()}")
-    return output
+        return dict(json.loads(await output_of(python, worker_cpu.__file__, arguments)))
 
 
 def _python(subject: Subject, settings: Settings) -> str:

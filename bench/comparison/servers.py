@@ -3,6 +3,7 @@
 import asyncio
 import json
 import re
+import sys
 import tempfile
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -72,6 +73,8 @@ class Servers:
     addresses: Sequence[str]
     pids: Sequence[int]
     caller: Mapping[str, Any]
+    python: str = sys.executable
+    """The interpreter whose SDK fits them."""
 
     def cpu_s(self) -> float:
         """The CPU time that all processes have used so far."""
@@ -136,7 +139,7 @@ async def new_cluster(python: str, security: Security, base: Path) -> AsyncItera
                 raise ClusterNotWhole(f"no leader after {START_MAX_S:g} s. The nodes' output: {output}") from None
             if authentication:
                 await client.call("PutPrincipal", ADMIN, Principal)
-        yield Servers(addresses, pids, caller)
+        yield Servers(addresses, pids, caller, python)
 
 
 def _settings(

@@ -123,7 +123,7 @@ async def counted_node(
     with counting() as counts:
         async with started(1, base, tls, counts.command, START_MAX_S, python) as cluster:
             (node,) = (await cluster.figures()).values()
-            await workload.register(cluster.client)
+            await workload.register_with(python, cluster.client)
             await complete(cluster.client, workload, WARM_UP_RUNS)
             await counts.start([node.pid])
             await complete(cluster.client, workload, TRANSLATING_RUNS)

@@ -9,7 +9,12 @@ from pathlib import Path
 import psutil
 import pytest
 
+from konik.bench.comparison import sampling
+from konik.bench.comparison.servers import Security, new_cluster
+from konik.bench.workers import Protocol
+from konik.bench.workloads import Workload
 from tests.polling import eventually
+from tests.releases.history import release
 
 pytestmark = pytest.mark.slow
 
@@ -74,6 +79,13 @@ def test_the_scaling_benchmark_reports_every_process_and_loses_nothing(tmp_path)
     clusters = json.loads(file.read_text())["partitions"]
     assert {count: len(each["cpu_ms_per_task_by_process"]) for count, each in clusters.items()} == {"1": 3, "4": 15}
     assert all(each["failover"]["acknowledged"] and each["next_task_ms"] for each in clusters.values())
+
+
+@pytest.mark.asyncio
+async def test_the_nodes_of_the_last_release_run_the_workload(tmp_path):
+    async with new_cluster(str(release().python), Security.PLAIN, tmp_path) as servers:
+        await sampling.register(servers, Workload())
+        assert "p50" in await sampling.latency_ms(servers, Protocol.KONIK, Workload(), runs=1)
 
 
 @pytest.mark.fuzz(minutes=20)
