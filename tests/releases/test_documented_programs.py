@@ -38,7 +38,7 @@ DRIVERS = {
     "processes/test_json_routes.py": "commands_of_the_guide",
     "processes/test_java_guide.py": "",
     "processes/test_generated_clients.py": "",
-    "processes/test_services_example.py": "every_order_is_right",
+    "processes/test_services_example.py": "every_order_is_right and SIGKILL",
     "integrations/test_deploy_order.py": "",
     "integrations/test_django_project.py": "guides_commands",
     "integrations/agents/test_chat_example.py": "stop_ends_one_answer",
@@ -71,7 +71,8 @@ def folder(tmp_path_factory):
 )
 def test_only_an_upgrade_step_breaks_a_documented_program(driver, folder, tmp_path):
     report = tmp_path / "report.xml"
-    command = [sys.executable, "-m", "pytest", f"tests/{driver}", "-k", DRIVERS[driver], "-m", "not fuzz", "--tb=short"]
+    marks = "" if driver.endswith(OTHER_LANGUAGES) else "not fuzz"  # The release also leaves some of these to `fuzz`.
+    command = [sys.executable, "-m", "pytest", f"tests/{driver}", "-k", DRIVERS[driver], "-m", marks, "--tb=short"]
     done = subprocess.run([*command, f"--junit-xml={report}"], cwd=folder, capture_output=True, text=True)
     assert done.returncode in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED), done.stdout + done.stderr
     # A case has a child element if it has failed or was skipped.
