@@ -15,7 +15,7 @@ from konik.statemachine.programs.language import LANGUAGES
 from konik.statemachine.programs.linker import linking
 from konik.statemachine.values.walk import walk as messages_in
 from tests.unit.statemachine.programs import recording
-from tests.workflows import goldens
+from tests.workflows.varied_workflows import WORKFLOWS
 
 X = ["var", "x"]
 
@@ -43,9 +43,9 @@ def test_the_tree_has_exactly_the_forms_of_the_linker(table, linked_by_their_par
         assert len(forms[tag].__struct_fields__) == (1 if most == math.inf else most), tag
 
 
-@pytest.mark.parametrize("name", goldens.workflows())
-def test_a_compiled_workflow_keeps_its_bytes(name):
-    request = goldens.workflows()[name].compile()
+@pytest.mark.parametrize("flow", WORKFLOWS, ids=lambda flow: flow.name)
+def test_a_compiled_workflow_keeps_its_bytes(flow):
+    request = flow.compile()
     texts = [node.nop.program for thread in request.thread_specs.values() for node in thread.nodes.values()]
     texts += [part.program for _, part in messages_in(request, "") if isinstance(part, VariableAssignment)]
     assert [round_trip(text) for text in texts if text]

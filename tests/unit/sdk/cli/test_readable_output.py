@@ -15,7 +15,7 @@ from konik.sdk.cli.output import console
 from konik.sdk.cli.values import duration, moment
 from konik.sdk.names import step_label
 from konik.testing import Cluster
-from tests.workflows.goldens import workflows
+from tests.workflows.varied_workflows import WORKFLOWS
 
 paid = Event("paid", int)
 
@@ -56,7 +56,7 @@ def test_a_graph_lists_steps_with_their_source_and_successors():
 
 
 def test_no_graph_shows_a_name_that_the_compiler_made_up():
-    for flow in workflows().values():
+    for flow in WORKFLOWS:
         assert not re.search(
             r"\d-[a-z-]+-[A-Z]{3}|%[a-z\d]+-|%\d|parallel-\d|entrypoint|Deadline", outline(flow.compile())
         )
