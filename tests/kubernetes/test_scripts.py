@@ -21,7 +21,7 @@ BACKUP, OTHER = "konik-20260101T000000000000Z.backup", "konik-20260102T000000000
 NOBODY = "127.0.0.1:1"
 
 
-def restore(volume, name=BACKUP):
+def restore(volume, name=BACKUP, **variables):
     settings = {
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
         "KONIK_NODE": "n1",
@@ -30,7 +30,7 @@ def restore(volume, name=BACKUP):
         "KONIK_MEMBERS": '{"n1": {"peer": "127.0.0.1:1", "client": "127.0.0.1:2"}}',
     }
     command = ["sh", "-ec", (FILES / "restore.sh").read_text(), "restore", str(volume.parent), name]
-    return subprocess.run(command, env=settings, capture_output=True, text=True)
+    return subprocess.run(command, env=settings | variables, capture_output=True, text=True)
 
 
 @pytest.fixture

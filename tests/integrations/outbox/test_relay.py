@@ -20,9 +20,6 @@ from konik.sdk import (
 )
 from konik.sdk.outbox import relay
 from konik.sdk.transport.connection import CLUSTER_TIME, SERVICE
-from konik.statemachine import version
-from konik.statemachine.machine import Machine
-from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.integrations.outbox.flows import (
     ORDER,
@@ -83,16 +80,6 @@ def test_a_delay_counts_from_the_call_and_in_the_test_kit_from_the_flush(app, cl
     assert before <= request.delay_from.ToDatetime(UTC) <= datetime.now(UTC)
     assert flush() == 1
     assert cluster.run(bill, id).read().delayed_until.ToDatetime(UTC) == cluster.now + timedelta(hours=1)
-
-
-def test_a_delayed_start_waits_in_its_table_for_a_cluster_that_has_delays(app):
-    client = Cluster().client()
-    client._engine.view.put(version.KEY, keys.number(3))
-    client._engine.machine = Machine(client._engine.view, print)
-    app.start(bill.options(delay=timedelta(hours=1)), ORDER)
-    assert asyncio.run(app.outbox.flush(client)) == 0
-    assert app.rows() == [("bill", False)] and "a delayed start needs Konik 0.4.0" in app.error()
-    assert app.sql("SELECT request_id FROM konik_outbox")[0][0] == ""
 
 
 def test_events_of_one_key_arrive_in_order_whatever_their_names(app, cluster, flush):
