@@ -17,6 +17,7 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.programs.steps.fields import ANNOTATIONS
 from konik.sdk.registration import standalone
+from konik.sdk.registration.workflows import register_served
 from konik.sdk.resources import machine_version
 from konik.statemachine import version
 from konik.statemachine.programs import language
@@ -74,8 +75,8 @@ def sdk_of_any_version(fingerprint_suffix=""):
     async def newest(client):
         return MachineVersion(active=version.KNOWN, supported=version.KNOWN)
 
-    async def has_jobs(client):
-        return version.STANDALONE_TASKS.is_active(client._engine.view)
+    async def jobs_if_any(client, *rest, register=standalone.register_for_worker):
+        return await register(client, *rest) if version.STANDALONE_TASKS.is_active(client._engine.view) else {}
 
     def lowering(method):
         def lowered(engine, name, request, *rest, **named):
@@ -85,11 +86,24 @@ def sdk_of_any_version(fingerprint_suffix=""):
 
     with (
         patch.object(machine_version, "_ask", newest),
-        patch.object(standalone, "is_konik", has_jobs),
+        patch.object(standalone, "register_for_worker", jobs_if_any),
         patch.object(Engine, "call", lowering(Engine.call)),
         patch.object(Engine, "get", lowering(Engine.get)),
     ):
         yield
+
+
+def register_unnamed(client, task):
+    """Registers a worker as releases before 0.5.0 did, whose polls named no version of a job."""
+
+    async def call(name, request, *rest, send=client.call, **named):
+        if name == "PutStandaloneTask":
+            request.is_named = False
+        return await send(name, request, *rest, **named)
+
+    client = copy.copy(client)
+    client.call = call
+    return register_served(client, [task])
 
 
 def _for(engine, request, fingerprint_suffix):

@@ -16,13 +16,11 @@ TRANSIT_MS = 250
 
 
 def is_final(scheduled: ScheduledTask, failure: ReportTaskRun, elapsed_s: float) -> bool:
-    """Returns whether no attempt follows this report. LittleHorse does not say how many retries are left."""
+    """Returns whether no attempt follows this report."""
     if failure.status not in (TASK_FAILED, TASK_TIMEOUT):
         return True
     if failure.HasField("retry_after"):
         return _expires_within(scheduled, 1000 * elapsed_s + failure.retry_after.delay_ms)
-    if not scheduled.HasField("retries_left"):
-        return False
     if not scheduled.retries_left or _expires_within(scheduled, 1000 * elapsed_s + scheduled.backoff_ms):
         return True
     is_job = scheduled.source.wf_spec_id.name.startswith(TASK_PREFIX)

@@ -89,10 +89,8 @@ class TaskContext:
 
         Each attempt has its own. For one that stays the same: `context.checkpoint(lambda: context.token)`.
 
-        Raises WorkerError on LittleHorse. Outside a worker it is empty.
+        Outside a worker it is empty.
         """
-        if not self._scheduled.signature and self.task:
-            raise WorkerError("a completion token needs Konik 0.7 or later, and this server has sent none")
         traits = Traits(holds_envelope(self._returns), self._is_sealed())
         return token_of(self.task_run_id, self._scheduled.signature, traits) if self.task else ""
 
@@ -121,12 +119,7 @@ class TaskContext:
 
     @property
     def is_last_attempt(self) -> bool:
-        """Whether no retry is left, so that a failure of this attempt fails the call. Outside a worker it is True.
-
-        Raises WorkerError on LittleHorse, which does not say.
-        """
-        if self.task and not self._scheduled.HasField("retries_left"):
-            raise WorkerError("is_last_attempt needs Konik 0.7 or later; this server does not count retries")
+        """Whether no retry is left, so that a failure of this attempt fails the call. Outside a worker it is True."""
         return not self._scheduled.retries_left
 
     @property

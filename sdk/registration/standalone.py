@@ -32,7 +32,6 @@ from konik.sdk.registration.job_types import types_of
 from konik.sdk.registration.limit_settings import put_for_tasks
 from konik.sdk.registration.signatures import Signature, digest
 from konik.sdk.registration.specs import latest_version, nodes_of, task_calls
-from konik.sdk.resources.machine_version import is_konik
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import holds_envelope, is_masked
@@ -47,21 +46,16 @@ _REDECLARATIONS_MAX = 3
 
 
 async def register_for_worker(
-    client: ApiClient, tasks: Sequence[Task[Any]], revisions: Sequence[int], *, is_named: bool = True
+    client: ApiClient, tasks: Sequence[Task[Any]], revisions: Sequence[int]
 ) -> dict[str, WfSpec]:
-    """Returns each task's version. `is_named` says whether the worker will name these in its polls.
-
-    Does nothing on LittleHorse, which has no jobs.
-    """
+    """Returns each task's version."""
     versions = dict[str, WfSpec]()
-    if not await is_konik(client):
-        return versions
     await declare_limits(client, tasks)
     for task, revision in zip(tasks, revisions, strict=True):
         for warning in await job_warnings(client, task):
             log.warning("%s", warning)
         try:
-            versions[task.name] = await put(client, task, revision, is_of_caller=False, is_named=is_named)
+            versions[task.name] = await put(client, task, revision, is_of_caller=False)
         except (InvalidArgument, InvalidOption, ResourceExhausted) as error:  # Workflows may still be able to call it.
             log.warning("The task %s cannot be started without a workflow: %s", task.name, error)
         else:
@@ -142,12 +136,10 @@ async def declare(client: ApiClient, limit: Limit) -> LimitSettings:
     return (await client.call("PutLimit", request, LimitDef)).declared
 
 
-async def put(
-    client: ApiClient, task: Task[Any], revision: int, *, is_of_caller: bool, is_named: bool = False
-) -> WfSpec:
+async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller: bool) -> WfSpec:
     """Registers a task whose TaskDef has its signature as that revision."""
     request = PutStandaloneTaskRequest(task=task.node(), fingerprint=fingerprint(task), is_of_caller=is_of_caller)
-    request.module, request.is_named, request.types = _module_of(task), is_named, types_of(task)
+    request.module, request.is_named, request.types = _module_of(task), not is_of_caller, types_of(task)
     if task.permits:
         request.limits_digest = digest(*(each.limit.definition().SerializeToString() for each in task.permits))
     if task.retention is not None:

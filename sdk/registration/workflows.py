@@ -24,7 +24,7 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.notes import NOTES
 from konik.api.programs.steps.fields import ANNOTATIONS
-from konik.sdk.errors import DeployError, PermissionDenied, Unimplemented, abridged
+from konik.sdk.errors import DeployError, PermissionDenied, abridged
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
@@ -281,16 +281,14 @@ async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) ->
     return (await register_worker(client, tasks))[0]
 
 
-async def register_worker(
-    client: MetadataClient, tasks: Sequence[Task[Any]], *, is_named: bool = True
-) -> tuple[list[int], dict[str, WfSpec]]:
+async def register_worker(client: MetadataClient, tasks: Sequence[Task[Any]]) -> tuple[list[int], dict[str, WfSpec]]:
     """Like `register_served`. It also returns the result of `standalone.register_for_worker`."""
     await _register_structs(client, structs_in(each for task in tasks for each in task.types), unless_known=True)
     revisions = [await register_unless_stored(client, task) for task in tasks]
     for limit in dict.fromkeys(each for task in tasks for each in named_limits(task.function)):
-        with suppress(PermissionDenied, Unimplemented):  # A block that lacks its limit fails, and gives the reason.
+        with suppress(PermissionDenied):  # A block that lacks its limit fails, and gives the reason.
             await standalone.declare(client, limit)
-    versions = await standalone.register_for_worker(client, tasks, revisions, is_named=is_named)
+    versions = await standalone.register_for_worker(client, tasks, revisions)
     client._on_tasks_registered(tasks, by_worker=True)  # pyright: ignore[reportPrivateUsage]
     return revisions, versions
 

@@ -3,7 +3,7 @@
 The cluster starts no retry of a supervised attempt until the report comes, so that report waits for the function's real
 end. A function that does not end in time is *abandoned*: it is reported, although it still runs.
 
-Jobs and `@workflow` calls are supervised from version 5 on, for up to 2,000 pairs of a task and a queue in one worker.
+Jobs and the calls of a `@workflow` are supervised, unless it was compiled for a language version below 5.
 
 * An `async def` function that catches its cancellation is waited for like a thread, but for at least 1 s. Its result
   does not count.

@@ -61,7 +61,7 @@ class Carrier(Task[Any], ABC):
         return [self.member(function) for function in (registered | new).values()]
 
     async def allows_members(self, client: Client) -> bool:
-        """An ACL for the carrier's exact name cannot register members, and covers none before machine version 6."""
+        """An ACL for the carrier's exact name cannot register members."""
         principal = await client.call("Whoami", Empty(), Principal)
         acls = (acl for each in (principal.global_acls, *principal.per_tenant_acls.values()) for acl in each.acls)
         return all(acl.name.removeprefix(TASK_PREFIX) != self.name for acl in acls)
@@ -71,9 +71,9 @@ class Carrier(Task[Any], ABC):
         return f"{self.name}--{slug(function[-_FUNCTION_CHARACTERS_MAX:]) or 'task'}"
 
 
-def fitting(members: list[Task[Any]], tasks: TaskSet | None, queues_max: int, bytes_max: int) -> list[Task[Any]]:
+def fitting(members: list[Task[Any]], tasks: TaskSet, queues_max: int, bytes_max: int) -> list[Task[Any]]:
     """Returns the first members for which a stream has capacity beside these tasks."""
-    count, size = (queues_max, bytes_max) if tasks is None else (len(tasks.queues), tasks.ByteSize())
+    count, size = len(tasks.queues), tasks.ByteSize()
     for number, member in enumerate(members):
         queue = TaskSet.Queue(task_def=member.name, queue=member.queue, revision=1, job_version=0)
         size += TaskSet(queues=[queue]).ByteSize()

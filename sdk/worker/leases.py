@@ -78,8 +78,6 @@ class Lease:
 
     def is_late(self, scheduled: ScheduledTask) -> bool:
         """Whether the attempt needs `confirm` before it starts. That call also refreshes the known cluster time."""
-        if not scheduled.assigned_ms:  # LittleHorse knows no heartbeats.
-            return False
         age_s = max(self.elapsed_s, latest_cluster_time_s(self._client) - scheduled.assigned_ms / 1000)
         return age_s >= LATE_S or age_s >= self.timeout_s
 

@@ -15,8 +15,6 @@ class OutputRoutes:
         self._streams = streams
         self._routes: dict[Output, WorkStream | None] = {}
         """None while no stream is open."""
-        self.is_used = False
-        """Whether any attempt has written a piece."""
 
     def open(self, scheduled: ScheduledTask, stream: WorkStream) -> Output:
         """Returns the output of an attempt that the stream has delivered."""
@@ -29,7 +27,6 @@ class OutputRoutes:
         """Queues the unsent pieces. An output stays with one node while it can, which keeps its pieces in order."""
         if output.is_reported:
             return
-        self.is_used |= output.has_pieces
         stream = self._routes.get(output, preferred)
         if stream is None or not stream.is_writable:
             stream = next((each for each in self._streams() if each.is_writable), None)

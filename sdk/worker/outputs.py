@@ -54,11 +54,7 @@ class Output:
 
     @property
     def is_used(self) -> bool:
-        return self._is_retry or self.has_pieces
-
-    @property
-    def has_pieces(self) -> bool:
-        return bool(self._counts)
+        return self._is_retry or bool(self._counts)
 
     def write(self, name: str, text: str | int) -> None:
         """Implements `Sink`. A function that outlasts its attempt writes nothing."""

@@ -1,16 +1,24 @@
-"""The base of pollers, which keep a Work stream to every node, and pass what arrives to the tasks' runners."""
+"""Polls for all tasks of a worker on one stream to each node.
+
+Each poll asks for every queue that has an unclaimed slot. The poller keeps one invariant, and otherwise polls only
+together with a report, because messages are most of an attempt's cost:
+
+    While a slot is idle, a poll is waiting for each queue that could use it.
+
+An idle worker therefore has about as many polls as its largest task has slots, however many tasks it has.
+"""
 
 import asyncio
 import secrets
-from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Coroutine, Sequence
+from math import ceil
 from typing import Any, NamedTuple
 
-from konik.api.pb.task_requests_pb2 import PollTaskRequest, RegisterTaskWorkerRequest, ScheduledTask
+from konik.api.pb.task_requests_pb2 import PollTaskRequest, RegisterTaskWorkerRequest, ScheduledTask, TaskSet
 from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts, WorkRequest, WorkResponse
 from konik.sdk.client.async_client import Client
-from konik.sdk.errors import KonikError
+from konik.sdk.errors import KonikError, WorkerError
 from konik.sdk.ids import task_run_id_text
 from konik.sdk.language import attempts
 from konik.sdk.transport.channels import address_of
@@ -22,14 +30,41 @@ from konik.sdk.worker.runner import Runner
 from konik.sdk.worker.slots import Slots
 from konik.sdk.worker.streams import WorkStream
 
+QUEUES_MAX, TASK_SET_BYTES_MAX = 2_000, 256 << 10
+"""The cluster's limits for the tasks of one stream."""
+
+POLLS_AT_ONCE_MAX = 100
+
+REPLACE_AFTER_S = 0.05
+"""How long polls for other queues may hold the slots that a queue needs. A busy worker's polls are answered sooner."""
+
+TRIM_AFTER_S = 10.0
+"""The polls that a busy period has left are withdrawn when no attempt has arrived for this long."""
+
 HEARTBEAT_S = 60.0
 HEARTBEAT_AFTER_FAILURE_S = 5.0
 
 _DISOWNED_MAX = 1_000
 
 
+def task_set(runners: Sequence[Runner]) -> TaskSet:
+    """Returns the queues in the order of their bits. Raises WorkerError if they are too many for one stream."""
+    tasks = TaskSet()
+    for runner in runners:
+        for queue in runner.queues:
+            tasks.queues.add(
+                task_def=runner.task.name, queue=queue, revision=runner.revision, job_version=runner.job_version
+            )
+    if len(tasks.queues) > QUEUES_MAX or tasks.ByteSize() > TASK_SET_BYTES_MAX:
+        raise WorkerError(
+            f"this worker has {len(tasks.queues):,} pairs of a task and a queue, in {tasks.ByteSize():,} bytes; the "
+            f"limits are {QUEUES_MAX:,} and {TASK_SET_BYTES_MAX:,}. Divide them among several workers"
+        )
+    return tasks
+
+
 class WorkerParts(NamedTuple):
-    """What all pollers of one worker share. `identity` has its id and its version."""
+    """What a worker shares with its poller. `identity` has its id and its version."""
 
     client: Client
     identity: PollTaskRequest
@@ -38,33 +73,24 @@ class WorkerParts(NamedTuple):
     outages: Outages
 
 
-class Poller(ABC):
-    """The streams for some of a worker's queues. A subclass decides which polls they send."""
+class Poller:
+    """Keeps a Work stream to every node, and passes what arrives to the tasks' runners."""
 
-    def __init__(self, parts: WorkerParts, runners: Sequence[Runner], queues: int) -> None:
+    def __init__(self, parts: WorkerParts, runners: Sequence[Runner]) -> None:
         self._client, identity, self._slots, self._outputs, self._outages = parts
-        self._runners, self.queues = runners, queues
-        self._process = secrets.token_hex(8)
-        self._greeting = WorkRequest(worker=identity)
+        self._runners, tasks = {runner.task.name: runner for runner in runners}, task_set(runners)
+        self.queues = (1 << len(tasks.queues)) - 1
+        self._greeting = WorkRequest(worker=identity, tasks=tasks, process=secrets.token_hex(8))
         """The constant part of each stream's first message."""
-        self._heartbeat = RegisterTaskWorkerRequest(task_worker_id=identity.client_id)
+        self._heartbeat = RegisterTaskWorkerRequest(task_worker_id=identity.client_id, only_hosts=True)
         self._heartbeat.task_def_id.name = runners[0].task.name
         self.routes = Routes(self._client.servers, self._open, lambda stream: self._keep(stream.close()))
         self.closing: set[asyncio.Future[None]] = set()
-        self._is_draining = False
+        self._window = max(runner.limit.most for runner in runners)
+        self._loop = asyncio.get_running_loop()
+        self._is_draining = self._is_replacement_due = self._is_trim_due = False
         self._disowned = deque[tuple[str, int]](maxlen=_DISOWNED_MAX)
         """Attempts that the worker has reported as timed out before they arrived. They must not start any more."""
-
-    @abstractmethod
-    def poll(self, reporting: WorkStream | None = None) -> None:
-        """Sends polls for free slots. `reporting` is about to send a report, with which a poll can share a message."""
-
-    @abstractmethod
-    def _runner_of(self, scheduled: ScheduledTask) -> Runner: ...
-
-    @abstractmethod
-    async def _stop_polling(self) -> None:
-        """Returns when the streams may close."""
 
     @property
     def nodes(self) -> int:
@@ -91,7 +117,10 @@ class Poller(ABC):
         """Stops polling. `closing` is empty once the streams have closed."""
 
         async def close() -> None:
-            await self._stop_polling()
+            self._withdraw()
+            # The streams stay open while attempts run, because the cluster would take the worker for lost.
+            if running := [each for runner in self._runners.values() for each in runner.running.values()]:
+                await asyncio.wait(running)
             await asyncio.gather(*(stream.close() for stream in self.routes.streams))
 
         self._is_draining = True
@@ -105,16 +134,86 @@ class Poller(ABC):
         for stream in self.routes.streams:
             stream.cancel()
 
-    async def _attempts_ended(self) -> None:
-        if running := [each for runner in self._runners for each in runner.running.values()]:
-            await asyncio.wait(running)
-
     def _keep(self, close: Coroutine[Any, Any, None]) -> None:
         self.closing.add(closing := asyncio.create_task(close))
         closing.add_done_callback(self.closing.discard)
 
     def _open(self, address: str) -> WorkStream:
         return WorkStream(self._client, address, self, self._slots, self._outages)
+
+    # -- polls ---------------------------------------------------------------------------------------------------------
+
+    def poll(self, reporting: WorkStream | None = None) -> None:
+        """Sends polls for free slots. `reporting` is about to send a report, with which a poll can share a message."""
+        if self._is_draining:
+            return
+        slots, usable = self._slots, self._choose_streams()
+        if slots.unclaimed:
+            ready = [stream for stream in usable if stream.can_poll]
+            # An unused stream goes first, so that a node gets its share of the polls after its restart.
+            if reporting is not None and reporting in ready and (not reporting.load or all(x.load for x in ready)):
+                reporting.poll(slots.unclaimed)
+            if slots.unclaimed:
+                for stream in sorted(ready, key=lambda each: (each.load, each.polls_ever)):
+                    self._fill(stream)
+        if not self._is_replacement_due and self._is_starving():
+            self._is_replacement_due = True
+            self._loop.call_later(REPLACE_AFTER_S, self._replace)
+        if reporting is not None and not self._is_trim_due:
+            self._is_trim_due = True
+            self._trim(0)
+
+    def _choose_streams(self) -> list[WorkStream]:
+        """Returns the streams to poll on, and withdraws the polls from the others.
+
+        Those are the nodes that lag, unless all do, and the nodes that are further from the preferred leader.
+        """
+        usable = self.routes.usable
+        if not (healthy := [stream for stream in usable if stream.is_open and not stream.is_lagging]):
+            return usable
+        best = min(stream.leader_rank for stream in healthy)
+        for stream in usable:
+            if stream.is_lagging or stream.leader_rank > best:
+                stream.withdraw()
+        return [stream for stream in healthy if stream.leader_rank == best]
+
+    @property
+    def _share(self) -> int:
+        """Limits the polls that one stream gets at once, so that a node that hangs does not hold all slots."""
+        return min(ceil(self._window / max(1, len(self.routes.usable))), POLLS_AT_ONCE_MAX)
+
+    def _fill(self, stream: WorkStream) -> None:
+        """Polls for the queues that the stream has no poll for."""
+        if missing := self._slots.unclaimed & ~stream.polled:
+            for _ in range(self._share):
+                if not (self._slots.unclaimed & missing and stream.can_poll):
+                    return
+                stream.poll(self._slots.unclaimed)
+
+    def _is_starving(self) -> bool:
+        """Whether a queue has no poll, although a slot is idle for it."""
+        if starving := self._slots.free:
+            for stream in self.routes.streams:
+                starving &= ~stream.polled
+        return bool(starving)
+
+    def _replace(self) -> None:
+        self._is_replacement_due = False
+        if self._is_starving():
+            self._withdraw()
+
+    def _trim(self, received_before: int) -> None:
+        received = sum(runner.received for runner in self._runners.values())
+        self._is_trim_due = received != received_before and not self._is_draining
+        if self._is_trim_due:
+            self._loop.call_later(TRIM_AFTER_S, self._trim, received)
+        elif any(stream.polls > self._share for stream in self.routes.streams):
+            self._withdraw()
+
+    def _withdraw(self) -> None:
+        """Each stream is filled again when its node has confirmed the withdrawal."""
+        for stream in self.routes.streams:
+            stream.withdraw()
 
     # -- what streams call ------------------------------------------------------------------------------------------
 
@@ -124,7 +223,7 @@ class Poller(ABC):
 
     def first_message(self, address: str) -> WorkRequest:
         # A node replaces a stream by a later one of the same `process`, and two addresses can lead to one node.
-        request = WorkRequest(held=HeldAttempts(process=f"{self._process}@{address}", attempts=self._held()))
+        request = WorkRequest(held=HeldAttempts(process=f"{self._greeting.process}@{address}", attempts=self._held()))
         request.MergeFrom(self._greeting)
         return request
 
@@ -135,12 +234,12 @@ class Poller(ABC):
 
     def on_task(self, scheduled: ScheduledTask, timeout_s: float, stream: WorkStream) -> None:
         if not self._disowned or _name(scheduled) not in self._disowned:
-            self._runner_of(scheduled).on_task(scheduled, timeout_s, stream)
+            self._runners[scheduled.task_def_id.name].on_task(scheduled, timeout_s, stream)
 
     def on_response(self, answer: WorkResponse, stream: WorkStream) -> None:
         if answer.cancelled:
             notices = {_name(each): each for each in answer.cancelled}
-            for attempt in (each for runner in self._runners for each in runner.running):
+            for attempt in (each for runner in self._runners.values() for each in runner.running):
                 if (notice := notices.get(_name(attempt.call.scheduled))) is not None:
                     attempt.cancel(kill=notice.is_killed)
         if answer.overdue:
@@ -157,7 +256,7 @@ class Poller(ABC):
                 stream.report(attempts.timed_out(attempt))
 
     def _held(self) -> list[HeldAttempt]:
-        return [attempt for runner in self._runners for attempt in runner.held()]
+        return [attempt for runner in self._runners.values() for attempt in runner.held()]
 
 
 def _name(attempt: HeldAttempt | ScheduledTask) -> tuple[str, int]:

@@ -8,7 +8,6 @@ assigned still arrive, and reports are still acknowledged.
 import asyncio
 from collections import deque
 from functools import reduce
-from itertools import repeat
 from typing import Any, Protocol
 
 import grpc
@@ -120,7 +119,7 @@ class WorkStream:
         self._wakeup.set()
 
     def withdraw(self) -> None:
-        """Withdraws the shared polls. They can still be answered until the node has confirmed it."""
+        """Withdraws the polls. They can still be answered until the node has confirmed it."""
         if self.polls and not self._is_withdrawing:
             self._is_withdrawing = self._is_withdrawal_unsent = True
             self._wakeup.set()
@@ -255,10 +254,10 @@ class WorkStream:
     async def _write(self, call: Any) -> None:
         """Writes batches of polls and reports until the stream closes or breaks."""
         number, request = 0, self._owner.first_message(self.address)
-        is_shared, request.previous_mailbox = request.HasField("tasks"), self._pulses.mailbox
+        request.previous_mailbox = self._pulses.mailbox
         try:
             while True:
-                self._add_polls(request, is_shared)
+                self._add_polls(request)
                 if self._is_keepalive_due:
                     request.keepalive, self._is_keepalive_due = True, False
                 size = 0
@@ -286,14 +285,11 @@ class WorkStream:
         except (grpc.aio.AioRpcError, asyncio.InvalidStateError):
             pass  # The reader gets the same error.
 
-    def _add_polls(self, request: WorkRequest, is_shared: bool) -> None:
-        if is_shared:
-            for queues in self._unsent_polls:
-                excluded = self._owner.queues & ~queues
-                request.shared_polls.append(excluded.to_bytes((excluded.bit_length() + 7) // 8, "little"))
-            request.withdraws, self._is_withdrawal_unsent = self._is_withdrawal_unsent, False
-        else:
-            request.polls = len(self._unsent_polls)
+    def _add_polls(self, request: WorkRequest) -> None:
+        for queues in self._unsent_polls:
+            excluded = self._owner.queues & ~queues
+            request.shared_polls.append(excluded.to_bytes((excluded.bit_length() + 7) // 8, "little"))
+        request.withdraws, self._is_withdrawal_unsent = self._is_withdrawal_unsent, False
         self._unsent_polls.clear()
 
     def _on_response(self, answer: WorkResponse) -> None:
@@ -302,8 +298,7 @@ class WorkStream:
         for refused in answer.refused:
             log.debug("report refused at %s: %s", self.address, refused.message)
             _settle(self._sent.pop(refused.number), False)
-        polls = answer.shared_polls or repeat(b"")
-        for scheduled, timeout_s, excluded in zip(answer.tasks, answer.timeouts_s, polls, strict=False):
+        for scheduled, timeout_s, excluded in zip(answer.tasks, answer.timeouts_s, answer.shared_polls, strict=True):
             self._count(self._owner.queues & ~int.from_bytes(excluded, "little"), -1)
             self._owner.on_task(scheduled, timeout_s, self)
         self.leader_rank = answer.leader_rank or self.leader_rank

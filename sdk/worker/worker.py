@@ -32,7 +32,7 @@ from konik.sdk.logs import logger
 from konik.sdk.registration import standalone
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.registration.workflows import register_worker
-from konik.sdk.resources.machine_version import is_konik, require_konik
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.worker import backlog
 from konik.sdk.worker.carriers import Carrier, fitting
@@ -41,12 +41,10 @@ from konik.sdk.worker.loop_watch import LoopWatch
 from konik.sdk.worker.monitoring import StatusServer, task_metrics
 from konik.sdk.worker.outages import PATIENCE_S, Outages
 from konik.sdk.worker.output_routes import OutputRoutes
-from konik.sdk.worker.poller import Poller, WorkerParts
+from konik.sdk.worker.poller import QUEUES_MAX, TASK_SET_BYTES_MAX, Poller, WorkerParts, task_set
 from konik.sdk.worker.processes.application import References, Served
 from konik.sdk.worker.processes.options import ProcessOptions
-from konik.sdk.worker.queue_poller import QueuePoller
 from konik.sdk.worker.runner import Runner
-from konik.sdk.worker.shared_poller import QUEUES_MAX, TASK_SET_BYTES_MAX, SharedPoller, task_set
 from konik.sdk.worker.signals import SIGNALS
 from konik.sdk.worker.slots import Slots
 from konik.sdk.worker.streams import WorkStream
@@ -144,11 +142,11 @@ class Worker:
         self._outages = Outages(client)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._stopping = asyncio.Event()
-        self._is_registered = self._is_konik = False
+        self._is_registered = False
         self._job_versions: dict[str, WfSpec] = {}
         self._in_background: asyncio.Task[None] | None = None
         self._tasks, self._port, self._until_empty = tasks, port, until_empty
-        self._pollers: list[Poller] = []
+        self._poller: Poller | None = None
         name = worker_id or f"{socket.gethostname()}:{os.getpid()}:{secrets.token_hex(4)}"
         identity = PollTaskRequest(client_id=name, task_worker_version=version)
         outputs = OutputRoutes(self._streams)
@@ -159,6 +157,7 @@ class Worker:
         named, numbers = None if queues is None else _checked_queues(queues), count()
         most = min(concurrency, concurrency_in_all or concurrency)
         self._runners = [self._runner(task, named, numbers, task.concurrency or most) for task in tasks]
+        task_set(self._runners)  # Refuses too many before anything is registered.
         self._loop_watch = LoopWatch(client, self._runners, has_children=has_children)
         if concurrency_in_all is not None:
             self._parts.slots.add_limit(sum(runner.limit.queues for runner in self._runners), concurrency_in_all)
@@ -194,7 +193,7 @@ class Worker:
             abandon_at_timeout=self._abandon_at_timeout,
             carrier=carrier,
         )
-        runner.metrics = task_metrics(task.name, lambda: len(runner.running), lambda: self._nodes(runner))
+        runner.metrics = task_metrics(task.name, lambda: len(runner.running), self._nodes)
         return runner
 
     def _on_children_ready(self, children: int) -> None:
@@ -213,14 +212,14 @@ class Worker:
     def _poll(self, reporting: WorkStream | None = None) -> None:
         if self._pool is not None:
             self._pool.resize(self._children.wanted)
-        for poller in self._pollers:
-            poller.poll(reporting)
+        if self._poller:
+            self._poller.poll(reporting)
 
     def _streams(self) -> list[WorkStream]:
-        return [stream for poller in self._pollers for stream in poller.routes.streams]
+        return self._poller.routes.streams if self._poller else []
 
-    def _nodes(self, runner: Runner) -> int:
-        return min((poller.nodes for poller in self._pollers if poller.queues & runner.limit.queues), default=0)
+    def _nodes(self) -> int:
+        return self._poller.nodes if self._poller else 0
 
     async def register(self) -> None:
         """Registers the TaskDefs, and waits for a server if necessary.
@@ -234,12 +233,9 @@ class Worker:
             self._outages.tries(registering)
             try:
                 await self._client.call("GetServerVersion", Empty(), LittleHorseVersion, timeout_s=PATIENCE_S)
-                if any(queue for runner in self._runners for queue in runner.queues):
-                    await require_konik(self._client, "a named queue")
-                self._is_konik = await is_konik(self._client, "a worker")
+                await require_konik(self._client, "a Worker")
                 await self._register(self._runners[: len(self._tasks)])
-                if self._is_konik:
-                    await self._add_members()
+                await self._add_members()
             except (Unavailable, DeadlineExceeded) as error:
                 await self._outages.failed(registering, servers, error)
             else:
@@ -247,8 +243,7 @@ class Worker:
                 self._is_registered = True
 
     async def _register(self, runners: Sequence[Runner]) -> None:
-        tasks, is_named = [each.task for each in runners], task_set(self._runners) is not None
-        revisions, versions = await register_worker(self._client, tasks, is_named=is_named)
+        revisions, versions = await register_worker(self._client, [each.task for each in runners])
         self._job_versions |= versions
         for runner, revision in zip(runners, revisions, strict=True):
             runner.revision = revision
@@ -256,7 +251,6 @@ class Worker:
                 runner.job_version = version.id.revision
 
     async def _add_members(self) -> None:
-        """Serves the members of its carriers. Without shared polls, each would need streams of its own."""
         carriers: dict[Task[Any], Runner] = {}
         for runner in self._runners:
             if isinstance(runner.task, Carrier):
@@ -321,7 +315,7 @@ class Worker:
             return "no child process is ready"
         if self._pool is not None and self._pool.incompatible:
             return f"a child process has incompatible code for {', '.join(sorted(self._pool.incompatible))}"
-        return "" if self._pollers and all(poller.nodes for poller in self._pollers) else "no node can give it work"
+        return "" if self._nodes() else "no node can give it work"
 
     def polled(self) -> dict[str, list[str]]:
         """Returns, for each task, the nodes at which a poll is waiting. Without one, the task cannot be delivered."""
@@ -338,16 +332,9 @@ class Worker:
         async with asyncio.TaskGroup() as group:
             if self._until_empty:
                 group.create_task(self._stop_when_empty())
-            self._start_pollers(group)
-
-    def _start_pollers(self, group: asyncio.TaskGroup) -> None:
-        if self._is_konik and (tasks := task_set(self._runners)) is not None:
-            self._pollers = [SharedPoller(self._parts, self._runners, tasks)]
+            self._poller = Poller(self._parts, self._runners)
+            group.create_task(self._poller.heartbeats())
             group.create_task(standalone.follow_rollbacks(self._client, self._tasks, self._job_versions))
-        else:
-            self._pollers = [QueuePoller(self._parts, each, queue) for each in self._runners for queue in each.queues]
-        for poller in self._pollers:
-            group.create_task(poller.heartbeats())
 
     async def _stop_when_empty(self) -> None:
         await backlog.until_empty(self._client, self._runners)
@@ -360,8 +347,8 @@ class Worker:
             if self._pool is not None:
                 await self._pool.drain()
         finally:
-            for poller in self._pollers:
-                poller.cut()
+            if self._poller:
+                self._poller.cut()
             for runner in self._runners:
                 runner.cut()
             self._plain.close()
@@ -371,8 +358,8 @@ class Worker:
         """Stops polling, and gives running attempts the grace period. Every attempt is reported or handed back."""
         for runner in self._runners:
             runner.is_draining = True
-        for poller in self._pollers:
-            poller.drain()
+        if self._poller:
+            self._poller.drain()
         if self._pool is not None:
             self._pool.resize(0)
         grace_s, quiet_s = self._grace_s, min(QUIET_S, self._grace_s)
@@ -402,7 +389,7 @@ class Worker:
         return True
 
     def _pending(self) -> list[asyncio.Future[Any]]:
-        streams = (each for poller in self._pollers for each in poller.closing)
+        streams = self._poller.closing if self._poller else ()
         return [*streams, *(each for runner in self._runners for each in runner.pending())]
 
 

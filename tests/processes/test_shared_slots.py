@@ -14,7 +14,7 @@ import pytest
 import pytest_asyncio
 
 from konik.sdk import Client, RunFailed, Worker, from_environment, task, task_context
-from konik.sdk.worker import executors, poller, runner, shared_poller
+from konik.sdk.worker import executors, poller, runner
 from konik.sdk.worker.carriers import cancellation_of
 from tests.polling import until
 from tests.ports import free_ports
@@ -87,7 +87,7 @@ async def test_a_task_with_one_slot_gets_it_after_another_task_has_used_its_poll
 
 
 async def test_without_a_total_each_task_has_its_own_slots_and_an_idle_worker_few_polls(client, monkeypatch):
-    monkeypatch.setattr(shared_poller, "TRIM_AFTER_S", 0.1)
+    monkeypatch.setattr(poller, "TRIM_AFTER_S", 0.1)
     gate = Gate()
     tasks = [gate.task() for _ in range(4)]
     async with Worker(client, tasks, concurrency=2) as worker:
@@ -200,7 +200,7 @@ async def test_the_worker_confirms_the_timeout_of_an_attempt_that_never_arrived(
 
     async with Worker(client, [number]) as worker:
         assert await result(client, number) == 1
-        assert len(worker._pollers[0]._disowned) == 1
+        assert len(worker._poller._disowned) == 1
 
 
 async def test_a_shutdown_uses_up_no_retry_and_repeats_no_task_without_retries(client):

@@ -51,8 +51,8 @@ class StepField(NamedTuple):
     """
     since: int = 1
     """The version of the state machine that added it. Until that is active, a request loses the field."""
-    keyword: str = ""
-    """The argument of `ask` that sets it, if a deploy must refuse that argument for an older cluster."""
+    is_inferred: bool = False
+    """Whether registration infers the type of its expression."""
 
 
 COMMON: Final = (
@@ -117,14 +117,14 @@ FIELDS: Final[Mapping[Kind, Sequence[StepField]]] = {
         StepField("notes", ARGUMENT, MOVES),
         StepField("actions", TIME, MOVES),
         StepField("on_cancellation_exception_name", OPTION, MOVES),
-        StepField("title", ARGUMENT, MOVES, 6, "title"),
-        StepField("shown", ARGUMENT, MOVES, 6, "show"),
+        StepField("title", ARGUMENT, MOVES, 6, is_inferred=True),
+        StepField("shown", ARGUMENT, MOVES, 6, is_inferred=True),
         StepField("hidden", OPTION, MOVES, 6),
-        StepField("initial", ARGUMENT, MOVES, 6, "initial"),
-        StepField("excluded", ARGUMENT, MOVES, 6, "exclude"),
-        StepField("distinct", ARGUMENT, MOVES, 6, "distinct"),
-        StepField("escalations", TIME, MOVES, 6, "escalate"),
-        StepField("due", OPTION, MOVES, 7, "due"),
+        StepField("initial", ARGUMENT, MOVES, 6, is_inferred=True),
+        StepField("excluded", ARGUMENT, MOVES, 6, is_inferred=True),
+        StepField("distinct", ARGUMENT, MOVES, 6, is_inferred=True),
+        StepField("escalations", TIME, MOVES, 6),
+        StepField("due", OPTION, MOVES, 7),
         StepField("fixed", OPTION, MOVES, 7),
         StepField("secret_fields", OPTION, MOVES, 7),
     ],

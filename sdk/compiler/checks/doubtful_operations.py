@@ -1,6 +1,6 @@
 """Warns of operations that would raise `Unsupported`, or miss a key that has arrived as a string.
 
-They are not refused, because a run may never reach them, and earlier releases accepted them.
+They are not refused, because a run may never reach them.
 """
 
 import re

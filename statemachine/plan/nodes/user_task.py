@@ -49,7 +49,7 @@ def check(node: Node, scope: ThreadScope) -> None:
 
 def _check_options(node: Node, scope: ThreadScope) -> None:
     task = node.user_task
-    options = [getattr(task, field.path) for field in with_role(Kind.USER_TASK, ARGUMENT) if field.keyword]
+    options = [getattr(task, field.path) for field in with_role(Kind.USER_TASK, ARGUMENT) if field.is_inferred]
     for each in task.escalations:
         inference.type_of_assignment(each.delay_seconds, scope)
         options += each.user_id, each.user_group

@@ -12,7 +12,7 @@ from konik.sdk import FailedPrecondition, Limit, RunFailed, task, task_context, 
 from konik.sdk.builder import Workflow
 from konik.sdk.client.recordings import record
 from konik.sdk.language.attempts import run_blocking
-from konik.sdk.worker import attempt, executors, leases, shared_poller
+from konik.sdk.worker import attempt, executors, leases, poller
 from konik.statemachine import limits
 from konik.statemachine.entry import Cancellation
 from konik.testing import Cluster, replay
@@ -253,8 +253,8 @@ def test_a_task_sees_its_last_attempt():
 def test_the_worker_and_the_cluster_agree_on_their_limits():
     assert attempt.FURTHER_TIMEOUTS == limits.FURTHER_TIMEOUTS_MAX
     assert 1000 * (leases.UNCONFIRMED_S_MAX + executors.STOP_GRACE_S) < limits.TIMEOUT_CONFIRMATION_MS_MAX
-    assert shared_poller.QUEUES_MAX == limits.TASK_SET_QUEUES_MAX
-    assert shared_poller.TASK_SET_BYTES_MAX == limits.TASK_SET_BYTES_MAX
+    assert poller.QUEUES_MAX == limits.TASK_SET_QUEUES_MAX
+    assert poller.TASK_SET_BYTES_MAX == limits.TASK_SET_BYTES_MAX
 
 
 @pytest.mark.parametrize("is_lost", [False, True])

@@ -12,9 +12,9 @@ from google.rpc.error_details_pb2 import RetryInfo
 from google.rpc.status_pb2 import Status
 
 from konik.api.pb.ids_pb2 import TaskRunId
+from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.task_requests_pb2 import (
     LHHostInfo,
-    PollTaskRequest,
     RegisterTaskWorkerResponse,
     ReportTaskRun,
     ScheduledTask,
@@ -22,6 +22,7 @@ from konik.api.pb.task_requests_pb2 import (
 from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.api.pb.worker_pb2 import HeldAttempt, WorkRequest, WorkResponse
 from konik.sdk import Client, to_value
+from konik.sdk.resources.modules import LANGUAGE
 
 Unary = Callable[[bytes, Any], Awaitable[bytes]]
 NOW_MS = "1700000000000"
@@ -34,6 +35,10 @@ GRPC: Any = grpc
 
 async def unimplemented(request: bytes, context: Any) -> bytes:
     await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+
+
+async def newest(request: bytes, context: Any) -> bytes:
+    return MachineVersion(active=LANGUAGE, supported=LANGUAGE).SerializeToString()
 
 
 class Node:
@@ -106,17 +111,17 @@ class FakeClock:
 
 def scheduled(guid: str, *values: object, attempt: int = 0) -> ScheduledTask:
     variables = [VarNameAndVal(value=to_value(value)) for value in values]
-    return ScheduledTask(task_run_id=TaskRunId(task_guid=guid), attempt_number=attempt, variables=variables)
+    id, never_late = TaskRunId(task_guid=guid), 2 * int(NOW_MS)
+    return ScheduledTask(task_run_id=id, attempt_number=attempt, variables=variables, assigned_ms=never_late)
 
 
 class Tasks:
     """The Work stream of a node: hands out what a test puts in, and tells of every poll, report and end."""
 
     def __init__(self) -> None:
-        self.workers: list[PollTaskRequest] = []
         self.messages: list[WorkRequest] = []
         self.reports: asyncio.Queue[ReportTaskRun] = asyncio.Queue()
-        self.polls = 0
+        self._waiting: list[bytes] = []
         self.opened = asyncio.Event()
         self.polled = asyncio.Event()
         self.ended = asyncio.Event()
@@ -126,14 +131,19 @@ class Tasks:
         """Reports are not answered at all."""
         self.timeout_s = 60
         """Of every attempt."""
-        self._tasks: list[ScheduledTask] = []
+        self._task_def = ""
+        self.queue: list[ScheduledTask] = []
         self._cancelled: list[HeldAttempt] = []
         self._on_their_way: list[ScheduledTask] = []
         self._writing = asyncio.Lock()
         self._stirred = asyncio.Event()
 
+    @property
+    def polls(self) -> int:
+        return len(self._waiting)
+
     def put(self, guid: str, *values: object, attempt: int = 0) -> None:
-        self._tasks.append(scheduled(guid, *values, attempt=attempt))
+        self.queue.append(scheduled(guid, *values, attempt=attempt))
         self._stirred.set()
 
     def cancel(self, guid: str, attempt: int = 0, *, kill: bool = False) -> None:
@@ -150,23 +160,21 @@ class Tasks:
         """Gives as many tasks as were asked for; ends when the worker has said that it asks for no more."""
         await context.send_initial_metadata(())
         self.opened.set()
-        self.polls = 0
+        self._waiting = []
         reading = asyncio.create_task(self._read(requests, context))
         reading.add_done_callback(lambda _: self._stirred.set())
         while not reading.done():
-            while self.polls and self._tasks:
-                self.polls -= 1
-                await self._give(self._tasks.pop(0), context)
+            while self.polls and self.queue:
+                await self._give(self.queue.pop(0), context)
             while self._cancelled:
                 await self._write(WorkResponse(cancelled=[self._cancelled.pop(0)]), context)
             self._stirred.clear()
             await self._stirred.wait()
-        for task in self._on_their_way:
-            await self._give(task, context)
         self.ended.set()
 
     async def _give(self, task: ScheduledTask, context: Any) -> None:
-        await self._write(WorkResponse(tasks=[task], timeouts_s=[self.timeout_s]), context)
+        task.task_def_id.name, poll = self._task_def, self._waiting.pop(0) if self._waiting else b""
+        await self._write(WorkResponse(tasks=[task], timeouts_s=[self.timeout_s], shared_polls=[poll]), context)
 
     async def _write(self, answer: WorkResponse, context: Any) -> None:
         async with self._writing:  # gRPC takes one message at a time
@@ -178,7 +186,7 @@ class Tasks:
             message = WorkRequest.FromString(raw)
             self.messages.append(message)
             if message.HasField("worker"):
-                self.workers.append(message.worker)
+                self._task_def = message.tasks.queues[0].task_def
             answer = WorkResponse()
             for report in message.reports:
                 number += 1
@@ -189,8 +197,13 @@ class Tasks:
                 answer.accepted.append(number)
             if answer.ByteSize() and not self.silent:
                 await self._write(answer, context)
-            self.polls += message.polls
-            if message.polls:
+            self._waiting += message.shared_polls
+            if message.withdraws:
+                while self._on_their_way:
+                    await self._give(self._on_their_way.pop(0), context)
+                self._waiting = []
+                await self._write(WorkResponse(has_withdrawn=True), context)
+            if message.shared_polls:
                 self.polled.set()
             self._stirred.set()
 
@@ -222,7 +235,7 @@ def _serve(nodes: list[Node], named: list[Node] | None = None) -> tuple[list[Tas
     streams, reports = [Tasks() for _ in nodes], [Reports() for _ in nodes]
     for node, stream, report in zip(nodes, streams, reports, strict=True):
         node.streams["Work"] = stream.serve
-        node.answers.update(RegisterTaskWorker=heartbeat, ReportTask=report)
+        node.answers.update(RegisterTaskWorker=heartbeat, ReportTask=report, GetMachineVersion=newest)
     return streams, reports
 
 

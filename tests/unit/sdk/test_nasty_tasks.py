@@ -221,7 +221,7 @@ async def test_a_task_that_never_ends_is_given_up_when_its_timeout_is_over(
     monkeypatch.setattr("konik.sdk.worker.leases.TIMEOUT_MARGIN_S", 0.01)
 
     streams, _ = serve(nodes[:1])
-    streams[0].timeout_s = 0
+    streams[0].timeout_s = 1
     over.clear()
     async with Client(nodes[0].address) as client, Worker(client, [target], concurrency=SLOTS):
         for number in range(3 * SLOTS):

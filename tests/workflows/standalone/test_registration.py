@@ -35,10 +35,11 @@ from konik.sdk import (
 )
 from konik.sdk.client.standalone import startable
 from konik.sdk.language.attempts import run_blocking
-from konik.sdk.registration.workflows import register_served, register_worker
+from konik.sdk.registration.workflows import register_served
 from konik.statemachine.rejection import Code
 from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
+from tests.earlier_versions import register_unnamed
 
 
 def may_run(resource, **scope):
@@ -70,7 +71,9 @@ class Site:
             self.engine.principal = "anonymous"
 
     def serve(self, served, by="worker", is_released=False):
-        self._as(by, lambda client: register_worker(client, [served], is_named=not is_released))
+        self._as(
+            by, lambda client: register_unnamed(client, served) if is_released else register_served(client, [served])
+        )
 
     def start(self, started, *args, by="caller", **kwargs):
         """Returns the revision, the timeout and the arguments of the call."""

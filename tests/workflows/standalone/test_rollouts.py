@@ -22,6 +22,7 @@ from konik.statemachine import limits, version
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
+from tests.earlier_versions import register_unnamed
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.workers.fleet import pass_time
 from tests.unit.sdk.cli.commands.test_repairs import konik
@@ -45,7 +46,7 @@ def incompatible(to: str) -> str:
 
 
 def start_released_worker(site, served):
-    run_blocking(register_worker(site.client, [served], is_named=False))
+    run_blocking(register_unnamed(site.client, served))
     site.engine.call("RegisterTaskWorker", RegisterTaskWorkerRequest(task_def_id={"name": "send"}, task_worker_id="w"))
 
 

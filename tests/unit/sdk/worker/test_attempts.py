@@ -34,12 +34,17 @@ def scheduled(*values: object) -> ScheduledTask:
     )
 
 
+class InTime(Lease):
+    def is_late(self, scheduled):
+        return False
+
+
 def run(target: Task[Any], *values: object) -> ReportTaskRun:
     """As a worker does it: a plain function in a thread."""
 
     async def attempt() -> ReportTaskRun:
         executor = Loop(()) if target.is_async else Threads(())
-        return await executor.start(Call(target, scheduled(*values), Lease(Client(), 60), None, None, None)).ended
+        return await executor.start(Call(target, scheduled(*values), InTime(Client(), 60), None, None, None)).ended
 
     return asyncio.run(attempt())
 

@@ -40,7 +40,7 @@ async def test_a_late_attempt_starts_only_if_it_is_current(nodes, serve, importa
 
     async def status(age_s):
         stream.put("t")
-        stream._tasks[0].assigned_ms = int(NOW_MS) - 1000 * age_s
+        stream.queue[0].assigned_ms = int(NOW_MS) - 1000 * age_s
         return (await stream.next()).status
 
     async with Client(nodes[0].address) as client, Worker(client, [function], processes=processes):
@@ -58,7 +58,7 @@ async def test_a_wrong_estimate_of_the_cluster_time_costs_one_confirmation(nodes
         client._cluster_time = client._cluster_time._replace(asked_wall=0)  # As after a laptop's sleep.
         for guid in "abc":
             stream.put(guid)
-            stream._tasks[0].assigned_ms = int(NOW_MS)
+            stream.queue[0].assigned_ms = int(NOW_MS)
             assert (await stream.next()).status == TASK_SUCCESS
     assert len(nodes[0].named("ReportTask")) == 1
 
@@ -71,8 +71,7 @@ async def test_an_attempt_can_also_become_late_inside_the_worker(nodes, serve, m
         start = worker._runners[0].on_task
         worker._runners[0].on_task = lambda *arguments: (start(*arguments), time.sleep(0.02))
         stream.put("t")
-        stream._tasks[0].is_supervised = True
-        stream._tasks[0].assigned_ms = 2 * int(NOW_MS)
+        stream.queue[0].is_supervised = True
         assert (await stream.next()).status == TASK_PENDING
 
 
@@ -92,7 +91,7 @@ async def test_a_blocked_loop_times_out_a_function_neither_here_nor_in_the_clust
 
     (stream,), _ = serve(nodes[:1])
     stream.put("t")
-    stream._tasks[0].is_supervised = True
+    stream.queue[0].is_supervised = True
     async with Client(nodes[0].address) as client, Worker(client, [beats]) as worker:
         await until(has_beaten.is_set)
         (attempt,) = worker._runners[0].running

@@ -31,7 +31,7 @@ def report_of(nodes, serve):
     async def report(function, **options):
         (stream,), _ = serve(nodes[:1])
         stream.put("t")
-        stream._tasks[0].MergeFrom(ScheduledTask(is_supervised=True, retries_left=1, has_retries=True))
+        stream.queue[0].MergeFrom(ScheduledTask(is_supervised=True, retries_left=1, has_retries=True))
         async with Client(nodes[0].address) as client, Worker(client, [task(function)], **options) as worker:
             (runner,) = worker._runners
             start = runner.on_task

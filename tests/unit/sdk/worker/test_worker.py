@@ -14,6 +14,7 @@ from konik.api.pb.enums_pb2 import TaskStatus
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.task_requests_pb2 import LHHostInfo, RegisterTaskWorkerResponse, ReportTaskRun
 from konik.sdk import Client, Worker, WorkerError, task, task_context
+from konik.sdk.errors import WorkflowError
 from konik.sdk.language.tasks import Task
 from konik.sdk.worker.reporter import REPORT_S_MIN
 from tests.ports import free_ports
@@ -34,8 +35,9 @@ async def test_a_worker_registers_its_tasks_and_polls_every_node_that_is_named(n
         for stream in streams:
             await asyncio.wait_for(stream.polled.wait(), PATIENCE_S)
         assert PutTaskDefRequest.FromString(nodes[0].named("PutTaskDef")[0][1]).name == "double"
-        poll = streams[2].workers[0]
-        assert (poll.task_def_id.name, poll.client_id, poll.task_worker_version) == ("double", "me", "7")
+        first = streams[2].messages[0]
+        assert [each.task_def for each in first.tasks.queues] == ["double"]
+        assert (first.worker.client_id, first.worker.task_worker_version) == ("me", "7")
         assert set(client.servers.addresses) == {node.address for node in nodes}
 
 
@@ -95,6 +97,8 @@ async def test_a_report_is_delivered_however_long_a_quota_holds_it_back(
     times = list[float]()
 
     async def throttled(request: bytes, context: Any) -> bytes:
+        if ReportTaskRun.FromString(request).status == TaskStatus.TASK_RUNNING:  # The worker confirms the attempt.
+            return b""
         times.append(clock.now)
         return await (reports[0](request, context) if clock.now > times[0] + 2 * REPORT_S_MIN else throttle(context))
 
@@ -122,15 +126,21 @@ async def test_a_report_fails_over_under_the_same_request_id(nodes: list[Node], 
 
 
 async def test_the_slots_are_shared_by_the_nodes_that_are_up(nodes: list[Node], serve: Serve) -> None:
+    all_at_work = asyncio.Barrier(5)
+
+    @task
+    async def meet() -> None:
+        await all_at_work.wait()
+
     streams, _ = serve(nodes[:2])
-    async with Client(nodes[0].address) as client, Worker(client, [double], concurrency=5):
+    async with Client(nodes[0].address) as client, Worker(client, [meet], concurrency=5):
         await asyncio.wait_for(streams[0].polled.wait(), PATIENCE_S)
         await asyncio.wait_for(streams[1].polled.wait(), PATIENCE_S)
         assert sorted(stream.polls for stream in streams) == [2, 3]
         await nodes[1].stop()
-        async with asyncio.timeout(PATIENCE_S):
-            while streams[0].polls < 5:
-                await asyncio.sleep(0.001)
+        for number in range(5):
+            streams[0].put(f"t{number}")
+        assert [(await streams[0].next()).status for _ in range(5)] == [TaskStatus.TASK_SUCCESS] * 5
 
 
 async def test_a_stream_is_opened_again_when_its_node_is_back_and_the_others_go_on(
@@ -181,8 +191,9 @@ async def test_no_more_attempts_run_at_once_than_there_are_slots(nodes: list[Nod
         at_work -= 1
 
     streams, _ = serve(nodes)
+    streams[1].queue = streams[2].queue = streams[0].queue
     for number in range(6):
-        streams[number % 3].put(f"t{number}")
+        streams[0].put(f"t{number}")
     async with Client(nodes[0].address) as client, Worker(client, [slow], concurrency=2):
         async with asyncio.timeout(PATIENCE_S):
             while at_work < 2:
@@ -255,7 +266,7 @@ async def test_a_report_and_the_poll_for_the_next_task_leave_in_one_message(node
                 stream.put(f"t{number}")
                 await stream.reports.get()
         reporting = [message for stream in streams for message in stream.messages if message.reports]
-        assert [len(message.reports) for message in reporting] == [message.polls for message in reporting]
+        assert [len(message.reports) for message in reporting] == [len(message.shared_polls) for message in reporting]
 
 
 async def test_a_failing_heartbeat_stops_no_polling(nodes: list[Node], clock: FakeClock, serve: Serve) -> None:
@@ -379,3 +390,16 @@ async def test_others_read_how_a_worker_is(nodes: list[Node], serve: Serve) -> N
         assert (await asyncio.to_thread(page, "else"))[0] == 404
         worker.stop()
         await running
+
+
+async def test_a_worker_refuses_more_queues_than_a_stream_takes(client: Client) -> None:
+    queues = [f"q{number}" for number in range(2_001)]
+    Worker(client, [double], queues=queues[1:])
+    with pytest.raises(WorkerError, match="2,001 pairs of a task and a queue.*among several workers"):
+        Worker(client, [double], queues=queues)
+
+
+async def test_a_worker_refuses_littlehorse(nodes: list[Node], client: Client) -> None:
+    with pytest.raises(WorkflowError, match="a Worker needs Konik 0.7 or later"):
+        await Worker(client, [double]).register()
+    assert not any(node.named("PutTaskDef") for node in nodes)
