@@ -13,7 +13,7 @@ from konik.objectstore.names import Owner
 from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.client.async_client import Client
 from konik.sdk.resources.input_types import Enclosed
-from konik.sdk.resources.owners import owner_of, tenant_of
+from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.starts import generated_id, serving_id
 from konik.sdk.values import transfers
 from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
@@ -32,15 +32,16 @@ def sending_to(client: Client, run: WfRunId) -> AbstractContextManager[None]:
 @asynccontextmanager
 async def starting(client: Client, id: str | None) -> AsyncGenerator[RunWfRequest]:
     """Like `sending_to`, for a new run. If the block writes objects, and there is no `id`, the options get one."""
-    options, chosen = RunWfRequest(), None if id is None else await owner_of(client, id)
+    options = RunWfRequest()
     if id is None and (serving := await serving_id(client)) is not None:
         options.id = serving
 
-    def generated() -> Owner:
-        options.id = options.id or generated_id(client)
-        return Owner(tenant_of(client), "runs", (options.id,))
+    def owner() -> Owner:
+        if id is None:
+            options.id = options.id or generated_id(client)
+        return Owner(tenant_of(client), "runs", (options.id if id is None else id,))
 
-    with transfers.owned_by(lambda: chosen or generated()):
+    with transfers.owned_by(owner):
         yield options
 
 

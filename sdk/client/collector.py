@@ -44,7 +44,7 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Change
 from konik.sdk.client.feed_acks import OUTAGES
 from konik.sdk.client.object_claim import Claim
-from konik.sdk.client.object_owners import founded_s, open_events, record_of
+from konik.sdk.client.object_owners import founded_s, open_events, possible_ancestor, record_of
 from konik.sdk.client.object_records import Holder, Note, Records, any_key, any_owner
 from konik.sdk.errors import ClientClosed, NotFound, SettingError, ValueAccessError, ValueConversionError
 from konik.sdk.ids import wf_run_id_text
@@ -318,7 +318,7 @@ class _Collector:
 
     async def _offered_from_s(self, owner: Owner) -> float:
         """Returns the time from which on the owner still has its objects."""
-        record = await record_of(self._client, owner)
+        record = await record_of(self._client, owner) or await possible_ancestor(self._client, owner)
         if not isinstance(record, ScheduledWfRun):
             return float("inf") if record is None else 0
         # An update writes all inputs again, so one visible object dates the hidden ones too.

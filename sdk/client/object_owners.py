@@ -56,6 +56,15 @@ async def record_of(client: Client, owner: Owner) -> Message | None:
     return next(iter(events.results), None)
 
 
+async def possible_ancestor(client: Client, owner: Owner) -> WfRun | None:
+    """Returns a run whose child the owner may have been. A sender that cannot tell writes its objects for the child."""
+    id = owner.names[-1] if owner.kind == "runs" else ""
+    while id := id.rpartition(PARENT_SEPARATOR)[0]:
+        with suppress(NotFound):
+            return await client.get_wf_run(WfRunId(id=id))
+    return None
+
+
 async def values_of(client: Client, run: WfRunId) -> list[Message]:
     """Returns the first pages of a run's variables, events and calls, as far as the caller may read them."""
     found = list[Message]()

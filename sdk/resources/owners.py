@@ -77,18 +77,12 @@ async def for_run(client: "ApiClient", run: WfRunId | str, convert: Callable[[],
 async def owner_of(client: "ApiClient", run: WfRunId | str) -> Owner:
     """Returns the root of a run, which need not exist yet.
 
-    Only the cluster knows whether `order_17` is a child of `order`. In doubt the shorter id is the owner, because its
-    objects stay until the runs with both ids are gone.
+    Only the cluster knows whether `order_17` is a child of `order`. In doubt the run itself is the owner, because the
+    cluster refuses the objects of `order` for any other run. The collector keeps its objects as long as `order`.
     """
-    tenant, id = tenant_of(client), wf_run_id(run)
-    ancestor = id
-    while PARENT_SEPARATOR in wf_run_id_text(id):
-        try:
-            return transfers.run_owner(tenant, (await client.get_wf_run(ancestor)).id)
-        except PermissionDenied:
-            return transfers.run_owner(tenant, wf_run_id(wf_run_id_text(id)))
-        except NotFound:
-            if not ancestor.HasField("parent_wf_run_id"):
-                break
-            ancestor = ancestor.parent_wf_run_id
-    return Owner(tenant, "runs", (wf_run_id_text(id),))
+    tenant = tenant_of(client)
+    id = wf_run_id(run)
+    if PARENT_SEPARATOR in (text := wf_run_id_text(id)):
+        with suppress(NotFound, PermissionDenied):
+            return transfers.run_owner(tenant, (await client.get_wf_run(id)).id)
+    return Owner(tenant, "runs", (text,))

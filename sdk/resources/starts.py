@@ -169,7 +169,7 @@ async def for_start(client: "ApiClient", id: str | None, build: Callable[[], Run
     async def owner() -> Owner:
         if id is None:
             generated.id = await serving_id(client) or generated_id(client)
-        return await owners.owner_of(client, generated.id if id is None else id)
+        return Owner(owners.tenant_of(client), "runs", (generated.id if id is None else id,))
 
     request = await owners.converted(client, build, owner)
     request.MergeFrom(generated)

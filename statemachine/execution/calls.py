@@ -14,7 +14,7 @@ from konik.statemachine.queries.merging import merges
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import SURVEYS, Method, MethodKind, StoredAnswer
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.runs import ownership
+from konik.statemachine.runs import entrances, final_values, ownership
 from konik.statemachine.security import access, audit, identity, narrowing
 from konik.statemachine.security.subject import name_of
 from konik.statemachine.topology import routes, routing
@@ -119,8 +119,9 @@ class CallRunner:
             request = self._read(method, command.request, self._transactions.view)
         if (answered := self._shortcut(progress, context, command, request)) is not None:
             return answered
-        if ownership.may_have_objects(command.request):
+        if entrances.may_need_check(command.request):
             ownership.require_own_objects(context, request)
+            final_values.require_trusted(context, request)
         answer = method.run(context, request)
         return answer if isinstance(answer, StoredAnswer) else answer.SerializeToString(deterministic=True)
 

@@ -22,6 +22,7 @@ from konik.statemachine.queries.plain_json.incoming import ANY_TYPE, Conversion
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid, not_found
+from konik.statemachine.runs import entrances, final_values, ownership
 from konik.statemachine.runs.tasks import revisions
 from konik.statemachine.storage import tables
 
@@ -59,6 +60,10 @@ def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskR
         raise conversion.refusal(
             f"the {'content' if request.failure else 'result'} does not fit {request.failure or name}"
         )
+    # The command would end the attempt, because a worker over gRPC cannot be told.
+    entrance = entrances.of_call(call, [target])
+    if refusal := ownership.refusal(reader, entrance) or final_values.refusal(reader, entrance):
+        raise refusal
     report.MergeFrom(ReportTaskRun(exception={"message": target.str}) if request.failure else ReportTaskRun(output={}))
     return report
 

@@ -25,6 +25,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
 from konik.api.programs.exchanges import UNKNOWN, Key
 from konik.api.programs.notes import BLANK
 from konik.api.programs.tree import Json
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import latest_plan
 from konik.statemachine.limits.names import TASK_OPTIONS, is_task_name
@@ -37,10 +38,11 @@ from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition, not_found, wrong_fields
-from konik.statemachine.runs import files, form_secrets, people, standalone, user_tasks, wf_runs
+from konik.statemachine.runs import form_secrets, people, standalone, user_tasks, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.values.value import MASK, is_null
+from konik.statemachine.version.released import files
 
 
 @query("ConvertInputs", ConvertInputsRequest, (ACL_WORKFLOW, RUN), "wf_spec_name")
@@ -74,7 +76,9 @@ def convert_inputs(reader: Reader, request: ConvertInputsRequest) -> RunWfReques
 
 
 def _with_own_files(reader: Reader, start: RunWfRequest, id: str) -> RunWfRequest:
-    """The collector would remove the file of another run while this one needs it."""
+    """From version 8 on, the command checks this."""
+    if version.OWNED_FILES.is_active(reader.txn):
+        return start
     for name, value in start.variables.items():
         if files.has_foreign(reader, value, WfRunId(id=id)):
             expected = "a file that was uploaded for the id of this run"

@@ -1,120 +1,83 @@
-"""Keeps a `Stored` value from entering a run, a key or a schedule for which its object was not written.
+"""Keeps a `Stored` value or a `File` from entering a run, a key or a schedule for which its object was not written.
 
-An object's path names its owner (`objectstore/names.py`), and the SDK's collector removes it with that owner. The
-SDK copies an object for its new owner. Other callers cannot, so they are refused. What a workflow sends is not checked,
-because the collector follows events in the change feed.
+An object's path names its owner (`objectstore/names.py`). A caller could otherwise read another run's object through a
+run of its own, and the collector would remove the object with its owner. The SDK copies an object for its new owner.
+Other callers cannot, so they are refused. What a workflow sends is not checked, because the collector follows events in
+the change feed.
 """
 
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
+from itertools import islice
 from typing import Final
 
 from google.protobuf.message import Message
 
-from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
-from konik.api.pb.ids_pb2 import WfRunId
-from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
-from konik.api.pb.repairs_pb2 import RepairWfRunRequest
-from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
-from konik.api.pb.runs_pb2 import PutRequestRequest
-from konik.api.pb.task_requests_pb2 import PutCheckpointRequest
 from konik.api.pb.task_run_pb2 import TaskRun
-from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, SaveUserTaskRunProgressRequest
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.object_paths import FILES, escaped
 from konik.statemachine import limits, version
-from konik.statemachine.context import Context
-from konik.statemachine.rejection import invalid
-from konik.statemachine.runs.tasks import task_runs
-from konik.statemachine.storage import keys
-from konik.statemachine.values.value import parts
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.rejection import Rejection, wrong_fields
+from konik.statemachine.runs import entrances
+from konik.statemachine.runs.entrances import Entrance
+from konik.statemachine.version.released import ownership as released
 
-_SIGN: Final = b"stored"
-"""Every message with such a value contains this, so the others are not searched."""
+may_have_objects: Final = entrances.may_need_check
 
 _KEYS: Final = ("$stored", "$stored+sealed")
-_IN_JSON: Final = re.compile(r'\{\s*"(?:\$|\\u0024)stored(?:(?:\+|\\u002[bB])sealed)?"\s*:\s*"([^"]{1,2048})"\s*\}')
-"""Inside a JSON string the quotes are escaped, so a match is always an object of the document."""
-_PATH: Final = re.compile(r"([-\w=]+/(?:runs|schedules|events/[-\w=]+)/[-\w=]+)/2\d{9}-[0-9a-f]{64}", re.ASCII)
-
-_REFUSAL: Final = (
-    "a Stored value belongs to another run, event or schedule, and would be removed with it. Send the value with "
-    "Konik's SDK or command line, 0.4.0 or later, which copy it"
+_PATH: Final = re.compile(
+    rf"(?P<tenant>[-\w=]+)/(?P<files>{FILES}/)?(?P<owner>(?:runs|schedules|events/[-\w=]+)/[-\w=]+)/"
+    r"2\d{9}-[0-9a-f]{64}",
+    re.ASCII,
 )
 
-
-def may_have_objects(raw: bytes) -> bool:
-    """Returns False only if the serialised message has no `Stored` value. For bytes, `find` is faster than `in`."""
-    return raw.find(_SIGN) >= 0
+_PROBLEM: Final = "a file or a Stored value belongs to another run, event or schedule"
+_EXPECTED: Final = "one that was uploaded for this receiver, or that Konik's SDK has copied"
 
 
 def require_own_objects(context: Context, request: Message) -> None:
     """Raises INVALID_ARGUMENT if a caller's request has a foreign object. `problem_of_report` covers tasks' reports."""
-    values: Iterable[VariableValue]
-    folders, task = list[str](), None
-    match request:
-        case RunWfRequest():
-            parent = request.parent_wf_run_id if request.HasField("parent_wf_run_id") else None
-            values = [*request.variables.values(), request.event_content]
-            folders = _folders_of_run(context, WfRunId(id=request.id, parent_wf_run_id=parent))
-        case PutExternalEventRequest() | PutRequestRequest():
-            values, folders = [request.content], _folders_of_run(context, request.wf_run_id)
-        case PutCorrelatedEventRequest():
-            values = [request.content]
-            folders = [_folder(context, "events", request.external_event_def_id.name, request.key)]
-        case ScheduleWfRequest():
-            values, folders = request.variables.values(), [_folder(context, "schedules", request.id)]
-        case CompleteUserTaskRunRequest() | SaveUserTaskRunProgressRequest():
-            values, folders = request.results.values(), _folders_of_run(context, request.user_task_run_id.wf_run_id)
-        case RepairWfRunRequest():
-            values, folders = request.action.assign.variables.values(), _folders_of_run(context, request.wf_run_id)
-        case ResolveIncidentRequest():
-            values = request.repair.assign.variables.values()
-        case PutCheckpointRequest() if (task := task_runs.find(context, request.task_run_id)) is not None:
-            values, folders = [request.value], _folders_of_run(context, task.task_run.id.wf_run_id)
-        case _:
-            return
-    if _has_foreign(context, values, folders, None if task is None else task.task_run):
-        raise invalid(_REFUSAL)
+    if not version.OWNED_FILES.is_active(context.txn):
+        return released.require_own_objects(context, request)
+    if (entrance := entrances.of_request(context, request)) is not None and (found := refusal(context, entrance)):
+        raise found
 
 
 def problem_of_report(context: Context, task_run: TaskRun, values: Iterable[VariableValue]) -> str | None:
     """Says why a task's result, or the content of its exceptions, cannot enter the run."""
-    if not (suspects := [each for each in values if may_have_objects(each.SerializeToString())]):
-        return None
-    folders = _folders_of_run(context, task_run.id.wf_run_id)
-    return _REFUSAL if _has_foreign(context, suspects, folders, task_run) else None
+    if not version.OWNED_FILES.is_active(context.txn):
+        return released.problem_of_report(context, task_run, values)
+    found = refusal(context, entrances.of_call(task_run, values))
+    return None if found is None else found.message
 
 
-def _has_foreign(
-    context: Context, values: Iterable[VariableValue], folders: Collection[str], task_run: TaskRun | None
-) -> bool:
-    """A task may pass on its inputs, which the run has got from a schedule or an event."""
-    foreign = {path[0] for each in values for path in _paths(each) if path[1] not in folders}
-    if foreign and task_run is not None:
-        foreign -= {path[0] for each in task_run.input_variables for path in _paths(each.value)}
-    return bool(foreign) and version.OWNED_OBJECTS.is_active(context.txn)
+def refusal(reader: Reader, entrance: Entrance) -> Rejection | None:
+    return wrong_fields(_PROBLEM, found) if (found := wrong(reader, entrance)) else None
 
 
-def _paths(value: VariableValue) -> Iterator[re.Match[str]]:
-    pending = [value]
-    for each in pending:
-        texts = _IN_JSON.findall(each.json_obj or each.json_arr)
-        if len(entries := each.map.entries) == 1 and entries[0].key.str in _KEYS:
-            texts.append(entries[0].value.str)
-        yield from filter(None, (_PATH.fullmatch(text.rpartition(":")[2].replace("\\/", "/")) for text in texts))
-        pending += parts(each)
+def wrong(reader: Reader, entrance: Entrance) -> dict[str, str]:
+    """Returns what is expected of each value that has a foreign object, by its JSON Pointer."""
+    folders = {"/".join(map(escaped, (reader.tenant, *owner))) for owner in entrance.owners}
+    suspects = [
+        (path, text)
+        for path, value in entrance.values
+        for text in _envelopes(reader, value)
+        if _is_foreign(text, folders)
+    ]
+    received = {text for value in entrance.received for text in _envelopes(reader, value)} if suspects else ()
+    paths = dict.fromkeys(path for path, text in suspects if text not in received)
+    return dict.fromkeys(islice(paths, limits.WRONG_FIELDS_MAX), _EXPECTED)
 
 
-def _folders_of_run(context: Context, id: WfRunId) -> list[str]:
-    """The objects of `order` stay for every run whose id starts with `order_`, as those of its descendants do."""
-    names = keys.wf_run_text(id)[: limits.WF_RUN_ID_CHARACTERS_MAX + 1].split("_")
-    return [_folder(context, "runs", "_".join(names[:count])) for count in range(1, len(names) + 1)]
+def _envelopes(reader: Reader, value: VariableValue) -> Iterator[str]:
+    return (text for text in entrances.members(reader, value, _KEYS) if isinstance(text, str))
 
 
-def _folder(context: Context, kind: str, *names: str) -> str:
-    escaped = (re.sub(r"[^a-z0-9_-]", _escape, each) or "=" for each in (context.tenant, kind, *names))
-    return "/".join(escaped)
-
-
-def _escape(character: re.Match[str]) -> str:
-    return "=" + character[0].encode().hex("=")
+def _is_foreign(envelope: str, folders: set[str]) -> bool:
+    """An upload can have any content. In another form than `bytes`, a worker would follow the envelopes in it."""
+    head, _, path = envelope.rpartition(":")
+    if (found := _PATH.fullmatch(path)) is None:
+        return False
+    is_misread = bool(found["files"]) and head.rpartition(":")[2] != "bytes"
+    return is_misread or f"{found['tenant']}/{found['owner']}" not in folders

@@ -10,10 +10,12 @@ from konik.api.pb.values_pb2 import TypeDefinition, VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.pb.wf_spec_pb2 import INHERITED_VAR, PRIVATE_VAR, ThreadVarDef
-from konik.statemachine.limits import VALUE_BYTES_MAX
+from konik.statemachine import version
+from konik.statemachine.context import Reader
+from konik.statemachine.limits import VALUE_BYTES_MAX, WRONG_FIELDS_MAX
 from konik.statemachine.limits.names import INPUT, TASK_OPTIONS
-from konik.statemachine.plan.compiled import EdgePlan, ThreadPlan
-from konik.statemachine.rejection import invalid
+from konik.statemachine.plan.compiled import EdgePlan, Plan, ThreadPlan
+from konik.statemachine.rejection import invalid, wrong_fields
 from konik.statemachine.runs import variable_waiters, wf_runs
 from konik.statemachine.runs.engine import current_value, engine_of
 from konik.statemachine.runs.wf_runs import Run
@@ -132,6 +134,16 @@ def check_names(plan: ThreadPlan, inputs: Collection[str]) -> None:
     for name, variable in plan.variables.items():
         if variable.required and name not in inputs:
             raise invalid(f"the required variable {name} is missing")
+
+
+def require_parameters(reader: Reader, plan: Plan, inputs: Collection[str]) -> None:
+    """Raises INVALID_ARGUMENT for a local variable of a `@workflow`. A builder workflow takes any variable."""
+    if not plan.semantics.has_codec or plan.programs.module.definitions.inputs.issuperset(inputs):
+        return
+    local = (plan.entrypoint.variables.keys() & inputs).difference(plan.programs.document.get("inputs", inputs))
+    if local and version.PARAMETERS_ONLY.is_active(reader.txn):
+        wrong = {f"/{name}": "no field with this name" for name in sorted(local)[:WRONG_FIELDS_MAX]}
+        raise wrong_fields(f"a start cannot set the local variables of {plan.name}", wrong)
 
 
 def _names(plan: ThreadPlan) -> str:

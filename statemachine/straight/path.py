@@ -14,7 +14,7 @@ from konik.statemachine.entry import Command
 from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.messages import MessageKind
 from konik.statemachine.registry import StoredAnswer
-from konik.statemachine.runs import failures, ownership
+from konik.statemachine.runs import entrances, failures
 from konik.statemachine.runs.wf_runs import WAKE, WAKE_THREAD, Run
 from konik.statemachine.storage.tables import TASK_RUNS
 from konik.statemachine.straight import runs, workflows
@@ -124,7 +124,7 @@ def _execute(progress: EntryProgress, context: Context, request: Message) -> byt
         raise Declined("request")
     if len(raw) > limits.OBJECT_BYTES_MAX:
         raise Declined("large value")
-    if ownership.may_have_objects(raw):
+    if entrances.may_need_check(raw):
         raise Declined("stored value")
     return handler.run(progress, context, request)
 

@@ -486,6 +486,18 @@ CALENDAR_SCHEDULES: Final = Change(7)
 """The cron expression of a schedule with options can have `L`, `#` and names such as `@daily`."""
 LONGEST_QUEUES: Final = Change(8)
 """The refusal of an event does not advise a longer queue if none can be declared."""
+OWNED_FILES: Final = Change(8)
+"""No request can bring another owner's file, and only a true descendant of a run can get that run's objects."""
+TRUSTED_FINALS: Final = Change(8)
+"""Only a caller that may deploy the receiver of a value can send the key `$final`."""
+PARAMETERS_ONLY: Final = Change(8)
+"""A start cannot set a local variable of a `@workflow`, and that by a builder workflow is checked like any other."""
+CHECKED_ASSIGNMENTS: Final = Change(8)
+"""In a run of a strict workflow that has started in this version, a value that is set gets the strict check."""
+CHECKED_SCHEDULES: Final = Change(8)
+"""The inputs of a schedule for a `@workflow` or a job are checked even if it has no options."""
+SPELT_KEYS: Final = Change(8)
+"""In this language version, a strict check refuses a record that has a field's key only in another spelling."""
 
 
 class UnknownVersion(Exception):

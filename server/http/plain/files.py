@@ -23,6 +23,7 @@ from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.responses import Problem, success
 from konik.server.http.server import ALLOW_TIME
 from konik.statemachine.rejection import Code
+from konik.statemachine.storage import keys
 
 _INLINE: Final = {
     b"\x89PNG\r\n\x1a\n": "image/png",
@@ -93,10 +94,11 @@ async def get_of_run(exchange: HttpExchange) -> Response:
 
 
 async def get_of_form(exchange: HttpExchange) -> Response:
-    """Nothing checks a draft, so of its files only those count that were uploaded for this run."""
+    """A draft of 0.7.0 was not checked, so of its files only those count that were uploaded for this run."""
     task = (await forms.read(exchange)).user_task_run
-    own = Owner(exchange.by.tenant, "runs", (_root(task.id.wf_run_id),))
-    uploaded = [each for each in _files_in(task.results.values()) if each.owner == own]
+    run = task.id.wf_run_id
+    own = [Owner(exchange.by.tenant, "runs", (id,)) for id in (_root(run), keys.wf_run_text(run))]
+    uploaded = [each for each in _files_in(task.results.values()) if each.owner in own]
     return await _download(exchange, [*_files_in([task.shown, *task.initial.values()]), *uploaded])
 
 

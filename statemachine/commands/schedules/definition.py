@@ -61,8 +61,9 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
     schedule.state.ClearField("revision")
     schedule.state.MergeFrom(ScheduleState(major_version=major, revision=revision))
     _restart_timer(schedule, keeps_missed=before is not None and _has_same_times(definition, before))
-    if definition.HasField("options"):
-        runs.check_inputs(context, schedule.request(context.now_ms))
+    start = schedule.request(context.now_ms)
+    if definition.HasField("options") or runs.has_types(context, start):
+        runs.check_inputs(context, start)
     context.create(SCHEDULED_WF_RUNS, key, definition)
     answer = deepcopy(definition)
     if version.SCHEDULE_STATE.is_active(context.txn):

@@ -31,6 +31,12 @@ def check_inputs(context: Context, request: RunWfRequest) -> None:
     engine_of(plan).check_inputs(context, plan, variables.check_inputs(plan.entrypoint, request.variables, context))
 
 
+def has_types(context: Context, request: RunWfRequest) -> bool:
+    """Whether it starts a `@workflow` or a job. LittleHorse does not check the inputs of a schedule."""
+    plan = _plan(context, request) if version.CHECKED_SCHEDULES.is_active(context.txn) else None
+    return plan is not None and plan.semantics.has_codec
+
+
 def _plan(context: Context, request: RunWfRequest) -> Plan | None:
     major = request.major_version if request.HasField("major_version") else None
     revision = request.revision if request.HasField("revision") else None

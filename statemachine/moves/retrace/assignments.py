@@ -5,26 +5,28 @@
 * The value follows a renamed variable, unless the same deploy edits a line that uses it.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import RepairAction
 from konik.api.pb.retracing_pb2 import KeptRepair
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import DeclaredTask
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.repairs.recomputation import Recomputation
-from konik.statemachine.engines.python.live.sessions import recording
+from konik.statemachine.engines.python.live.sessions import checks, recording
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.sessions.host import RunHost
 from konik.statemachine.moves.retrace import rewinds
 from konik.statemachine.moves.retrace.failures import cleanups
 from konik.statemachine.moves.retrace.tracing import history, outcomes, readers
 from konik.statemachine.plan.labels import label
+from konik.statemachine.programs.codec.checks import pointer
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
-from konik.statemachine.rejection import failed_precondition, invalid
+from konik.statemachine.rejection import failed_precondition, invalid, wrong_fields
 from konik.statemachine.runs import repairs, user_tasks
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
@@ -59,6 +61,7 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
             raise invalid(
                 f"the type of {name} is unknown, so the value would arrive as text or a dict; annotate {name}"
             )
+    _require_fit(run, values)
     is_faithful = version.FAITHFUL_REPAIRS.is_active(run.context.txn)
     during_failure = is_faithful and bool(run.wf_run.threads_held or run.wf_run.status in FAILED)
     outcomes.keep_intact_inputs(run)
@@ -76,6 +79,19 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
                 KeptRepair(name=name, value=values[name], previous=previous.get(name), during_failure=during_failure),
             )
     return _unread(run, names) if is_faithful else []
+
+
+def _require_fit(run: Run, values: Mapping[str, VariableValue]) -> None:
+    """Gives each value of a strict workflow the check that it would get at a start."""
+    plan = run.plan
+    if not version.CHECKED_ASSIGNMENTS.is_in(run.wf_run.machine_version) or not plan.is_strict_in(run.context.txn):
+        return
+    types = plan.programs.document.get("variables", {})
+    for name in sorted(values.keys() & types.keys()):
+        declared = DeclaredTask(types[name], "", True, plan.programs.notes.on_value("input", name))
+        if wrong := checks.of_result(run.context, plan, declared, values[name], hides_keys=False):
+            paths = {pointer("", name) + path: expected for path, expected in wrong.items()}
+            raise wrong_fields(f"the value for {name} does not fit its type", paths)
 
 
 def mark_forms(run: Run, names: Iterable[str]) -> list[str]:

@@ -14,6 +14,7 @@ from typing import Final, NamedTuple
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.notes import BLANK, ITEM, Note, Notes
+from konik.statemachine import version
 from konik.statemachine.limits import WRONG_FIELDS_MAX
 from konik.statemachine.programs.codec import verdicts
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
@@ -220,6 +221,9 @@ class ValueCheck:
         if self.sender and notes.forbids_extra:
             for key in verdicts.unknown_keys(of, given, self.meter):
                 self._refuse(pointer(part.path, key), "no field with this name")
+        if self.sender and version.SPELT_KEYS.is_in(self.meter.language):
+            for key, other in verdicts.misspelt_keys(of, given, self.meter).items():
+                self._refuse(pointer(part.path, key), f"the key {key}, not {other}")
         for index, (key, each) in enumerate(fields.items()):
             self.meter.spend(_PART_COST)
             path = part.path if of.format.is_root else pointer(part.path, index if type(part.document) is list else key)

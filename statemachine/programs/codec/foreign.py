@@ -19,6 +19,7 @@ from konik.statemachine.programs.codec.models import CheckedType
 from konik.statemachine.programs.codec.records import CLASS_KEY, FINAL_KEY, RecordType
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.codec.tags import Tagged
+from konik.statemachine.programs.codec.verdicts import folded
 from konik.statemachine.programs.codec.wire_type import EXACT, INNER, LAX, VARIABLE, Dialect, WireType, attempt
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import TEXT_PER_UNIT, Meter
@@ -200,8 +201,3 @@ class Completion:
         self.misspelt |= best.misspelt
         self.is_misread |= bool(best.misspelt)
         return made
-
-
-def folded(key: str) -> bytes:
-    """Only ASCII letters count, because Unicode's tables depend on Python's version."""
-    return key.encode(errors="replace").replace(b"_", b"").lower()

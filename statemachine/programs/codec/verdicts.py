@@ -12,7 +12,7 @@ from konik.statemachine.programs.codec.messages import Document
 from konik.statemachine.programs.codec.records import CLASS_KEY, FINAL_KEY, RecordType
 from konik.statemachine.programs.codec.wire_type import EXACT, LAX, Dialect, attempt
 from konik.statemachine.programs.errors import Raised
-from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.meter import TEXT_PER_UNIT, Meter
 
 
 class Sender(Enum):
@@ -31,6 +31,22 @@ def unknown_keys(of: RecordType, given: dict[str, Document], meter: Meter) -> li
     meter.spend(len(given))
     known = of.format.fields, of.cls.fields, of.format.tag, of.format.computed, (CLASS_KEY, FINAL_KEY)
     return [key for key in given if not any(key in keys for keys in known)]
+
+
+def misspelt_keys(of: RecordType, given: dict[str, Document], meter: Meter) -> dict[str, str]:
+    """Returns the other spelling of each missing key. A default would silently stand in for `totalCents`."""
+    fields = of.format.fields
+    missing = [key for key, field in fields.items() if key not in given and field.name not in given]
+    if not missing or not (unknown := unknown_keys(of, given, meter)):
+        return {}
+    meter.spend(sum(2 + len(key) // TEXT_PER_UNIT for key in (*missing, *unknown)))
+    spellings = {folded(key): key for key in unknown}
+    return {key: spellings[folded(key)] for key in missing if folded(key) in spellings}
+
+
+def folded(key: str) -> bytes:
+    """Only ASCII letters count, because Unicode's tables depend on Python's version."""
+    return key.encode(errors="replace").replace(b"_", b"").lower()
 
 
 def doubt(

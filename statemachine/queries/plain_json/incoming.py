@@ -19,10 +19,10 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.checks import is_kept_by_float, pointer
 from konik.statemachine.programs.codec.containers import ArrayType, DictType
-from konik.statemachine.programs.codec.foreign import folded
 from konik.statemachine.programs.codec.messages import SCALAR_CASES, RunIdDocument, message_of
 from konik.statemachine.programs.codec.scalars import BytesType, DecimalType, StrType
 from konik.statemachine.programs.codec.untyped import AnyType
+from konik.statemachine.programs.codec.verdicts import folded
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.meter import LimitExceeded, Meter
 from konik.statemachine.queries.plain_json.places import Place

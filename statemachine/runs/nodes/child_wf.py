@@ -9,14 +9,16 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs.steps.kinds import Kind
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.definitions import child_key
 from konik.statemachine.limits.names import is_name
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs import ids, starts, wf_runs
+from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import NodeFailure, recorded
 from konik.statemachine.runs.node_type import At, NodeType, register
-from konik.statemachine.runs.variables import Scope
+from konik.statemachine.runs.variables import Scope, require_parameters
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.values.casts import to_text
@@ -31,7 +33,7 @@ def start_child(
     *,
     is_id_checked: bool = False,
 ) -> None:
-    """Starts the child without validating inputs. Undeclared ones are dropped, and missing ones get defaults.
+    """Starts the child. Undeclared inputs are dropped, missing ones get defaults, and only a `@workflow` checks any.
 
     `choose` gets the version that the node names, and may return another one. A chosen id must follow
     LittleHorse's rule, unless the engine has checked it by its own.
@@ -43,6 +45,7 @@ def start_child(
         started.inputs[name].CopyFrom(inputs[name])
     at.run.save_node_run(at.node_run)
     plan = _plan(at, scope) if choose is None else choose(at, _plan(at, scope), inputs)
+    _check_inputs(at, plan, inputs)
     for name, declared in plan.entrypoint.variables.items():
         if name in inputs and declared.var_def.type_def.masked:
             started.inputs[name].CopyFrom(MASK)  # the NodeRun keeps them only for display
@@ -65,6 +68,20 @@ def start_child(
     )
     started.child_wf_run_id.CopyFrom(id)
     started.wf_spec_id.CopyFrom(plan.spec.id)
+
+
+def _check_inputs(at: At, plan: Plan, inputs: Mapping[str, VariableValue]) -> None:
+    """A parent that is a `@workflow` has checked the types already."""
+    context = at.run.context
+    if not version.PARAMETERS_ONLY.is_active(context.txn):
+        return
+    try:
+        require_parameters(context, plan, inputs)
+        if plan.is_strict_in(context.txn) and not at.run.plan.semantics.has_codec:
+            declared = {name: value for name, value in inputs.items() if name in plan.entrypoint.variables}
+            engine_of(plan).check_inputs(context, plan, declared)
+    except Rejection as refusal:
+        raise NodeFailure("VAR_SUB_ERROR", refusal.message) from None
 
 
 def _plan(at: At, scope: Scope) -> Plan:

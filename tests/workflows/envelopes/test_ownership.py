@@ -1,6 +1,7 @@
 """A value that enters a run is copied, refused or traced, so that its object lasts as long as that run."""
 
 import asyncio
+import json
 from datetime import UTC, datetime
 from typing import Annotated
 
@@ -20,6 +21,7 @@ from konik.sdk import SettingError, Stored, Var, collect_objects, configure_valu
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.values.conversion import within_struct
 from konik.sdk.values.envelopes import opened
+from konik.sdk.values.transfers import owned_by
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
@@ -231,8 +233,61 @@ def test_the_cluster_refuses_an_object_of_another_owner(value):
     ]
 
     assert all(is_refused(engine, *each) for each in (*others, *requests(value, "ab"), *requests(value, "A")))
-    assert not any(is_refused(engine, *each) for each in (*requests(value, "a"), *requests(value, "a_child")))
+    assert all(is_refused(engine, *each) for each in requests(value, "a_child"))
+    assert not any(is_refused(engine, *each) for each in requests(value, "a"))
+    assert not any(is_refused(Engine(active_version=7), *each) for each in requests(value, "a_child"))
     assert not is_refused(Engine(active_version=3), *others[0])
+
+
+FILE = FOREIGN["$stored"].replace("/runs/", "/files/runs/")
+HIDDEN = {
+    "a file": to_value({"$stored": FILE}),
+    "an escaped key": VariableValue(json_obj='{"$\\u0073tored": "' + FILE + '"}'),
+    "an escaped path": VariableValue(json_obj='{"$stored": "' + FILE.replace("runs", "\\u0072uns") + '"}'),
+    "a further key": to_value({"$stored": FILE, "note": ""}),
+    "a tagged key": VariableValue(json_obj=json.dumps({'"$stored"': FILE}), tags='[[1,"key",[true,[]]]]'),
+    "a struct": VariableValue(struct={"struct": {"fields": {"$stored": {"value": {"str": FILE}}}}}),
+}
+
+
+@pytest.mark.parametrize("spelling", HIDDEN)
+def test_no_spelling_hides_a_foreign_object_from_version_8(spelling):
+    engine, earlier = Engine(), Engine(active_version=7)
+
+    assert all(is_refused(engine, *each) for each in requests(HIDDEN[spelling], "b"))
+    assert not any(is_refused(engine, *each) for each in requests(HIDDEN[spelling], "a"))
+    assert not any(is_refused(earlier, *each) for each in requests(HIDDEN[spelling], "b"))
+
+
+def test_an_upload_cannot_be_sent_as_a_value_that_names_other_objects():
+    value = to_value({"$stored": FILE.replace("bytes:", "value:")})
+
+    assert all(is_refused(Engine(), *each) for each in requests(value, "a"))
+
+
+def test_only_a_true_child_gets_the_objects_of_a_run(pair):
+    pair = pair()
+    pair.tell("a", "call")
+    pair.cluster.start(pair.root.options(id="a_y"), "a_y", pair.items)
+    items = VariableValue(json_arr=json.dumps(pair.items))
+
+    def refuses(id):
+        request = PutExternalEventRequest(wf_run_id=id, external_event_def_id=EVENT, content=items)
+        return "belongs to another" in str(pair.cluster.engine.answer("PutExternalEvent", request))
+
+    assert not refuses(WfRunId(id="a_x"))
+    assert refuses(WfRunId(id="a_y")) and refuses(WfRunId(id="y", parent_wf_run_id={"id": "a"}))
+    assert opened(pair.cluster.run(pair.root, "a_y").variables()["items"]) == [b"scan"]
+
+
+@pytest.mark.slow
+def test_what_is_written_for_a_later_child_lasts_as_long_as_its_parent(pair):
+    pair = pair()
+    with owned_by(lambda: object_names.Owner("default", "runs", ("b_x",))):
+        to_value(b"for the child", Annotated[bytes, Stored()])
+
+    assert pair.after_deleting(pair.a) == 1
+    assert pair.after_deleting(pair.b) == 0
 
 
 def test_a_string_that_quotes_an_envelope_is_not_refused():

@@ -22,6 +22,7 @@ from konik.statemachine.programs.storage.heap import UNBOUND
 from konik.statemachine.programs.values.classes import Classes
 from konik.statemachine.programs.values.kinds import DECIMAL_CONTEXT
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs import variables
 from konik.statemachine.values import work
 from konik.statemachine.values.value import without_unset
 
@@ -43,11 +44,12 @@ class GivenInputs(ReadOnlyHost):
 
 
 def check(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
-    """Raises INVALID_ARGUMENT for an input at whose first use the run would fail.
+    """Raises INVALID_ARGUMENT for a local variable, or for an input at whose first use the run would fail.
 
     The check cannot pause for other tenants, so it has little fuel. It takes the smallest inputs first, and leaves the
     rest to the run.
     """
+    variables.require_parameters(context, plan, given)
     for value in given.values():
         if (size := value.ByteSize()) > HALF_VALUE_BYTES:
             context.plans.near_limits.note(context.tenant, plan.spec.id.name, "value_size", size, context.now_ms)

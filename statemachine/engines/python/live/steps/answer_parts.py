@@ -9,11 +9,12 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.notes import ITEM
 from konik.statemachine import version
 from konik.statemachine.programs.codec.checks import pointer
-from konik.statemachine.runs import files, form_secrets
+from konik.statemachine.runs import entrances, form_secrets, ownership
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.values import work
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
+from konik.statemachine.version.released import files
 
 
 def wrong(at: At, form: UserTaskRun, results: Mapping[str, VariableValue]) -> dict[str, str]:
@@ -26,11 +27,13 @@ def wrong(at: At, form: UserTaskRun, results: Mapping[str, VariableValue]) -> di
             at.run.context.spend(work.of_walking(given) + work.of_walking(form.initial[name]))
             documents = json_text.from_value(form.initial[name]), json_text.from_value(given)
             found |= _changes(*documents, inside, pointer("", name))
-    if version.FILES.is_active(at.run.context.txn):
-        for name, value in results.items():
-            if files.has_foreign(at.run.context, value, form.id.wf_run_id, [form.shown, *form.initial.values()]):
-                found[pointer("", name)] = "a file that was uploaded for this form"
-    return found
+    received = [form.shown, *form.initial.values()]
+    if not version.OWNED_FILES.is_active(at.run.context.txn):
+        return found | _legacy_foreign_files(at, results, received)
+    # A draft from before version 8 has not been checked.
+    saved = [(pointer("", name), value) for name, value in results.items() if name in form.results]
+    entrance = entrances.to_run(at.run.context, form.id.wf_run_id, saved)._replace(received=received)
+    return found | ownership.wrong(at.run.context, entrance)
 
 
 def _changes(proposed: Json, given: Json, keys: Sequence[Json], path: str) -> Iterator[tuple[str, str]]:
@@ -66,3 +69,17 @@ def _is_same(proposed: Json, given: Json) -> bool:
         except InvalidOperation:
             return False
     return proposed == given and isinstance(proposed, bool) == isinstance(given, bool)
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_foreign_files(
+    at: At, results: Mapping[str, VariableValue], received: Sequence[VariableValue]
+) -> dict[str, str]:
+    if not version.FILES.is_active(at.run.context.txn):
+        return {}
+    foreign = (
+        x for x, value in results.items() if files.has_foreign(at.run.context, value, at.run.wf_run.id, received)
+    )
+    return {pointer("", name): "a file that was uploaded for this form" for name in foreign}

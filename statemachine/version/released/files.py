@@ -1,4 +1,4 @@
-"""Checks whose files a value has. The collector removes a file with the run under whose id it was uploaded."""
+"""Checks whose files an answer has in version 7, which takes every `_` in a run's id for a separator."""
 
 from collections.abc import Iterator, Sequence
 
