@@ -35,6 +35,7 @@ class Delivery(NamedTuple):
     class_names: ClassNames | None = None
     backoff_ms: int = 0
     """See `ScheduledTask.backoff_ms`."""
+    keeps_classes: bool = False
     excluded: bytes = b""
     """The `SharedPoll.excluded` of the ticket. The node that holds the stream fills it in."""
 
@@ -59,6 +60,7 @@ class Delivery(NamedTuple):
         task.created_at.CopyFrom(task_run.attempts[-1].schedule_time)
         task.source.CopyFrom(task_run.source)
         task.total_observed_checkpoints = task_run.total_checkpoints
+        task.keeps_classes = self.keeps_classes
         if self.secret is not None:
             plain = signatures.of_task_run(self.secret, self.key, task_run)
             task.signature = signatures.with_attempt(plain, self.attempt_number) if self.signs_attempt else plain

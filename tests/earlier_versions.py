@@ -106,6 +106,13 @@ def register_unnamed(client, task):
     return register_served(client, [task])
 
 
+def _encode_plainly(spec):
+    """Before language version 8, every argument was encoded loosely."""
+    nodes = [node for thread in spec.thread_specs.values() for node in thread.nodes.values()]
+    for each in (each for node in nodes for each in (*node.task.variables, node.user_task.shown) if each.program):
+        each.program = each.program.replace('["encode loosely",', '["encode",', 1)
+
+
 def _for(engine, request, fingerprint_suffix):
     active = max(version.active(engine.view), language.FIRST)
     if active == version.KNOWN or not isinstance(request, PutWfSpecRequest | PreviewMigrationRequest):
@@ -117,4 +124,5 @@ def _for(engine, request, fingerprint_suffix):
         if stated > active:
             spec.module = with_language(spec.module, active)
             spec.fingerprint += fingerprint_suffix
+            _encode_plainly(spec)
     return request

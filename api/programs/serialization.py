@@ -35,7 +35,8 @@ def parse_block(text: str) -> Block:
 
 def parse_argument(text: str) -> tree.Encode:
     """Parses the program of a VariableAssignment."""
-    return _form(tree.Encode, json.loads(text)[1:])
+    tag, *parts = json.loads(text)
+    return _form(tree.EncodeLoosely if tag == "encode loosely" else tree.Encode, parts)
 
 
 def parse_functions(module: Json) -> dict[str, tree.FunctionDefinition]:

@@ -531,6 +531,10 @@ class Encode(Form, tag="encode"):
     described: Json
 
 
+class EncodeLoosely(Encode, tag="encode loosely"):
+    """The same for a reader that may have only JSON, to which a record needs no declared type."""
+
+
 class FunctionDefinition(Form):
     """A function of the module. It is stored as a JSON object."""
 

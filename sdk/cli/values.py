@@ -16,7 +16,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import ANONYMOUS
-from konik.sdk.values.conversion import from_value
+from konik.sdk.values.conversion import as_plain
 from konik.sdk.values.narrowing import is_dict, is_list
 
 SHOWN_CHARACTERS_MAX = 200
@@ -33,14 +33,14 @@ def in_full(value: VariableValue) -> str:
     """Formats a value without losing anything: a string, a time or an id as it is, and everything else as JSON."""
     if value.WhichOneof("value") is None:
         return ""
-    found = from_value(value)
+    found = as_plain(value)
     if isinstance(found, str | bytes | datetime | WfRunId):
         return _as_string(found)
     return as_json(found)
 
 
 def as_json(value: object) -> str:
-    """Formats what `from_value` returns as JSON."""
+    """Formats what `as_plain` returns as JSON."""
     return printable_json(json.dumps(_with_string_keys(value), default=_as_string, ensure_ascii=False))
 
 

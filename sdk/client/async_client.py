@@ -379,7 +379,7 @@ class Client(Connection):
         def build() -> RunWfRequest:
             for name, value in (variables or {}).items():
                 try:
-                    request.variables[name].CopyFrom(to_value(value))
+                    request.variables[name].CopyFrom(to_value(value, Any))
                 except ValueConversionError as error:
                     raise ValueConversionError(f"variable {name!r}: {error}") from error
             return request
@@ -931,7 +931,7 @@ class Client(Connection):
             wf_run_id=wf_run_id(run),
             external_event_def_id=ExternalEventDefId(name=event),
             guid=None if guid is None else _event_id(event, guid),
-            content=await owners.for_run(self, wf_run_id(run), lambda: to_value(content)),
+            content=await owners.for_run(self, wf_run_id(run), lambda: to_value(content, Any)),
         )
         await dropped_events.demand_receiver(self, request, needs_receiver)
         return await self.call("PutExternalEvent", request, ExternalEvent)
@@ -951,7 +951,7 @@ class Client(Connection):
         InvalidArgument if it was registered without a CorrelatedEventConfig or with another content type, and
         ValueConversionError for content that cannot be sent. `guid` is the `id` of `send`.
         """
-        value = await owners.for_key(self, event, id_text(key), lambda: to_value(content))
+        value = await owners.for_key(self, event, id_text(key), lambda: to_value(content, Any))
         request = PutCorrelatedEventRequest(
             key=id_text(key), external_event_def_id=ExternalEventDefId(name=event), content=value
         )

@@ -69,7 +69,7 @@ def request(token: str, result: object, task: "Task[Any] | None") -> CompleteTas
     else:
         report = reports.success(with_classes(result) if task is None else result, declared)
         if task is not None:
-            losses.report(result, declared, f"the result of the task {task.name}")
+            losses.require_kept(result, declared, f"the result of the task {task.name}")
             try:
                 from_value(report.output, task.returns)
             except ValueConversionError as error:

@@ -21,6 +21,7 @@ from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.worker_pb2 import HeldAttempt
 from konik.sdk import tracing
+from konik.sdk.context_variables import setting
 from konik.sdk.errors import TaskException, ValueAccessError, ValueConversionError, WorkerError
 from konik.sdk.language import failure_log, reports, sealed_errors, stand_ins
 from konik.sdk.language.checkpoints import Checkpoints, converted_in
@@ -35,6 +36,7 @@ from konik.sdk.language.task_context import CANCELLED, TaskBlocks, TaskContext, 
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.values import losses
 from konik.sdk.values.codec.secrecy import declares_sealed
+from konik.sdk.values.codec.tags import KEEPS_CLASSES
 from konik.sdk.values.sealing import has_secret, note_secret, watching_secrets
 
 T = TypeVar("T")
@@ -172,7 +174,7 @@ async def run(
             for check in context._result_checks:  # pyright: ignore[reportPrivateUsage]
                 check()
             stage = RESULT
-            report = await converted(partial(_success, task, result))
+            report = await converted(partial(_success, task, result, scheduled.keeps_classes))
             stage = FUNCTION
             return report
         except BaseException as error:
@@ -227,12 +229,14 @@ def _with_attempt_id(report: ReportTaskRun, attempt: ScheduledTask | ReportTaskR
     return report
 
 
-def _success(task: Runnable, result: object) -> ReportTaskRun:
+def _success(task: Runnable, result: object, keeps_classes: bool) -> ReportTaskRun:
     if inspect.iscoroutine(result):
         result.close()
         raise ValueConversionError(f"{task.name} returned a coroutine that is never awaited; write `async def`")
-    report = reports.success(result, task.returns)
-    losses.report(result, task.returns, f"the result of the task {task.name}")
+    with setting(KEEPS_CLASSES, keeps_classes):
+        report = reports.success(result, task.returns)
+    if keeps_classes:
+        losses.require_kept(result, task.returns, f"the result of the task {task.name}")
     return report
 
 

@@ -419,21 +419,20 @@ def _encoded(result: object, declared: Any, function: str) -> tuple[VariableValu
         inferred = inference.describe(result)
         annotation = inference.annotation(inferred)
         typed = to_value(result, annotation)
-        _warn_of_lost_classes(function, result, from_value(typed, annotation))
+        _require_classes(function, result, from_value(typed, annotation))
         return typed, inferred
-    _warn_of_lost_classes(function, result, from_value(value))
+    _require_classes(function, result, from_value(value))
     return value, inference.ANY
 
 
-def _warn_of_lost_classes(function: str, result: object, restored: object) -> None:
+def _require_classes(function: str, result: object, restored: object) -> None:
     def classes(root: object) -> set[str]:
         return {text.partition(" ")[0] for text in islice(_contents(root), DIGESTED_VALUES_MAX)}
 
     if lost := sorted(classes(result) - classes(restored)):
-        log.warning(
-            "The checkpoint of %s returns plain data in place of %s. Give it a return annotation that fits its result",
-            function,
-            ", ".join(lost),
+        raise ValueConversionError(
+            f"the checkpoint of {function} would return plain data in place of {', '.join(lost)}. "
+            "Give it a return annotation that fits its result"
         )
 
 

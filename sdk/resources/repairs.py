@@ -130,7 +130,7 @@ def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, An
         if name in expected and not isinstance(value, VariableValue):
             yield from expected[name].problems(name, value, declared)
         if name in types or (name in expected and expected[name].is_plain_json):
-            losses.report(value, declared, f"the variable {name}")
+            losses.require_kept(value, declared, f"the variable {name}")
 
 
 def rewinding(to: Step, compensate: bool, accept: Iterable[str] = ()) -> RepairAction:

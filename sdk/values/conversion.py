@@ -11,29 +11,32 @@ from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.enclosure import adopted
 from konik.sdk.values.codec.messages import document_of, message_of, parts_of, rendered
 from konik.sdk.values.codec.shape import IS_PROBING, Dialect, Document
-from konik.sdk.values.codec.tags import Tagged
+from konik.sdk.values.codec.tags import KEEPS_CLASSES, Tagged
 from konik.sdk.values.narrowing import class_of, is_plain_dict
 from konik.sdk.values.records import is_record
 
 T = TypeVar("T")
 
 
-def to_value(value: object, declared: Any = object) -> VariableValue:
+def to_value(value: object, declared: Any = ...) -> VariableValue:
     """The VariableValue of a Python value. That of None is empty.
 
     Collections and classes with fields become JSON. Enums, UUIDs, Decimals and dates become strings, and a timedelta
-    its number of seconds. With the `declared` type, an instance of a subclass of that type keeps its class.
+    its number of seconds. With the `declared` type, which may be `Any`, tags keep the classes that JSON does not show.
 
     Raises ValueConversionError for a value that has no VariableValue.
     """
     if isinstance(value, VariableValue):
         return adopted(value, transfers.task_inputs())
+    if declared is ...:
+        with setting(KEEPS_CLASSES, False):
+            return _encode(value, object, Dialect.VARIABLE)
     return _encode(value, declared, Dialect.VARIABLE)
 
 
 def with_classes(value: object) -> VariableValue:
     """Like `to_value`, if the declared type is unknown. It may be a union or a base class, so records get a tag."""
-    message = to_value(value)
+    message = to_value(value, Any)
     if message is value or message.WhichOneof("value") not in ("json_obj", "json_arr"):
         return message
     return message_of(_labelled(value, document_of(message, with_tags=True)), is_in_struct=False)
@@ -104,7 +107,8 @@ def from_value(value: VariableValue, wanted: Any) -> Any: ...
 def from_value(value: VariableValue, wanted: Any = object) -> Any:
     """The Python value of a VariableValue, as the `wanted` type: a dataclass, `list[int]`, `str | None` and so on.
 
-    Without `wanted`, JSON gives dicts and lists. Raises ValueConversionError if the value does not fit.
+    Without `wanted`, JSON gives dicts and lists, or the built-in classes that its tags name.
+    Raises ValueConversionError if the value does not fit.
     """
     try:
         return shape_of(wanted, Dialect.VARIABLE).read(document_of(value, with_tags=True), exact=False)
@@ -112,3 +116,8 @@ def from_value(value: VariableValue, wanted: Any = object) -> Any:
         raise ValueConversionError("the value is nested too deeply") from None
     except NameError as error:
         raise ValueConversionError(f"an annotation cannot be read: {error}") from error
+
+
+def as_plain(value: VariableValue) -> Any:
+    """Like `from_value`, but it ignores the tags, as a reader of plain JSON does."""
+    return shape_of(Any, Dialect.VARIABLE).read(document_of(value), exact=False)

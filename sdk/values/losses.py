@@ -1,20 +1,23 @@
-"""Tells a sender about the parts of a value that will not arrive as they are, although its type can be sent."""
+"""Refuses a value with a part that would not arrive as it is, although its type can be sent."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from copy import deepcopy
 from datetime import datetime
 from functools import lru_cache
+from itertools import chain, repeat
 from types import NoneType
 from typing import Any, Final, cast
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
+from konik.sdk.errors import ValueConversionError
 from konik.sdk.logs import logger
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary, Untyped
 from konik.sdk.values.codec.shape import Dialect, Shape, walk
+from konik.sdk.values.codec.tags import KEPT_CLASSES
 from konik.sdk.values.codec.unions import Alternatives
 from konik.sdk.values.codec.wrappers import unwrapped
 from konik.sdk.values.conversion import to_value
@@ -26,30 +29,33 @@ JSON_SCALARS: Final = frozenset({NoneType, bool, int, float, str})
 NATIVE: Final = (datetime, bytes, WfRunId, VariableValue)
 """These need no declared type if they are the whole value."""
 
+KEPT: Final = frozenset({*JSON_SCALARS, *KEPT_CLASSES.values(), list})
+"""The classes whose values need no declared type."""
+
 _CACHED_MAX: Final = 4096
 
 
 def sent(value: object, declared: Any, subject: str) -> VariableValue:
-    """Like `to_value`, for a receiver that reads the value as `declared`."""
+    """Like `to_value`, for a receiver that reads the value as `declared`. Raises ValueConversionError for a loss."""
     message = to_value(value, declared)
-    report(value, declared, subject)
+    require_kept(value, declared, subject)
     return message
 
 
-def report(value: object, declared: Any, subject: str) -> None:
-    """Logs each loss of a value that has been encoded, once. It names no key and no value, which may be masked."""
+def require_kept(value: object, declared: Any, subject: str) -> None:
+    """Checks a value that has been encoded. The error names no key and no value, which may be masked."""
     if type(value) not in JSON_SCALARS and type(value) not in NATIVE:
         for loss in losses_in(value, declared):
-            warn(subject, loss)
+            raise ValueConversionError(f"in {subject}, {loss}")
 
 
 def losses_in(value: object, declared: Any) -> Iterator[str]:
     return _losses(value, shape_of(declared, Dialect.VARIABLE), "")
 
 
-def lost_class(kind: type, *, is_key: bool = False) -> str:
-    what, result = ("key", "a string") if is_key else ("value", "plain JSON")
-    return f"a {what} of class {kind.__name__} arrives as {result}, because its type is not declared. Annotate it"
+def lost_class(kind: type) -> str:
+    advice = "Declare it, or convert the value"
+    return f"a value of class {kind.__name__} would arrive as plain JSON, because its type is not declared. {advice}"
 
 
 @lru_cache(_CACHED_MAX)
@@ -88,13 +94,11 @@ def _losses(value: Any, shape: Shape, field: str) -> Iterator[str]:
         case Untyped() | Dictionary() | TypedDictionary() if issubclass(kind, Mapping):
             untyped = shape_of(Any, Dialect.JSON)
             key, item = (shape.key, shape.item) if isinstance(shape, Dictionary) else (untyped, untyped)
-            if isinstance(key, Untyped):
-                yield from (field + lost_class(each, is_key=True) for each in set(map(class_of, value)) - {str})
             fields = shape.fields if isinstance(shape, TypedDictionary) else {}
-            parts = ((each, fields.get(name, item)) for name, each in value.items())
-        case Untyped() if kind is list:
+            parts = chain(zip(value, repeat(key)), ((each, fields.get(name, item)) for name, each in value.items()))
+        case Untyped() if kind in (list, tuple, set, frozenset):
             parts = ((each, shape) for each in value)
-        case Untyped() if kind not in JSON_SCALARS:
+        case Untyped() if kind not in KEPT:
             yield field + lost_class(kind)
         case Array() if issubclass(kind, list | tuple | set | frozenset):
             parts = ((each, shape.item) for each in value)
@@ -107,7 +111,7 @@ def _losses(value: Any, shape: Shape, field: str) -> Iterator[str]:
             parts = [(value, each) for each in found[:1]]
         case RecordShape() if issubclass(kind, shape.kind):
             for name in _changed_attributes(value):
-                yield f"the private attribute {shape.name}.{name} is not sent. Make it a field"
+                yield f"the private attribute {shape.name}.{name} would not be sent. Make it a field"
             for slot, inner in shape.slots.values():
                 yield from _losses(getattr(value, slot.name, None), inner, f"at {shape.name}.{slot.name}, ")
         case _:

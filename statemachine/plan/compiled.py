@@ -198,6 +198,13 @@ class Plan:
         self.programs = Programs(spec) if version.TYPED_ANALYSES.is_in(active) else UntypedPrograms(spec)
 
     @cached_property
+    def keeps_classes(self) -> bool:
+        """See `ScheduledTask.keeps_classes`."""
+        if self.is_task or not self.spec.module:
+            return self.is_task
+        return version.KEPT_CLASSES.is_in(self.programs.module.definitions.language)
+
+    @cached_property
     def declarations(self) -> Mapping[str, DeclaredTask]:
         """The tasks that another program serves, by name."""
         return self.programs.typed.notes.declarations

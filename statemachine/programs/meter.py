@@ -72,6 +72,7 @@ class Meter:
         "has_packed_values",
         "has_tags",
         "language",
+        "requires_classes",
         "search_indexes",
         "stack",
         "withheld",
@@ -97,6 +98,8 @@ class Meter:
         """Whether a commit has to look for them."""
         self.has_tags = False
         """Whether the codec has to look for tags in a document. Neither a result nor its fuel depends on this."""
+        self.requires_classes = False
+        """Whether the codec refuses to write a value whose class the receiver could not restore."""
         self.search_indexes: dict[HeapObject, SearchIndex] = {}
 
     @property

@@ -45,6 +45,8 @@ class Expression:
     names: frozenset[str]
     cost: int
     type: WireType
+    requires_classes: bool
+    """See `Meter.requires_classes`."""
 
 
 class Module:
@@ -111,12 +113,15 @@ class Module:
 
     def expression(self, text: str) -> Expression:
         node, linking = parse(text), Linking(self.definitions)
-        if type(node) is not list or len(node) != 3 or node[0] != "encode":
+        keeps_classes = version.KEPT_CLASSES.is_in(self.definitions.language)
+        tags = ("encode", "encode loosely") if keeps_classes else ("encode",)
+        if type(node) is not list or len(node) != 3 or node[0] not in tags:
             raise InvalidProgram('the program of an assignment must be ["encode", expression, type]')
         with linking.measured() as measure:
             code = linking.expression(node[1])
         declared = self.definitions.codec.link(node[2])
-        return Expression(code, measure.frames, frozenset(linking.names), measure.cost, declared)
+        requires_classes = keeps_classes and node[0] == "encode"
+        return Expression(code, measure.frames, frozenset(linking.names), measure.cost, declared, requires_classes)
 
     def failure_classes(self, name: str, reported: Iterable[str]) -> tuple[str, ...]:
         """Returns the classes of a business error: the reported ones, and the module's for its name."""

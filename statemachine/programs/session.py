@@ -298,10 +298,13 @@ def _encoded(expression: Expression, frame: Frame) -> VariableValue:
     runtime = frame.runtime
     runtime.spend(expression.cost)
     value = expression.code(frame)
+    runtime.requires_classes = expression.requires_classes
     try:
         return expression.type.encode(value, runtime)
     except Raised as cause:
         raise _NotEncoded(cause.error) from None
+    finally:
+        runtime.requires_classes = False
 
 
 def _heap_limit() -> LimitExceeded:

@@ -177,8 +177,8 @@ class FirstAttempt(Struct, eq=False):
         context.counted.append((route.subject, "taskattempt_scheduled_to_running", now_ms - self.created_ms))
         secret = route.secret or signatures.secret(context.txn)
         classes = route.plan.programs.class_names if task_run.non_retryable or task_run.retry_on else None
-        delivery = Delivery(node, nonce, stream, number, 0, task_run, key, secret, True, route.permits, True, classes)
-        context.effects.append(delivery)
+        details = secret, True, route.permits, True, classes, 0, route.plan.keeps_classes
+        context.effects.append(Delivery(node, nonce, stream, number, 0, task_run, key, *details))
 
     def succeed(self, report: ReportTaskRun) -> VariableValue:
         """Ends the running attempt, and returns its result as it is stored."""

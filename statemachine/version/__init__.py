@@ -484,6 +484,8 @@ PACKED_BOUNDS: Final = Change(7)
 """In this language version, a value stays packed even if its fields have bounds."""
 CALENDAR_SCHEDULES: Final = Change(7)
 """The cron expression of a schedule with options can have `L`, `#` and names such as `@daily`."""
+KEPT_CLASSES: Final = Change(8)
+"""In this language version, and in jobs, a value whose type is not declared keeps its class or is refused."""
 LONGEST_QUEUES: Final = Change(8)
 """The refusal of an event does not advise a longer queue if none can be declared."""
 OWNED_FILES: Final = Change(8)

@@ -254,7 +254,7 @@ def test_a_result_without_an_annotation_keeps_its_type(value):
     assert list(map(repr, Attempts(lambda save, _: save(lambda: value)).results)) == [repr(value)] * 2
 
 
-def test_a_result_that_storing_changes_is_changed_in_the_first_attempt_too():
+def test_a_result_whose_type_is_not_known_keeps_its_classes():
     def prices() -> dict:
         return {"tea": Decimal("2.50")}
 
@@ -262,7 +262,7 @@ def test_a_result_that_storing_changes_is_changed_in_the_first_attempt_too():
         return [Decimal(1), (2,)]
 
     results = Attempts(lambda save, _: (save(prices), save(mixed))).results
-    assert results == [({"tea": "2.50"}, ["1", [2]])] * 2
+    assert results == [(prices(), mixed())] * 2
 
 
 @pytest.mark.parametrize("later", ["cba", "bca", "acb", "bc", "cdab", "baa"])

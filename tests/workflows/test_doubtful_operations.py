@@ -66,14 +66,14 @@ def test_an_unsupported_operation_gets_a_warning(body):
 
 
 @pytest.mark.parametrize("lookup", ["untyped().get(1)", "n in untyped()", "nested()['a'].get(n)"])
-def test_a_key_that_arrives_as_a_string_gets_a_warning(lookup):
-    with pytest.warns(UserWarning, match="arrive as strings"):
-        assert not outcome(f"return {lookup}")
+@pytest.mark.filterwarnings("error")
+def test_a_key_without_a_type_is_found(lookup):
+    assert outcome(f"return {lookup}") in (10, True)
 
 
 @pytest.mark.filterwarnings("error")
 def test_correct_code_gets_none():
-    body = "return [typed().get(n), untyped().get('1'), nested()['b'][n], type(n).__name__, text.encode('UTF-8').hex()]"
+    body = "return [typed().get(n), untyped().get(1), nested()['b'][n], type(n).__name__, text.encode('UTF-8').hex()]"
     assert outcome(body) == [10, 10, 2, "int", "61"]
 
 

@@ -2,7 +2,6 @@
 
 import json
 import warnings
-from collections.abc import Sequence
 from decimal import Decimal
 from typing import Annotated
 
@@ -234,16 +233,6 @@ def test_a_deploy_warns_of_exactly_those_operations_that_the_run_cannot_do(value
         warnings.simplefilter("always")
         cluster = Cluster(flow)
     assert bool(caught) == (cluster.start(flow, [], {}).status != "COMPLETED")
-
-
-def test_a_deploy_warns_of_a_tuple_that_is_the_default_of_a_sequence():
-    @workflow
-    def counted(changed: Sequence[str] = ("eu",), kept: Sequence[str] = ["eu"]) -> bool:
-        return changed == kept
-
-    with pytest.warns(match="default of 'changed' arrives") as caught:
-        Cluster(counted)
-    assert len(caught) == 1
 
 
 class Reading(BaseModel):

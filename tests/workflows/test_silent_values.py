@@ -1,13 +1,10 @@
-"""A value that loses its class or its mask, or a change that others do not see, causes a warning."""
+"""A value that loses its mask, or a change that others do not see, causes a warning."""
 
 import warnings
 
 import pytest
 
-from konik.sdk import Event, Failure, RunFailed
-from konik.sdk.language import reports
-from konik.sdk.outbox.commands import Send
-from konik.sdk.values import losses
+from konik.sdk import RunFailed
 from konik.testing import Cluster
 from tests.workflows.secrets.reader import answers
 from tests.workflows.shop import release
@@ -76,7 +73,6 @@ def flow(secret: Secret = "", price: Decimal = Decimal(1), given: list | None = 
 
 @pytest.fixture
 def program(tmp_path):
-    losses.warn.cache_clear()
     return lambda body, returns="None": release(PROGRAM.format(returns, body.replace("\n", "\n    ")), tmp_path)
 
 
@@ -94,24 +90,6 @@ def compiler_warnings(module):
         ("login.user = secret.upper(); child(login)", "Login.user"),
         ("child(replace(login, user=secret))", "Login.user"),
         ("made = Login('ada', secret); child(made); child(login)", None),
-        ("store({'price': price * 3})", "class Decimal"),
-        ("store(dict(price=price))", "class Decimal"),
-        ("row = {'at': [datetime.now(UTC)]}; store(row)", "class datetime"),
-        ("shown = price; shown = str(shown); keep([shown])", None),
-        ("store({n: 'x' for n in range(3)})", "key of class int"),
-        ("row = {}; row[len(secret)] = 1; store(row)", "key of class int"),
-        ("row = dict(); row.setdefault(1, []).append(2); store(row)", "key of class int"),
-        ("row = {}; row['a'] = price; store(row)", "class Decimal"),
-        ("row = {}; row[str(price)] = 1; cells = [0]; cells[0] = 1; keep([row, cells])", None),
-        ("row = {}; row[1] = 1; row = {'a': row[1]}; store(row)", None),
-        ("row = {}; row[1] = 1; keep([row])", "key of class int"),
-        ("row = defaultdict(int); row[len(secret)] += 1; store(row)", "key of class int"),
-        ("store(PRICES)", "class Decimal"),
-        ("ask(Box, group='g', reminders=[reminder(timedelta(1), store, {'price': price})])", "class Decimal"),
-        ("ask(Box, group='g', exclude=('ada',), show={'price': price, 'count': 1})", None),
-        ("pack(Box({'tags': {secret}}))", "class set"),
-        ("keep([Box(None)])", "class Box"),
-        ("store({'price': str(price), **load()}); keep([secret, 1.5]); store(TABLE)", None),
         ("(given or SEEN).append(1)", "a global object"),
         ("for each in [given, SEEN]: each.append(1)", "a global object"),
         ("rows = {'a': list(TABLE[secret])}; rows['a'].append('y')", None),
@@ -129,46 +107,6 @@ def test_the_compiler_warns_at_the_line(program, body, warning):
 def test_a_result_that_shows_masked_fields_causes_a_warning(program, returns, count):
     found = compiler_warnings(program("return load()['a']", returns))
     assert ["masked fields of its result" in str(each.message) for each in found] == [True] * count
-
-
-def test_a_client_and_a_task_are_told_once_of_a_lost_class(program, caplog):
-    shop = program("load()")
-    cluster = Cluster(shop.flow)
-    for _ in range(2):
-        cluster.start(shop.flow, given=[{1: "a"}, {"b": [1.5, None]}])
-    assert [each.partition(" arrives")[0] for each in caplog.messages] == [
-        "In the input given of flow, a key of class int",
-        "In the result of the task load, a value of class Decimal",
-    ]
-
-
-def test_the_other_routes_report_a_lost_class_too(program, caplog):
-    class Refused(Failure):
-        content: dict
-
-    shop = program("row: dict = dict(a=secret, b=1); ask(Box, group='staff'); keep([given, str(price)]); store(row)")
-    run = (cluster := Cluster(shop.flow)).start(shop.flow)
-    run.set(given=[shop.PRICES], row=shop.PRICES, price=shop.Decimal(2))
-    cluster.answer(shop.Box(shop.PRICES))
-    reports.raised(Refused(shop.PRICES))
-    Send(Event("priced", dict), "key", shop.PRICES, None, "default")._request()
-    assert [each.partition(", a value of class Decimal")[0] for each in caplog.messages] == [
-        "In the variable given",
-        "In the variable row",
-        "In the field data of the form Box",
-        "In the content of Refused",
-        "In the event priced",
-    ]
-
-
-def test_a_loss_names_its_field(program):
-    shop = program("pass")
-    (loss,) = losses.losses_in([shop.Box({"a": {1}}), shop.Box(None)], list[shop.Box])
-    assert loss.startswith("at Box.data, a value of class set")
-    account = shop.Account(key="k")
-    assert not list(losses.losses_in(account, shop.Account))
-    account._visits = 1
-    assert "Account._visits" in next(losses.losses_in(account, shop.Account))
 
 
 @pytest.mark.parametrize("returns", ["Secret", "str"])

@@ -28,7 +28,7 @@ from konik.sdk.resources.failures import cause_of
 from konik.sdk.resources.inspection import main_variables
 from konik.sdk.resources.long_polls import put_request, send_request
 from konik.sdk.resources.runs import Run
-from konik.sdk.values.conversion import from_value, to_value
+from konik.sdk.values.conversion import as_plain, to_value
 from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.narrowing import is_dict, is_list
 
@@ -86,7 +86,7 @@ def request(
 
     handler = ask_cluster(server, certificates, send)
     if handler.HasField("failure"):
-        data = from_value(handler.failure.content)
+        data = as_plain(handler.failure.content)
         detail = "" if data is None or isinstance(data, str) else f", with {as_json(data)}"  # A string is in the text.
         raise KonikError(f"the handler of {name} raised {cause_of(handler.failure)}{detail}")
     _print_value(handler.output)
@@ -106,7 +106,7 @@ def variables(
 
     values = ask_cluster(server, certificates, read)
     if name is None:
-        typer.echo(as_json({key: from_value(value) for key, value in values.items()}))
+        typer.echo(as_json({key: as_plain(value) for key, value in values.items()}))
     elif name in values:
         _print_value(values[name])
     else:
@@ -129,7 +129,7 @@ def print_result(run: WfRun) -> None:
 def _print_value(value: VariableValue) -> None:
     """A pipe gets the value unchanged, and a terminal gets escapes for its control characters."""
     if any(envelopes_in(value)):
-        content = opened(from_value(value))
+        content = opened(as_plain(value))
         if is_dict(content) or is_list(content):
             typer.echo(as_json(content))
             return

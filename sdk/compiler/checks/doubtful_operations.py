@@ -10,13 +10,11 @@ from datetime import date, datetime, time
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.closed_values import ClosedValues
-from konik.sdk.compiler.checks.sent_values import Values, parts_of
+from konik.sdk.compiler.checks.sent_values import Values
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import class_of, is_exception_class
-from konik.sdk.values.type_tree import UNKNOWN, Type, without_none
 
 _MOVE = "Move this into a @task"
-_LOST_KEY = "the keys of this value arrive as strings, because their type is not declared. Annotate it: dict[int, …]"
 _WRITTEN_TIME = re.compile(r"(?:[^%]|%[%aAbBdDefFGHIjmMpRSTuUVwWyYzZ]|%-[dHIjmMS])*")
 _PARSED_TIME = re.compile(r"(?:[^%]|%[%aAbBdfHImMpSyYz])*")
 _CODEC = re.compile(r"utf8|(us)?ascii|latin1|iso88591|strict|ignore|replace")
@@ -32,8 +30,7 @@ def check(to: Translator) -> None:
         place = ir.Place(source.file, source.tree.lineno, "")  # The functions of the module have no places.
         for node in walker.walk(body):
             place = node if isinstance(node, ir.Place) else place
-            lost = [_LOST_KEY] if _misses_key(node, values) else []
-            for problem in (*_unsupported(node, values, to), *closed.problems(node), *lost):
+            for problem in (*_unsupported(node, values, to), *closed.problems(node)):
                 to.warnings.add((place.file, place.line, f"in {name}, {problem}" if name else problem))
 
 
@@ -104,33 +101,3 @@ def _not_data(action: str, pending: list[walker.Code], values: Values) -> Iterat
                 yield "a run cannot send an exception. Write str(…) around it"
             case _:
                 pass
-
-
-def _misses_key(node: tree.Node, values: Values) -> bool:
-    """Whether a key that is no string is looked up in a value that has arrived without a type for its keys."""
-    match node:
-        case tree.MethodCall(owner, "get" | "setdefault", [key, *_]) | tree.MethodCall(owner, "pop", [key, _]):
-            received = _received_as(owner, values)
-        case tree.Item(owner, key) | tree.Compare("in" | "not in", key, owner):
-            received = _received_as(owner, values, may_be_list=True)
-        case _:
-            return False
-    kind = class_of(values.type_of(key))
-    return parts_of(received)[0] == "any" and kind is not None and not issubclass(kind, str)
-
-
-def _received_as(code: walker.Code, values: Values, *, may_be_list: bool = False) -> Type:
-    """The type by which the value was decoded. `may_be_list` skips untyped parts, as in `reply["choices"][0]`."""
-    pending, seen = [(code, 0)], set[tuple[int, str]]()
-    for each, depth in ((each, depth) for part, depth in pending for each in values.origins(part, None, seen)):
-        match each:
-            case tree.Item(owner) | tree.MethodCall(owner, "get"):
-                pending.append((owner, depth + 1))
-            case ir.Output():
-                found = without_none(values.types.parse(each.described))
-                for _ in range(depth):
-                    found = without_none(parts_of(found)[1])
-                return UNKNOWN if may_be_list and depth and found == "any" else found
-            case _:
-                pass
-    return UNKNOWN

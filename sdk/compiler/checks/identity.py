@@ -287,5 +287,5 @@ def _can_change(value: object, member: str) -> bool:
 
 
 def _has(annotation: Annotation, kind: type) -> bool:
-    """Untyped values arrive as JSON data, so they hold no record."""
+    """An untyped value that has arrived holds no record."""
     return any(each is not object and each in kind.__mro__ for each in classes_in(annotation, Operation.DEEP_COPY))

@@ -1,4 +1,4 @@
-"""Warns of values that lose their class or their mask when they leave a workflow, or that are masked too late.
+"""Refuses values that lose their class when they leave a workflow. Warns of a mask that is lost or comes too late.
 
 It reads the expression that is sent, with its parts. A variable stands for an expression only if that is its one value.
 """
@@ -7,15 +7,17 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree, walker
-from konik.api.programs.steps.traits import traits_of
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.source import Source
 from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, element_of, hints_of, item_of
+from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values import narrowing, schema
-from konik.sdk.values.losses import JSON_SCALARS, NATIVE, losses_in, lost_class
+from konik.sdk.values.losses import KEPT, losses_in, lost_class
 from konik.sdk.values.records import is_record, record_of
 from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import UNKNOWN, ArrayOf, DictOf, RecordRef, Type, without_none
@@ -25,13 +27,13 @@ def check(source: Source, to: Translator) -> None:
     """The masks must be solved."""
     values = Values(to)
     for step in values.steps:
-        reminded = {id(each) for action in step.node.user_task.actions for each in action.task.task.variables}
-        messages = [
-            loss
-            for each in step.arguments
-            if traits_of(step.node).sends_values or id(each.field) in reminded
-            for loss in values.losses(each.code, values.types.parse(each.type), set(), NATIVE)
-        ]
+        for argument in step.arguments:
+            if needs_classes(step.node, argument, to):
+                for loss in values.losses(argument.code, values.types.parse(argument.type), set()):
+                    if isinstance(refusal := step.refuse(loss), SyntaxError):
+                        raise refusal
+                    raise source.error(source.tree, f"in a result, {loss}")
+        messages = list[str]()
         if child := to.definitions.children.get(step.node.run_child_wf.wf_spec_name):
             hints = hints_of(child.function)
             messages += [
@@ -50,6 +52,18 @@ def check(source: Source, to: Translator) -> None:
     for name, code in assigned + to.masking.arguments:
         for origin in values.readable_sources(code, set()):
             to.warn(source.tree, f"{name} is masked, but every reader sees its value in {origin}", source)
+
+
+def needs_classes(node: Node, argument: ir.Argument, to: Translator) -> bool:
+    """Whether Python code reads the argument. A person, or a declared task's worker, may have only its JSON."""
+    calls = [node.task, *(action.task.task for action in node.user_task.actions)]
+    for call in calls:
+        if any(variable is argument.field for variable in call.variables):
+            task = to.definitions.tasks.get(call.task_def_id.name)
+            return task is not None and not is_stub(task)
+    if node.HasField("run_child_wf"):
+        return node.run_child_wf.wf_spec_name in to.definitions.children
+    return argument.field is not node.user_task.shown
 
 
 class Values:
@@ -103,14 +117,11 @@ class Values:
             return code.type
         return narrowing.class_of(code) if ir.is_literal(code) else self._to.types.get(id(code), (None, None))[1]
 
-    def losses(
-        self, code: walker.Code, wanted: Type, seen: set[tuple[int, str]], kept: tuple[type, ...] = ()
-    ) -> Iterator[str]:
+    def losses(self, code: walker.Code, wanted: Type, seen: set[tuple[int, str]]) -> Iterator[str]:
         """`wanted` is the declared type. A scalar other than `Any` loses nothing."""
         key, item = parts_of(wanted := without_none(wanted))
         for each in self.origins(code, wanted, seen) if wanted == "any" or not isinstance(wanted, str) else ():
-            if class_of(self.type_of(each)) not in kept:
-                yield from _losses_of_type(self.type_of(each), wanted)
+            yield from _losses_of_type(self.type_of(each), wanted)
             parts, pairs = list[tuple[walker.Code, Type]](), list[tree.Pair]()
             match ir.built(each), wanted:
                 case _, "any" if isinstance(each, ir.Constant):
@@ -134,8 +145,7 @@ class Values:
                 case _:
                     pass
             for pair in pairs:
-                yield from _lost_key(self.type_of(pair.key), key)
-                parts.append((pair.value, item))
+                parts += (pair.key, key), (pair.value, item)
             for part, declared in parts:
                 yield from self.losses(part, declared, seen)
 
@@ -199,19 +209,14 @@ def parts_of(type: Type) -> tuple[Type, Type]:
             return UNKNOWN, UNKNOWN
 
 
-def _lost_key(annotation: Annotation, wanted: Type) -> Iterator[str]:
-    if wanted == "any" and (kind := class_of(annotation)) not in (None, str):
-        yield lost_class(kind, is_key=True)
-
-
 def _losses_of_type(annotation: Annotation, wanted: Type) -> Iterator[str]:
     kind, (key, item) = class_of(annotation), parts_of(wanted := without_none(wanted))
-    if kind is None or kind in JSON_SCALARS or item == UNKNOWN:
+    if kind in (None, object, VariableValue) or item == UNKNOWN:
         return
     if issubclass(kind, Mapping):
-        yield from _lost_key(element_of(annotation), key)
+        yield from _losses_of_type(element_of(annotation), key)
         yield from _losses_of_type(item_of(annotation, None), item)
-    elif wanted == "any" and kind is not list:
+    elif wanted == "any" and kind not in KEPT:
         yield lost_class(kind)
-    else:
+    elif wanted != "any" or kind in (list, tuple, set, frozenset):
         yield from _losses_of_type(element_of(annotation), item)

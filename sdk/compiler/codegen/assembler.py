@@ -2,26 +2,26 @@
 
 import decimal
 from collections import defaultdict
-from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import PurePath
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
-from konik.api.pb.values_pb2 import VariableValue
-from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, ThreadSpec, ThreadVarDef
+from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR, Node, ThreadSpec, ThreadVarDef
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import dump
 from konik.sdk.compiler import catalog, ir
+from konik.sdk.compiler.checks.sent_values import needs_classes
 from konik.sdk.compiler.codegen import decimals, graph
 from konik.sdk.compiler.source import parameter_at
 from konik.sdk.compiler.translation import zones
 from konik.sdk.compiler.translation.module import unique
 from konik.sdk.compiler.translation.translator import Translator
-from konik.sdk.compiler.translation.uses import Operation, classes_in
 from konik.sdk.compiler.types import unwrapped
 from konik.sdk.errors import TaskSignatureError, ValueConversionError
 from konik.sdk.values import marked_fields, schema
-from konik.sdk.values.conversion import from_value
+from konik.sdk.values.codec.shape import TypeJson
+from konik.sdk.values.type_json import ModuleTypes
+from konik.sdk.values.type_tree import Described
 from konik.sdk.values.typedefs import type_definition
 
 STATEMENT_CHARACTERS_MAX = 300
@@ -90,7 +90,6 @@ class Assembler:
                 definition.type_def.CopyFrom(type_definition(variable.type))
                 if not declared.required:
                     definition.default_value.CopyFrom(self._to.module.message(parameter.default, variable.type))
-                    self._check_default(variable, parameter.default, definition.default_value)
             except (TaskSignatureError, ValueConversionError) as error:
                 raise self._to.refuse(
                     parameter_at(self._tree, variable.name), f"{variable.name!r} cannot be an input: {error}"
@@ -99,13 +98,6 @@ class Assembler:
         if parameter is not None and definition.type_def.masked and self._to.masking.is_only_declared(variable):
             declared.readable.extend(marked_fields.readable_paths(variable.type))
         return declared
-
-    def _check_default(self, variable: ir.Variable, default: object, stored: VariableValue) -> None:
-        """A tuple in a Sequence arrives as a list. That is expected of what a caller sends, but not of a default."""
-        if {Sequence, Collection}.intersection(classes_in(variable.type, Operation.DUMP)):
-            if from_value(stored, variable.type) != default:
-                text = f"a tuple in the default of {variable.name!r} arrives as a list. Declare it as a tuple"
-                self._to.warn(parameter_at(self._tree, variable.name), text)
 
     def _write_nodes(self, thread: ir.Thread, spec: ThreadSpec) -> None:
         is_masked = self._to.masking.is_masked
@@ -122,7 +114,7 @@ class Assembler:
             for argument in each.arguments:
                 if argument.refusal_if_masked is not None and is_masked(argument.code):
                     raise argument.refusal_if_masked
-                argument.field.program = self._json(tree.Encode(argument.code, argument.type), places)
+                argument.field.program = self._json(self._encoding(node, argument), places)
                 argument.field.masked = argument.is_maskable and is_masked(argument.code)
             if each.shielded_if is not None:
                 node.shielded_if.program = self._json(tree.Encode(each.shielded_if, "bool"), places)
@@ -135,6 +127,14 @@ class Assembler:
             self.has_masks |= node.nop.masked or any(argument.field.masked for argument in each.arguments)
             node.places.extend(f"{PurePath(place.file).name}:{place.line}" for place in places)
             spec.nodes[name].CopyFrom(node)
+
+    def _encoding(self, node: Node, argument: ir.Argument) -> tree.Encode:
+        is_loose = not needs_classes(node, argument, self._to) and self._has_untyped_part(argument.type)
+        return (tree.EncodeLoosely if is_loose else tree.Encode)(argument.code, argument.type)
+
+    def _has_untyped_part(self, described: TypeJson) -> bool:
+        types = ModuleTypes(self._to.module.classes)
+        return "any" in Described.within(types.parse(described), types.classes).nodes()
 
     def _json(self, code: walker.Code, places: list[ir.Place]) -> str:
         """A program names places by their index in `places`, so that its text does not change when lines move."""

@@ -204,16 +204,12 @@ class RecordShape(Shape):
         if CLASS_KEY in document:
             document = dict(document)
             subclass = self.subclasses().get(str(document.pop(CLASS_KEY)))
-            if subclass is not None:
-                return self.compile(subclass, self.dialect).read(document, exact)
-            if exact:
-                raise self.misfit(document)
-            message = f"a subclass of {self.name} that this process has not imported arrives as {self.name}"
-            warnings.warn(message, stacklevel=1)
-        else:
-            for added in self.added.values():
-                if added.slots.keys() <= document.keys():
-                    return added.read(document, exact)
+            if subclass is None:
+                raise ValueConversionError(f"this process has not imported the value's subclass of {self.name}")
+            return self.compile(subclass, self.dialect).read(document, exact)
+        for added in self.added.values():
+            if added.slots.keys() <= document.keys():
+                return added.read(document, exact)
         if FINAL_KEY in document:
             return self._read_final({key: item for key, item in document.items() if key != FINAL_KEY}, exact)
         is_other_class = self.tag and any(as_set(document.get(key, value)) != value for key, value in self.tag.items())

@@ -10,7 +10,7 @@ from konik.sdk.values.annotations import PORTABLE, Var, constraints_of, is_alias
 from konik.sdk.values.codec import libraries
 from konik.sdk.values.codec.choices import Choice, Enumeration, has_plain_values
 from konik.sdk.values.codec.classes import NamedTupleShape, RecordShape
-from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary, Untyped
+from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, OpenArray, TypedDictionary, Untyped
 from konik.sdk.values.codec.enveloped import Enveloped
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.codec.shape import Dialect, Shape
@@ -25,15 +25,13 @@ SHAPES_MAX = 10_000
 """Bounds the cache for programs that make classes all the time."""
 
 _CONCRETE: dict[Any, type] = {
-    collections.abc.Sequence: list,
     collections.abc.MutableSequence: list,
-    collections.abc.Collection: list,
     collections.abc.Set: set,
     collections.abc.MutableSet: set,
     collections.abc.Mapping: dict,
     collections.abc.MutableMapping: dict,
 }
-"""The class in which an abstract collection arrives."""
+"""The class in which each other abstract collection arrives."""
 
 
 def shape_of(annotation: Any, dialect: Dialect) -> Shape:
@@ -143,6 +141,8 @@ def _collection(annotation: Any, kind: type, dialect: Dialect) -> Shape | None:
         return Dictionary(key, item, dialect, shape_of)
     if kind is tuple and hasattr(annotation, "__args__") and Ellipsis not in arguments:
         return FixedTuple(arguments, dialect, shape_of)
+    if kind in (collections.abc.Sequence, collections.abc.Collection):
+        return OpenArray(list, arguments[0] if arguments else Any, dialect, shape_of)
     if kind in (list, tuple, set, frozenset):
         return Array(kind, arguments[0] if arguments else Any, dialect, shape_of)
     return None

@@ -25,7 +25,7 @@ from konik.sdk.values.codec.shape import (
     type_name,
     walk,
 )
-from konik.sdk.values.codec.tags import Tagged, join, split, untagged
+from konik.sdk.values.codec.tags import KEEPS_CLASSES, Tagged, join, split, tagged_class, untagged, with_class
 from konik.sdk.values.narrowing import class_of, is_list, is_plain_dict, is_plain_list
 from konik.sdk.values.records import hints_of
 
@@ -35,13 +35,17 @@ _compact = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, default=s
 
 
 class Untyped(Shape):
-    """`Any`: a value is written by its own class, and read as plain JSON data."""
+    """`Any`: a value is written by its own class, which a tag names unless the document shows it."""
 
     def write(self, value: object) -> Document:
         if type(value) is Tagged:
             return Tagged(self.write(value.document), value.name, value.detail)
         kind = type(value)
-        return value if kind in _UNCHANGED else self.compile(kind, self.dialect).dump(value)
+        if kind in _UNCHANGED:
+            return value
+        document = self.compile(kind, self.dialect).dump(value)
+        is_misread = _number_in(document) is not None if kind is dict else type(document) is not kind
+        return with_class(document, kind) if is_misread else document
 
     def dump(self, value: object) -> Document:
         raise no_wire_format(type(value))
@@ -53,18 +57,36 @@ class Untyped(Shape):
 
     def read(self, document: Document, exact: bool) -> Any:
         kind = class_of(document)
+        if kind is Tagged:
+            if (kept := tagged_class(document)) is not None:
+                return self.compile(kept, self.dialect).read(document.document, exact=False)
+            return self.read_other(document, exact)
+        if kind is not list and kind is not dict:
+            return document
+        read = self._inner.read
         if kind is list:
-            return [self.read(item, exact) for item in document]
-        if kind is not dict:
-            return self.read_other(document, exact) if kind is Tagged else document
-        for number, key in ((float, "$float"), (int, "$int")):
-            if (text := escaped(document, key)) is not None:
-                with suppress(ValueError):
-                    return number(text)
-        return {key: self.read(item, exact) for key, item in document.items()}
+            return [read(item, exact) for item in document]
+        if (number := _number_in(document)) is not None:
+            return number
+        if Tagged in map(type, document.values()):
+            return self.compile(dict, self.dialect).read(document, exact)
+        return {key: read(item, exact) for key, item in document.items()}
+
+    @cached_property
+    def _inner(self) -> Shape:
+        return self.compile(Any, self.dialect.inner)
 
     def describe(self, describer: Describer) -> TypeJson:
         return "any"
+
+
+def _number_in(document: Document) -> float | None:
+    """Returns the number that a document such as `{"$float": "nan"}` stands for."""
+    for number, key in ((float, "$float"), (int, "$int")):
+        if (text := escaped(document, key)) is not None:
+            with suppress(ValueError):
+                return number(text)
+    return None
 
 
 INSTEAD: dict[type, str] = {}
@@ -110,10 +132,14 @@ class Array(Shape):
             return self.read_other(document, exact)
         read, verbatim = self.item.reader, self.item.verbatim
         items = [item if type(item) in verbatim else read(item, exact) for item in document]
+        return items if self.kind is list else self._collected(self.kind, items)
+
+    @staticmethod
+    def _collected(kind: type, items: list[Any]) -> Any:
         try:
-            return items if self.kind is list else self.kind(items)
+            return kind(items)
         except TypeError:
-            raise ValueConversionError(f"the items of this {self.name} are not hashable") from None
+            raise ValueConversionError(f"the items of this {kind.__name__} are not hashable") from None
 
     def describe(self, describer: Describer) -> TypeJson:
         item = describer(self.item)
@@ -123,6 +149,24 @@ class Array(Shape):
 
     def parts(self) -> Sequence[Shape]:
         return (self.item,)
+
+
+class OpenArray(Array):
+    """A `Sequence` or a `Collection`. It is a list, unless a tag names another class."""
+
+    OTHERS = (tuple, set, frozenset)
+    renderer = None
+
+    def dump(self, value: Iterable[Any]) -> Document:
+        return with_class(super().dump(value), type(value))
+
+    def fits(self, value: Any) -> bool:
+        return super().fits(list(value) if type(value) in self.OTHERS else value)
+
+    def read(self, document: Document, exact: bool) -> Any:
+        if (kind := tagged_class(document)) is None or kind not in self.OTHERS:
+            return super().read(document, exact)
+        return self._collected(kind, super().read(document.document, exact))
 
 
 def _sorted(items: list[Document]) -> list[Document]:
@@ -205,7 +249,8 @@ class Dictionary(Shape):
         document, tags = split(document)
         is_native = self.dialect is Dialect.STRUCT and isinstance(document, Hashable)
         is_json = not is_native and type(document) is not str
-        if tags or (is_json and self._has_alike_keys) or escaped(document, "$bytes"):
+        is_alike = KEEPS_CLASSES.get() if type(self.key) is Untyped else self._has_alike_keys
+        if tags or (is_json and is_alike) or escaped(document, "$bytes"):
             written = Tagged(written, "key", [is_json, tags])
         return _compact(document) if is_json else document, written
 
@@ -215,10 +260,11 @@ class Dictionary(Shape):
         return {self._read_key(key, item, exact): self.item.reader(item, exact) for key, item in document.items()}
 
     def _read_key(self, key: Any, item: Document, exact: bool) -> Any:
-        if isinstance(item, Tagged) and item.name == "key" and not isinstance(self.key, Untyped):
+        if isinstance(item, Tagged) and item.name == "key":
             with suppress(ValueConversionError, ValueError, TypeError):  # The type of the keys may have changed.
                 is_json, tags = item.detail
-                return self.key.read(join(json.loads(key) if is_json else key, tags), exact)
+                hash(read := self.key.read(join(json.loads(key) if is_json else key, tags), exact))
+                return read
         with suppress(ValueConversionError):
             return self.key.read(key, exact=True)
         with suppress(ValueConversionError, ValueError, TypeError):

@@ -6,6 +6,7 @@ ever. Each names its part by a position: parts are counted in the order of the J
 The tags are JSON, each with its position, name and detail: `[[0,"maxlen",2],[3,"member",["Refund",0]]]`.
 
 * `member` has the class's name, and the number of earlier members of the union with that name.
+* `class` has a key of `KEPT_CLASSES`, for a value whose type is `Any`, or is a `Sequence` or a `Collection`.
 * `maxlen` has a deque's bound.
 * `fold` has 1, `tzname` the name of a `timezone`, and `zone` the key of a `time`'s `ZoneInfo`.
 * `key`, on the item of a dict, says whether its key is JSON text, and has the key's own tags.
@@ -15,11 +16,16 @@ Searches, a schedule's derived id and workflows below language version 4 ignore 
 only a record or an enum member keeps its subclass or its member of a union.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
+from contextvars import ContextVar
 from dataclasses import dataclass
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
 from itertools import count
 from typing import Any, Final, TypeAlias
+from uuid import UUID
 
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
 
@@ -32,6 +38,16 @@ UNSET: Final = "unset"
 Most models have such fields, so it travels as a bitmap, in `VariableValue.unset`.
 """
 
+KEPT_CLASSES: Final[dict[str, type]] = {
+    **{kind.__name__.lower(): kind for kind in (Decimal, UUID, date, time, datetime, timedelta, bytes)},
+    **{kind.__name__: kind for kind in (tuple, set, frozenset, dict, Counter, WfRunId)},
+}
+"""The classes that a tag can name. All are built in, so that no sender chooses which constructor its receiver runs."""
+_CLASS_NAMES: Final = {kind: name for name, kind in KEPT_CLASSES.items()}
+
+KEEPS_CLASSES: Final = ContextVar("keeps_classes", default=True)
+"""False while a value is written for a reader of plain JSON, such as a builder workflow."""
+
 
 @dataclass(frozen=True, slots=True)
 class Tagged:
@@ -40,6 +56,16 @@ class Tagged:
     document: Any
     name: str
     detail: Any
+
+
+def with_class(document: Any, kind: type) -> Any:
+    name = _CLASS_NAMES.get(kind)
+    return Tagged(document, "class", name) if name is not None and KEEPS_CLASSES.get() else document
+
+
+def tagged_class(document: Any) -> type | None:
+    is_class = type(document) is Tagged and document.name == "class" and type(document.detail) is str
+    return KEPT_CLASSES.get(document.detail) if is_class else None
 
 
 def split(document: Any) -> tuple[Any, Tags]:

@@ -10,7 +10,7 @@ from typing import Any, Literal, NamedTuple
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.classes import RecordShape
-from konik.sdk.values.codec.containers import Array, Dictionary, TypedDictionary, Untyped
+from konik.sdk.values.codec.containers import Array, Dictionary, OpenArray, TypedDictionary, Untyped
 from konik.sdk.values.codec.libraries import RootModelShape
 from konik.sdk.values.codec.scalars import has_escape
 from konik.sdk.values.codec.shape import (
@@ -24,7 +24,7 @@ from konik.sdk.values.codec.shape import (
     type_name,
     walk,
 )
-from konik.sdk.values.codec.tags import UNSET, Tagged
+from konik.sdk.values.codec.tags import UNSET, Tagged, tagged_class
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.narrowing import is_plain_dict
 
@@ -72,6 +72,8 @@ class Alternatives(Shape):
             classes = [unwrapped(member).kind for member in found]
             nearest = next((base for base in type(value).__mro__ if base in classes), None)
             found = [member for member, kind in zip(found, classes, strict=True) if kind is nearest]
+            if not found and type(value) in OpenArray.OTHERS:
+                found = [member for member in self._not_none if isinstance(unwrapped(member), OpenArray)]
         if len(found) > 1:
             found = _fitting(found, value)
         if not found:
@@ -129,7 +131,9 @@ class Alternatives(Shape):
         if isinstance(document, Tagged) and document.name == "member":
             # A class that was renamed is found by its fields, as without a tag.
             return (self._labelled(document.detail) or self).read(document.document, exact)
-        attempts = [(member, True) for member in self._not_none]
+        kind = tagged_class(document)
+        attempts = [(member, False) for member in self._not_none if kind and unwrapped(member).kind is kind]
+        attempts += [(member, True) for member in self._not_none]
         if not exact:
             attempts += [(member, False) for member in sorted(self._not_none, key=lambda each: _rank(each, document))]
         refusals: dict[Shape, str] = {}

@@ -12,7 +12,7 @@ from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, compact, parse
 from konik.statemachine.programs.codec.records import CLASS_KEY, RecordType
 from konik.statemachine.programs.codec.scalars import NullType
-from konik.statemachine.programs.codec.tags import Tagged, bare, is_unset, tagged
+from konik.statemachine.programs.codec.tags import Tagged, bare, class_name, is_unset, tagged
 from konik.statemachine.programs.codec.untyped import OpaqueType
 from konik.statemachine.programs.codec.wire_type import (
     EXACT,
@@ -151,6 +151,10 @@ class UnionType(WireType):
             return value
         if type(document) is Tagged and document.name == "member":
             return self._read_member(document, meter, dialect, tolerance)
+        if type(document) is Tagged and (name := class_name(document, meter)):
+            meter.spend(len(self.members))
+            if len(named := [member for member in self.members if member.name.lower() == name.lower()]) == 1:
+                return named[0].read_other(document, meter, dialect, tolerance)
         meter.enter(1)
         for level in (EXACT,) if tolerance == EXACT else (EXACT, LAX):
             for member in self.members if level == EXACT else self._ranked(document, meter):
@@ -220,7 +224,7 @@ class UnionType(WireType):
             document = found[0].write(value, meter, dialect)
             document = self._labelled(document, found[0], meter, dialect) if may_tag else document
         else:
-            document = self.untyped.write(value, meter, dialect)
+            document = self.write_undeclared(value, meter, dialect)
             self.read_whole(document, meter, dialect)  # Raises if it fits no member.
         meter.leave(2)
         return document

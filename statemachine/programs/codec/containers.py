@@ -5,7 +5,7 @@ from typing import Final
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact
-from konik.statemachine.programs.codec.tags import Tagged, bare, join, split, tagged
+from konik.statemachine.programs.codec.tags import Tagged, bare, class_name, join, split, tagged, with_class
 from konik.statemachine.programs.codec.wire_type import (
     EXACT,
     INNER,
@@ -27,9 +27,14 @@ from konik.statemachine.values.text import json_text
 CONTAINER_COST: Final = 10
 """Visiting one array or object, apart from its items."""
 
+_OTHER_ARRAYS: Final[dict[str, type[Tuple | Set | FrozenSet]]] = {"tuple": Tuple, "set": Set, "frozenset": FrozenSet}
+
 
 class ArrayType(WireType):
-    """A list, a set, a frozenset, or a tuple of any length."""
+    """A list, a set, a frozenset, or a tuple of any length.
+
+    The type of a list also stands for `Sequence`, `Collection` and `Any`, so it keeps the other three classes in a tag.
+    """
 
     def __init__(self, untyped: WireType, kind: type[List | Tuple | Set | FrozenSet], item: WireType) -> None:
         super().__init__(untyped)
@@ -37,7 +42,10 @@ class ArrayType(WireType):
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not list:
-            return self.read_other(document, meter, dialect, tolerance)
+            is_open = self.kind is List and type(document) is Tagged
+            kind = _OTHER_ARRAYS.get(class_name(document, meter)) if is_open else None
+            of = self if kind is None else ArrayType(self.untyped, kind, self.item)
+            return of.read_other(document, meter, dialect, tolerance)
         check_size(len(document))
         meter.enter()
         read, inner = self.item.read if tolerance <= LAX else self.item.read_part, INNER[dialect]
@@ -63,7 +71,9 @@ class ArrayType(WireType):
         items = value.keys(meter) if isinstance(value, AnySet) else value.all()
         documents = [write(item, meter, inner) for item in items]
         meter.leave()
-        return _sorted(documents, meter) if isinstance(value, AnySet) else documents
+        document = _sorted(documents, meter) if isinstance(value, AnySet) else documents
+        is_other = self.kind is List and value.python_name in _OTHER_ARRAYS
+        return with_class(document, value.python_name, meter) if is_other else document
 
 
 def _sorted(items: list[Document], meter: Meter) -> list[Document]:
@@ -144,7 +154,7 @@ class DictType(WireType):
     ) -> Value:
         """The tag says whether the key is JSON text, and has the key's own tags."""
         match detail:
-            case [is_json, tags] if self.key is not self.untyped:
+            case [is_json, tags] if self.key is not self.untyped or version.KEPT_CLASSES.is_in(meter.language):
                 document = _parsed_key(key, meter) if is_json and type(key) is str else key
                 value = attempt(meter, self.key.read, join(document, tags, meter), meter, dialect, tolerance)
                 if not isinstance(value, Raised):  # Otherwise the type of the keys has changed.
@@ -178,6 +188,8 @@ class DictType(WireType):
 
     def _is_misread(self, text: str, meter: Meter, dialect: Dialect) -> bool:
         """Tells whether the JSON text of a key would be read as a string."""
+        if self.key is self.untyped and version.KEPT_CLASSES.is_in(meter.language):
+            return True
         has_strings = self.key.name == "union" or text.startswith('{"$bytes"')
         if not has_strings or not version.TAGGED_VALUES.is_in(meter.language):
             return False

@@ -17,6 +17,9 @@ Tags: TypeAlias = list[list[Any]]
 UNSET: Final = "unset"
 """The tag of a pydantic model's field that was left to its default. It is the outermost one, and has no detail."""
 
+CLASS: Final = "class"
+"""The tag of a value whose class its type does not name, such as a Decimal in a plain dict."""
+
 _TAG_COST: Final = 15
 _TAGS_PER_PART_MAX: Final = 16
 
@@ -37,6 +40,16 @@ def tagged(document: Any, name: str, detail: Any, meter: Meter) -> Any:
     meter.spend(_TAG_COST)
     meter.has_tags = True
     return Tagged(document, name, detail)
+
+
+def with_class(document: Any, name: str, meter: Meter) -> Any:
+    return tagged(document, CLASS, name, meter) if version.KEPT_CLASSES.is_in(meter.language) else document
+
+
+def class_name(document: Tagged, meter: Meter) -> str:
+    """Returns the name in a tag of `with_class`, or an empty string for any other tag."""
+    is_class = document.name == CLASS and type(document.detail) is str
+    return document.detail if is_class and version.KEPT_CLASSES.is_in(meter.language) else ""
 
 
 def as_unset(document: Any, meter: Meter) -> Tagged:

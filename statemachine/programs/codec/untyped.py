@@ -3,12 +3,13 @@
 from datetime import datetime
 from typing import Final
 
+from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.containers import ArrayType, DictType
 from konik.statemachine.programs.codec.messages import Document, RunIdDocument, compact, parse
 from konik.statemachine.programs.codec.scalars import SCALAR_TYPES
-from konik.statemachine.programs.codec.tags import Tagged, Tags, bare, join, split, tagged
+from konik.statemachine.programs.codec.tags import Tagged, Tags, bare, class_name, join, split, tagged, with_class
 from konik.statemachine.programs.codec.wire_type import (
     JSON,
     LAX,
@@ -21,16 +22,17 @@ from konik.statemachine.programs.codec.wire_type import (
     attempt,
     escaped,
 )
-from konik.statemachine.programs.errors import Raised, unsupported
+from konik.statemachine.programs.errors import Raised, type_error, unsupported
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value, loaded
 from konik.statemachine.programs.values.classes import EnumMember
 from konik.statemachine.programs.values.kinds import Deque, List, Opaque, Record, type_name
-from konik.statemachine.programs.values.mappings import Dict
+from konik.statemachine.programs.values.mappings import Counter, Dict
 from konik.statemachine.programs.values.packed import Packable, Packed
 from konik.statemachine.values.numbers import INT_MAX, INT_MIN
 
 RUN_ID: Final = "WfRunId"
+_JSON_SCALARS: Final = ("none", "bool", "str", "int", "float")
 _MARKED: Final = ("Stored[", "Sealed[", "Stored+Sealed[")
 
 
@@ -84,7 +86,7 @@ class RunIdType(OpaqueType):
 
 
 class AnyType(WireType):
-    """A value is written by its own class, and read as plain JSON data."""
+    """A value is written by its own class, which a tag names unless the document shows it."""
 
     name = description = "any"
 
@@ -99,11 +101,21 @@ class AnyType(WireType):
         self._opaque = OpaqueType(self, "value", self)
         self._by_class: dict[type, WireType] = {scalar.kind: scalar for scalar in self.scalars.values()}
         self._by_document = {**self._by_class, list: self._list, dict: self._dict, RunIdDocument: self.run_id}
+        self._by_tag: dict[str, WireType] = {
+            **self.scalars,
+            **dict.fromkeys(("tuple", "set", "frozenset"), self._list),
+            "dict": self._dict,
+            "Counter": DictType(self, self, self, Counter),
+            RUN_ID: self.run_id,
+        }
+        self._tags = {scalar.kind: name for name, scalar in self.scalars.items() if name not in _JSON_SCALARS}
 
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(1)
         kind = type(document)
         if kind is Tagged:
+            if (of := self._by_tag.get(class_name(document, meter))) is not None:
+                return of.read(document, meter, dialect, max(tolerance, LAX))
             return self.read_other(document, meter, dialect, tolerance)
         if kind is dict and len(document) == 1:
             for name in ("float", "int"):
@@ -124,7 +136,27 @@ class AnyType(WireType):
     def source_of(self, value: Packable, dialect: Dialect) -> Packed | None:
         return self._type_of(value).source_of(value, dialect)
 
+    def encode(self, value: Value, meter: Meter) -> VariableValue:
+        _require_class(value, meter)  # A packed record is not written again.
+        return super().encode(value, meter)
+
     def write(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
+        _require_class(value, meter)
+        document = self._write(value, meter, dialect)
+        name = self._tag_of(value, document)
+        return document if name is None else with_class(document, name, meter)
+
+    def _tag_of(self, value: Value, document: Document) -> str | None:
+        kind = type(value)
+        if kind is Counter:
+            return "Counter"
+        if kind is Dict:
+            return "dict" if escaped(document, "$int") or escaped(document, "$float") else None
+        if kind is Opaque:
+            return RUN_ID if value.name == RUN_ID and type(document) is str else None
+        return None if type(document) is kind else self._tags.get(kind)
+
+    def _write(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(2)
         kind = type(value)
         if kind is datetime and value.tzinfo is None:
@@ -160,3 +192,16 @@ class AnyType(WireType):
         if self._list.owns(value):
             return self._list
         raise unsupported(f"sending a {type_name(value)} object")
+
+
+def _require_class(value: Value, meter: Meter) -> None:
+    """A tag names only built-in classes, because a sender must not choose which constructor its receiver runs.
+
+    The envelope of a `Stored` or `Sealed` value names its own kind, so it can pass through a place without a type.
+    """
+    if not meter.requires_classes:
+        return
+    is_opaque = type(value) is Opaque and not loaded(value.name).startswith((RUN_ID, *_MARKED))
+    if is_opaque or type(value) in (Record, EnumMember, Deque):
+        name = type_name(value)
+        raise type_error(f"a value of class {name} would arrive as plain JSON, because its type is not declared")

@@ -195,10 +195,19 @@ class WireType(ABC):
             return None
         if not self.owns(value):
             meter.enter()
-            document = self.untyped.write(plain(meter, value), meter, dialect)
+            document = self.write_undeclared(plain(meter, value), meter, dialect)
             value = self.read_whole(as_received(document), meter, dialect)
             meter.leave()
         return self.dump(value, meter, dialect)
+
+    def write_undeclared(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
+        """Writes a value by its own class, for this type to read. Its records and enums therefore lose nothing."""
+        requires_classes = meter.requires_classes
+        meter.requires_classes = False
+        try:
+            return self.untyped.write(value, meter, dialect)
+        finally:
+            meter.requires_classes = requires_classes
 
     def misfit(self, document: Document, meter: Meter) -> Raised:
         """Makes the error for a document of the wrong class."""

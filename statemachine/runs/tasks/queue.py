@@ -371,7 +371,8 @@ def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) 
     permits = len(task.task_run.permits) if version.TASK_PERMITS.is_in(active) else 0
     backoff_ms = retry_policy.backoff_ms(task, task.number) if task.task_run.expiry_ms else 0
     retries = version.SHARED_POLLS.is_in(active), retry_policy.class_names(task), backoff_ms
-    details = secret, signs_attempt, permits, *retries
+    keeps_classes = version.KEPT_CLASSES.is_in(active) and task.plan is not None and task.plan.keeps_classes
+    details = secret, signs_attempt, permits, *retries, keeps_classes
     return Delivery(node, nonce, stream, number, task.number, task.task_run, task.key, *details)
 
 

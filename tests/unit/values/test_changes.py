@@ -111,8 +111,8 @@ def test_a_missing_field_is_named():
 
 def test_a_subclass_that_the_receiver_does_not_know():
     sent = to_value({"$class": "Newer", "id": "o"})
-    with pytest.warns(UserWarning, match="has not imported arrives as Old"):
-        assert from_value(sent, Old) == Old("o")
+    with pytest.raises(ValueConversionError, match="has not imported the value's subclass of Old"):
+        from_value(sent, Old)
     with fails("ValueError", "subclass of Old that the workflow does not know"):
         Program(Old).decode(sent)
 

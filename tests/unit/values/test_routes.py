@@ -1,6 +1,7 @@
 """Every supported type takes every route through a run, and Python can observe no difference afterwards."""
 
 import re
+from collections import abc
 from dataclasses import dataclass
 from random import Random
 
@@ -136,7 +137,7 @@ def descendants(kind):
 def test_each_type_of_the_codec_has_a_specimen():
     assert specimens.SCALARS.keys() == scalars.SCALARS.keys()
     assert specimens.SUBCLASS_ARGUMENTS.keys() == {*wrappers._SCALAR_BASES, *wrappers._COLLECTIONS}
-    assert specimens.ABSTRACT.keys() == compiler._CONCRETE.keys()
+    assert specimens.ABSTRACT.keys() == {*compiler._CONCRETE, abc.Sequence, abc.Collection}
     generated = [*LEAVES.values(), *(nest(LEAVES["int"]) for nest in NESTINGS.values())]
     shapes = [shape for each in generated for shape in walk(compiler.shape_of(each.type, Dialect.JSON))]
     missing = descendants(Shape) - {base for shape in shapes for base in type(shape).__mro__}
