@@ -17,12 +17,11 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec, WorkflowRetentionPolicy
 from konik.sdk import source_files
 from konik.sdk.arguments import require_workflow
-from konik.sdk.errors import ValueConversionError, WorkflowError, WorkflowSyntaxError
+from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import rehearsal
 from konik.sdk.language.calendars import CalendarOptions
 from konik.sdk.language.primitives import Callee, CurrentVersion, timeout
 from konik.sdk.language.tasks import Task
-from konik.sdk.logs import logger
 from konik.sdk.names import dashed, is_a_name, prefixed
 from konik.sdk.options import takes_options
 from konik.sdk.refusals import add_refusals
@@ -30,14 +29,11 @@ from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.resources.schedules import Overlap, Repeated, Timing
 from konik.sdk.resources.starts import IfExists, WithOptions, start_one, start_options
 from konik.sdk.values import losses
-from konik.sdk.values.codec.compiler import shape_of
-from konik.sdk.values.codec.shape import Dialect
 
 if TYPE_CHECKING:
     from konik.sdk.compiler.compiled import Compiled
     from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
-log = logger(__name__)
 
 P = ParamSpec("P")
 R = TypeVar("R", covariant=True)
@@ -70,7 +66,7 @@ class WorkflowOptions(TypedDict, total=False):
     keep_steps: int | None
     hold_failures: timedelta | None
     from_now_on: bool
-    strict: bool
+    strict: Literal[True]
 
 
 class WorkflowFunction(Callee, Generic[P, R]):
@@ -91,10 +87,10 @@ class WorkflowFunction(Callee, Generic[P, R]):
         keep_steps: int | None = None,
         hold_failures: timedelta | None = None,
         from_now_on: bool = False,
-        strict: bool = False,
+        strict: Literal[True] = True,
     ) -> None:
-        if strict not in (True, False):
-            raise WorkflowError(f"strict is True or False, not {strict!r}")
+        if strict is not True:
+            raise WorkflowError(f"the cluster checks the values of every workflow. Remove strict={strict!r}")
         if from_now_on not in (True, False):
             raise WorkflowError(f"from_now_on is True or False, not {from_now_on!r}")
         if searchable is not None and not _is_list_of_strings(searchable):
@@ -112,7 +108,6 @@ class WorkflowFunction(Callee, Generic[P, R]):
         self.deadline = deadline
         self.searchable = searchable
         self.from_now_on = from_now_on
-        self.is_strict = strict
         self._retention = retention_policy(retention, keep_steps, hold_failures)
         self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
 
@@ -137,7 +132,6 @@ class WorkflowFunction(Callee, Generic[P, R]):
                 self.deadline,
                 searchable=self.searchable,
                 retention=self._retention,
-                is_strict=self.is_strict,
             )
 
     @property
@@ -180,12 +174,6 @@ class WorkflowFunction(Callee, Generic[P, R]):
             name: losses.sent(value, hints.get(name, object), f"the input {name} of {self.name}")
             for name, value in given.items()
         }
-        for name, value in given.items():
-            if value is None and signature.parameters[name].default is not None:
-                try:
-                    shape_of(hints.get(name, object), Dialect.JSON).read(None, exact=False)
-                except ValueConversionError:
-                    log.warning("%s is started with None for %s, whose type does not allow None", self.name, name)
         return RunWfRequest(wf_spec_name=self.name, variables=variables)
 
     async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:
@@ -332,8 +320,8 @@ def workflow(function: Any = None, /, **options: Unpack[WorkflowOptions]) -> Any
     or compensation runs. An operator can then retry the step, repair the run, or let it fail. Business errors and
     aborts are not held.
 
-    With `strict`, the cluster checks every input, event, request and answer against its whole type and its bounds,
-    from every caller. Otherwise it trusts the SDK, and refuses only what a run could not read.
+    The cluster checks every input, event, request and answer against its whole type and its bounds, from every caller.
+    `strict=True` only states that.
 
     With `from_now_on`, each deploy switches the live runs to the new code at the next round of a loop, unless it
     migrates them. `register` never does, nor does a worker without `--reload`.

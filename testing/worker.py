@@ -91,7 +91,7 @@ class InProcessWorker:
             self.serve(task)
         replaced = copy.copy(self.tasks[task.name])
         replaced.function, replaced.is_async = by, inspect.iscoroutinefunction(by)
-        replaced.is_strict = False  # It is no declaration any more. Its callers still have the strict one.
+        replaced.is_marked_as_declared = False  # Its callers still have the declaration.
         self.tasks[task.name] = replaced
 
     @property

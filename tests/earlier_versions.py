@@ -15,8 +15,12 @@ from google.protobuf.message import Message
 from konik.api.pb.bulk_migration_pb2 import PreviewMigrationRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.overview_pb2 import MachineVersion
+from konik.api.programs.notes import BLANK, UNREAD, Note
 from konik.api.programs.steps.fields import ANNOTATIONS
+from konik.sdk import Failure
+from konik.sdk.compiler.codegen import notes
 from konik.sdk.registration import standalone
+from konik.sdk.registration import workflows as registration
 from konik.sdk.registration.workflows import register_served
 from konik.sdk.resources import machine_version
 from konik.statemachine import version
@@ -90,6 +94,26 @@ def sdk_of_any_version(fingerprint_suffix=""):
         patch.object(Engine, "call", lowering(Engine.call)),
         patch.object(Engine, "get", lowering(Engine.get)),
     ):
+        yield
+
+
+@contextmanager
+def unchecked_values(unread=()):
+    """Compiles as 0.7.0 did without `strict=True`. `unread` has keys of declared results that the code ignores."""
+
+    def lax(*arguments, made=notes._notes):
+        found = made(*arguments)
+        found.is_strict = False
+        found.read_contents = [id for kind, id in arguments[1].module.class_ids.items() if issubclass(kind, Failure)]
+        for name, declaration in found.declarations.items():
+            declaration.is_strict = False
+            found.values.setdefault(UNREAD, Note()).parts[name] = Note(parts=dict.fromkeys(unread, BLANK))
+        return found
+
+    def other(workflows, fingerprints=registration.fingerprints):
+        return {name: f"{each}-unchecked" for name, each in fingerprints(workflows).items()}
+
+    with patch.object(notes, "_notes", lax), patch.object(registration, "fingerprints", other):
         yield
 
 

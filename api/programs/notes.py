@@ -18,7 +18,16 @@ ITEM: Final = "*"
 """In `Note.parts`: every item of a list or a set, and every value of a dict."""
 
 UNREAD: Final = "unread"
-"""A kind in `Notes.values`: by a declared task's name, the keys that the code neither reads nor passes on."""
+"""A kind in `Notes.values`: by a declared task's name, the keys that the code neither reads nor passes on.
+
+Only the SDK of 0.7.0 writes it.
+"""
+
+DECLARED_SIGNATURE: Final = "declared-"
+"""Begins the signature with which a caller starts a job of a declared task."""
+
+OUTPUT: Final = "output"
+"""A kind in `Notes.values`: by a task's name, the note on its result."""
 
 
 class Note(Struct, omit_defaults=True):
@@ -59,6 +68,7 @@ class DeclaredTask(Struct, omit_defaults=True):
     signature: str
     """Only deploys read it (`sdk/registration/signatures.py`)."""
     is_strict: bool = False
+    """False only in a module of 0.7.0 or earlier."""
     note: Note = msgspec.field(default_factory=Note)
 
 
@@ -72,9 +82,9 @@ class Notes(Struct, omit_defaults=True):
     declarations: dict[str, DeclaredTask] = {}
     """By the task's name."""
     read_contents: list[str] = []
-    """In a module with declarations: the class ids of the business errors whose `content` the code may read."""
+    """For declarations that are not strict: the class ids of the business errors whose `content` the code may read."""
     is_strict: Json = False
-    """Whether the workflow has `strict=True`. Unlike the other notes, this counts for its fingerprint."""
+    """Whether every value that a run receives is checked. False only in a module of 0.7.0 or earlier."""
 
     @classmethod
     def of(cls, module: Mapping[str, Json]) -> "Notes":

@@ -66,23 +66,23 @@ class NoCarrier(Failure):
     content: str
 
 
-@task(strict=True, timeout=TIMEOUT, retries=10)
+@task(timeout=TIMEOUT, retries=10)
 def charge(order: Order) -> Payment: ...
 
 
-@task(strict=True, timeout=TIMEOUT, retries=10)
+@task(timeout=TIMEOUT, retries=10)
 def refund(payment: Payment) -> None: ...
 
 
-@task(strict=True, timeout=TIMEOUT, retries=10)
+@task(timeout=TIMEOUT, retries=10)
 def ship(order: Order, payment: Payment) -> Shipment: ...
 
 
-@task(strict=True, retries=10)
+@task(retries=10)
 def send_receipt(order: Order, payment: Payment) -> None: ...
 
 
-@workflow(strict=True)
+@workflow
 def checkout(order: Order) -> Confirmation:
     payment = charge(order)
     if payment.is_declined:

@@ -48,11 +48,9 @@ class TaskWorkflow:
         hints = {**self.variable_types, "return": task.returns}
         self.function = _declaration(task, self._signature, hints)
         self.is_stub = is_stub(task)
-        self.fingerprint = "" if self.is_stub and not task.is_strict else standalone.fingerprint(task)
-        """Empty for a declaration that is not strict, whose classes need not be the worker's."""
+        self.fingerprint = standalone.fingerprint(task)
         self._types = {
-            name: ArgumentType(each, f"the input {name} of {self.name}", is_declared_only=self.is_stub)
-            for name, each in self.variable_types.items()
+            name: ArgumentType(each, f"the input {name} of {self.name}") for name, each in self.variable_types.items()
         }
         self.masked = [each.name for each in inputs if masks_whole_value(each.annotation)]
         self.masked += ["return"] * task.definition().return_type.return_type.masked
@@ -165,15 +163,10 @@ async def register(client: "MetadataClient", task: Task[Any], *, force: bool = F
     workflow, latest = _workflow_of(task.plain), None
     with suppress(PermissionDenied):
         latest = await latest_version(client, workflow.name, workflow.fingerprint)
-        if task.is_strict and latest is None and (other := await latest_version(client, workflow.name)) is not None:
+        if workflow.is_stub and latest is None and (other := await latest_version(client, workflow.name)) is not None:
             standalone.warn_of_change(task, other)
     if latest is not None and latest.id.major_version:  # A worker's registration stays.
-        return
-    if latest is not None and not workflow.fingerprint:
-        await standalone.redeclare(client, task, latest)
         return
     await _register_structs(client, structs_in(task.types), unless_known=True)
     revision = await register_call(client, task, force=force, replaced=(), for_jobs=True)
     await standalone.put(client, task, revision, is_of_caller=True)
-    if not workflow.fingerprint and latest is None:
-        log.warning("Until a Python worker registers the task %s, its starts have the declaration's options", task.name)

@@ -21,8 +21,9 @@ _CASES: Final = {number: name.lower().replace("time", "utc_time") for name, numb
 class ArgumentType:
     """The type of one parameter of a task."""
 
-    def __init__(self, annotation: Any, subject: str, *, is_declared_only: bool) -> None:
-        self._annotation, self._subject, self._is_declared_only = annotation, subject, is_declared_only
+    def __init__(self, annotation: Any, subject: str) -> None:
+        self._annotation = annotation
+        self._subject = subject
         self._is_untyped, self._holds_envelope = bare(annotation) in (Any, object), holds_envelope(annotation)
         wire = task_type(annotation)
         self._case = (
@@ -32,8 +33,7 @@ class ArgumentType:
     def sent(self, value: object, *, is_default: bool) -> VariableValue:
         """Converts an argument. Raises ValueConversionError if the worker could not read it.
 
-        A declaration only warns, because its worker may accept more. The cluster itself refuses or reports a value of
-        another VariableType.
+        The cluster itself refuses a value of another VariableType.
         """
         if is_default:  # Python does not check a default, and the function fills in its own.
             return losses.sent(value, self._annotation, self._subject)
@@ -52,9 +52,7 @@ class ArgumentType:
             elif self._case is None or message.WhichOneof("value") in (None, self._case):
                 from_value(message, self._annotation)
         except ValueConversionError as error:
-            if not self._is_declared_only:
-                raise ValueConversionError(f"{self._subject}: {error}") from None
-            losses.warn(self._subject, "a value does not fit the declared type, so the worker may refuse it")
+            raise ValueConversionError(f"{self._subject}: {error}") from None
         return message
 
 

@@ -9,7 +9,7 @@ import typing
 import warnings
 from collections.abc import Callable, Container, Generator, Mapping, Sequence, Set
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
 from types import FunctionType, NoneType
@@ -29,7 +29,7 @@ from konik.sdk.compiler.codegen.assembler import Assembler
 from konik.sdk.compiler.codegen.constant_listing import constant_lines
 from konik.sdk.compiler.codegen.factory_digests import factory_digests
 from konik.sdk.compiler.codegen.mask_table import mask_table
-from konik.sdk.compiler.codegen.notes import as_strict, with_notes
+from konik.sdk.compiler.codegen.notes import with_notes
 from konik.sdk.compiler.codegen.restart_digests import restart_digests
 from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_scopes
 from konik.sdk.compiler.constructs.common import names
@@ -90,7 +90,6 @@ class Compiled:
     """The names of the children that are declarations."""
     warnings: list[tuple[str, int, str]]
     """Each after its file and line."""
-    is_strict: bool = False
 
 
 def compiled(
@@ -100,7 +99,6 @@ def compiled(
     *,
     searchable: Sequence[str] | None = None,
     retention: WorkflowRetentionPolicy | None = None,
-    is_strict: bool = False,
 ) -> Compiled:
     """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run.
 
@@ -122,9 +120,6 @@ def compiled(
         raise
     if retention is not None:
         result.request.retention_policy.CopyFrom(retention)
-    if is_strict:
-        result.request.module = as_strict(name, result.request.module)
-        result = replace(result, is_strict=True)
     with _refusing_crashes(source):
         for file, line, message in result.warnings:
             warnings.warn_explicit(f"{name}: {message}", UserWarning, file, line)

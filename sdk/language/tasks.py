@@ -161,8 +161,8 @@ class Task(Generic[Function]):
         """How long its finished jobs are kept. None selects the default."""
         self.searchable: Sequence[str] = ()
         """The fields of its arguments by which `find` finds its jobs."""
-        self.is_strict = False
-        """Whether it is a declaration whose results the cluster checks."""
+        self.is_marked_as_declared = False
+        """Whether `strict=True` says that it is a declaration, which then needs no source."""
         self.permits: tuple[Permit, ...] = ()
         """What each attempt asks of its limits."""
         self.queue: str | None = None
@@ -451,7 +451,7 @@ def task(
     description: str | None = None,
     concurrency: int | None = None,
     retention: timedelta | None = None,
-    strict: bool = False,
+    strict: Literal[True] | None = None,
     searchable: Sequence[str] = (),
     **options: Unpack[StepOptions],
 ) -> Callable[[Decorated], Task[Decorated]]: ...
@@ -464,7 +464,7 @@ def task(
     description: str | None = None,
     concurrency: int | None = None,
     retention: timedelta | None = None,
-    strict: bool = False,
+    strict: Literal[True] | None = None,
     searchable: Sequence[str] = (),
     **options: Unpack[StepOptions],
 ) -> Any:
@@ -489,14 +489,16 @@ def task(
     of the tenant, or else 7 days. `find` finds a job by its simple arguments, and by the fields in `searchable`, such
     as `["mail.to"]`.
 
-    A function whose body is `...` declares a task that another program serves. With `strict`, the cluster checks each
-    of its results against the whole type, and reads a null list or dict as empty. A deploy then refuses an incompatible
-    change of its classes.
+    A function whose body is `...` declares a task that another program serves. The cluster checks each of its results
+    against the whole type, and reads a null list or dict as empty. A deploy refuses an incompatible change of its
+    classes. `strict=True` states that the function is a declaration, which only matters if its source is missing.
     """
     if retention is not None and not (retention and is_within(retention, timedelta, timedelta(), _TIMEOUT_MAX)):
         raise TaskSignatureError(
             f"retention is {retention!r}; write a positive timedelta of up to {_TIMEOUT_MAX.days:,} days"
         )
+    if strict not in (True, None):
+        raise TaskSignatureError(f"the cluster checks the results of every declared task. Remove strict={strict!r}")
     if isinstance(searchable, str):
         raise TaskSignatureError(f"searchable is a list of paths, such as [{searchable!r}]")
     if function is not None and not strict and not searchable:
@@ -505,7 +507,7 @@ def task(
     def decorate(decorated: Callable[..., Any]) -> Task[Callable[..., Any]]:
         made: Task[Callable[..., Any]] = Task(decorated, name, description, concurrency=concurrency).options(**options)
         made.declared, made.given_options, made.retention = made, (), retention
-        made.is_strict = made.plain.is_strict = strict
+        made.is_marked_as_declared = made.plain.is_marked_as_declared = bool(strict)
         made.searchable = made.plain.searchable = searchable
         if strict and source_files.has_body(inspect.unwrap(getattr(decorated, "__func__", decorated))):
             raise TaskSignatureError(

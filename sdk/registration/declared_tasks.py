@@ -27,10 +27,7 @@ log = logger(__name__)
 
 
 def described(task: Task[Any], result: Json, reader: NoteReader) -> DeclaredTask:
-    made = DeclaredTask(result, _signature(task), task.is_strict)
-    if task.is_strict:
-        made.note = reader.read(task.returns)
-    return made
+    return DeclaredTask(result, _signature(task), is_strict=True, note=reader.read(task.returns))
 
 
 def _signature(task: Task[Any]) -> str:
@@ -65,8 +62,9 @@ def change_text(task: Task[Any], spec: WfSpec, reasons: Iterable[str]) -> str:
 async def refusals(
     client: ApiClient, workflows: Iterable[tuple[Iterable[Task[Any]], WfSpec | None]], replaced: Collection[str]
 ) -> list[str]:
-    """Takes each new version's tasks with the current version. For a task that is not strict, it only warns."""
-    found, in_use = dict[str, tuple[bool, str]](), None
+    """Takes each new version's tasks with the current version."""
+    found: dict[str, str] = {}
+    in_use = None
     for tasks, current in workflows:
         before = in_module(current.module) if current else {}
         for task in filter(is_stub, tasks):
@@ -76,17 +74,12 @@ async def refusals(
             is_same = task.name in before and before[task.name].signature == _signature(task)
             if is_same or task.name in found or await stored_revision(client, task):
                 continue
-            versions = [current] if current else []
-            if task.is_strict:
-                if in_use is None:
-                    in_use = await specs.in_use(client, replaced, "changed declarations of tasks")
-                versions += (each.spec for each in in_use)
-            for spec in versions:
+            if in_use is None:
+                in_use = await specs.in_use(client, replaced, "changed declarations of tasks")
+            for spec in filter(None, [current, *(each.spec for each in in_use)]):
                 if reasons := problems(task, spec):
-                    found.setdefault(task.name, (task.is_strict, change_text(task, spec, reasons)))
-    for text in (text for is_strict, text in found.values() if not is_strict):
-        log.warning("%s. With @task(strict=True), a deploy refuses such a change", text)
-    return [f"{text}, or force the change" for is_strict, text in found.values() if is_strict]
+                    found.setdefault(task.name, f"{change_text(task, spec, reasons)}, or force the change")
+    return list(found.values())
 
 
 async def _warn_of_keys(client: ApiClient, task: Task[Any], current: WfSpec) -> None:

@@ -32,8 +32,8 @@ def types_of(task: Task[Any]) -> str:
     notes = msgspec.to_builtins(Notes(without_blanks(values), without_blanks(records), declarations=declared))
     types = {"classes": table.entries, "variables": variables, "result": result, NOTES: json.dumps(notes)}
     text = json.dumps(types, separators=(",", ":"))
-    if task.is_strict and (len(text) > _CHARACTERS_MAX or (result == "any" and task.returns not in (Any, object))):
-        raise TaskSignatureError(f"the cluster cannot check the types of {task.name}. Simplify them, or remove strict=")
+    if declared and (len(text) > _CHARACTERS_MAX or (result == "any" and task.returns not in (Any, object))):
+        raise TaskSignatureError(f"the cluster cannot check the types of {task.name}. Simplify them, or write Any")
     return text if len(text) <= _CHARACTERS_MAX else ""
 
 

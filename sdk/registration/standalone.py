@@ -7,13 +7,13 @@ comes first does it in the worker's place.
 import math
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from copy import deepcopy
 from typing import Any
 
 from konik.api.pb.limits_pb2 import LimitDef, LimitSettings, PutLimitRequest
 from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs.notes import DECLARED_SIGNATURE
 from konik.sdk.errors import (
     InvalidArgument,
     KonikError,
@@ -31,7 +31,8 @@ from konik.sdk.registration.added_limits import job_warnings
 from konik.sdk.registration.job_types import types_of
 from konik.sdk.registration.limit_settings import put_for_tasks
 from konik.sdk.registration.signatures import Signature, digest
-from konik.sdk.registration.specs import latest_version, nodes_of, task_calls
+from konik.sdk.registration.specs import latest_version
+from konik.sdk.registration.tasks import is_stub
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import holds_envelope, is_masked
@@ -40,9 +41,6 @@ log = logger(__name__)
 
 
 LIMITS_CHECK_S = 15.0
-
-_REDECLARATIONS_MAX = 3
-"""For one signature. Two services with different declarations would otherwise add a version at each start."""
 
 
 async def register_for_worker(
@@ -156,36 +154,6 @@ async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller
     return await client.call("PutStandaloneTask", request, WfSpec)
 
 
-async def redeclare(client: ApiClient, task: Task[Any], latest: WfSpec) -> None:
-    """Gives the version of an earlier declaration this one's types. Its parameters and options stay."""
-    (call,) = (deepcopy(each) for node in nodes_of(latest) for each in task_calls(node))
-    names = [each.name for each in task.parameters if not each.is_context]
-    if call.task_def_revision or names != [each.variable_name for each in call.variables]:
-        return
-    types = types_of(task)
-    if declared_tasks.in_module(types) == declared_tasks.in_module(latest.job.types):
-        return
-    warn_of_change(task, latest)
-    # Only a new fingerprint becomes the latest version, so a declaration needs another one after a rollback.
-    for mark in (digest(fingerprint(task).encode(), bytes([turn])) for turn in range(_REDECLARATIONS_MAX)):
-        if await latest_version(client, latest.id.name, mark) is None:
-            break
-    else:
-        log.warning(
-            "Callers declare the task %s differently, and its results are read by another caller's declaration. "
-            "Write @task(strict=True) to have them checked by this one",
-            task.name,
-        )
-        return
-    del call.variables[:]
-    request = PutStandaloneTaskRequest(task=call, fingerprint=mark, is_of_caller=True, types=types)
-    if latest.declares_retention:
-        request.retention_seconds = latest.retention_policy.seconds_after_wf_termination
-    for each in latest.thread_specs[latest.entrypoint_thread_name].variable_defs[: len(names)]:
-        request.inputs.add(name=each.var_def.name, default_value=None if each.required else each.var_def.default_value)
-    await client.call("PutStandaloneTask", request, WfSpec)
-
-
 def warn_of_change(task: Task[Any], latest: WfSpec) -> None:
     """No deploy checks the callers of jobs, so there is none that could force a change."""
     if reasons := declared_tasks.problems(task, latest):
@@ -193,9 +161,9 @@ def warn_of_change(task: Task[Any], latest: WfSpec) -> None:
 
 
 def fingerprint(task: Task[Any]) -> str:
-    """A strict declaration has its own version, so its jobs stay checked if another program registers the task."""
+    """A declaration has its own version, so its jobs stay checked if another program registers the task."""
     plain = Signature.of(task).detailed_fingerprint
-    return digest(plain.encode(), b"strict") if task.is_strict else plain
+    return DECLARED_SIGNATURE + plain if is_stub(task) else plain
 
 
 def public_default(parameter: Parameter) -> VariableValue | None:

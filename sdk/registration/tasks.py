@@ -181,8 +181,7 @@ async def register_call(
     """Registers a task that a workflow calls. Returns the revision to call, or 0 for the first that fits.
 
     A stub declares a task that another program serves, perhaps with other classes or in another language. It calls a
-    revision that fits. If none does, it is registered like any task, for a Python worker that is to follow. A strict
-    one needs `force` for that.
+    revision that fits. If none does, `force` registers it like any task, for a Python worker that is to follow.
     """
     if not is_stub(task):
         return await register_task(client, task, force=force, replaced=replaced, for_jobs=for_jobs)
@@ -192,12 +191,10 @@ async def register_call(
         return 0
     if (revision := _served_revision(task, stored)) is not None:
         return revision
-    if task.is_strict or not _has_python_worker(stored):
-        # It cannot always be refused: an earlier declaration registers a task exactly as another language does.
-        refusal = _unserved(task, stored).refusal
-        if not force and (task.is_strict or not (await _change(client, task, Signature.of(task), stored)).fits):
-            raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, refusal)
-        log.warning("%s. Ignore this warning if you are about to start a Python worker for the task", refusal)
+    refusal = _unserved(task, stored).refusal
+    if not force:
+        raise AlreadyExists("PutTaskDef", grpc.StatusCode.ALREADY_EXISTS, refusal)
+    log.warning("%s. Ignore this warning if you are about to start a Python worker for the task", refusal)
     return await register_task(client, task, force=force, replaced=replaced)
 
 
@@ -207,10 +204,7 @@ async def task_change(client: ApiClient, task: Task[Any], replaced: Iterable[WfS
     calls = (call for spec in replaced for node in nodes_of(spec) for call in task_calls(node))
     called = min((call.task_def_revision for call in calls if call.task_def_id.name == task.name), default=0)
     if stored is not None and is_stub(task) and not revision_of(stored, signature):
-        if _served_revision(task, stored) is not None:
-            return None
-        if task.is_strict or not (_has_python_worker(stored) or (await _change(client, task, signature, stored)).fits):
-            return _unserved(task, stored)
+        return _unserved(task, stored) if _served_revision(task, stored) is None else None
     if stored is not None and 0 < called < revision_of(stored, signature):
         earlier = TaskDef(revisions=stored.revisions[:called])
         return replace(await _change(client, task, signature, earlier), is_registered=True)
@@ -300,10 +294,6 @@ def _type_differences(local: PutTaskDefRequest, revision: TaskDefRevision) -> li
     )
 
 
-def _has_python_worker(stored: TaskDef) -> bool:
-    return any(each.fingerprint for each in stored.revisions)
-
-
 def _served_revision(task: Task[Any], stored: TaskDef) -> int | None:
     """Returns the revision for a stub's calls, as `register_call` does, or None if none fits."""
     fitting = [number for number, each in enumerate(_revisions(stored), start=1) if not _misfits(task, each)]
@@ -343,5 +333,6 @@ def _unserved(task: Task[Any], stored: TaskDef) -> TaskChange:
 
 
 def is_stub(task: Task[Any]) -> bool:
-    """Whether it is strict, or the function's body is only a docstring, `...` or `raise NotImplementedError`."""
-    return task.is_strict or source_files.is_stub(inspect.unwrap(getattr(task.function, "__func__", task.function)))
+    """Whether it has `strict=True`, or its body is only a docstring, `...` or `raise NotImplementedError`."""
+    function = inspect.unwrap(getattr(task.function, "__func__", task.function))
+    return task.is_marked_as_declared or source_files.is_stub(function)

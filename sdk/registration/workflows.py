@@ -78,8 +78,6 @@ class CompiledWorkflow(declarations.Workflow, Protocol):
     """The request that registers a workflow, and the definitions that it needs. The compiler makes it."""
 
     @property
-    def is_strict(self) -> bool: ...
-    @property
     def tasks(self) -> Sequence[Task[Any]]: ...
     @property
     def limits(self) -> Sequence[PutLimitRequest]: ...
@@ -362,9 +360,8 @@ def fingerprints(workflows: Sequence[CompiledWorkflow]) -> dict[str, str]:
         found[request.name] = digest(
             *(each.SerializeToString(deterministic=True) for each in messages),
             *(Signature.of(task).fingerprint.encode() for task in workflow.tasks),
-            *(f"strict {task.name}".encode() for task in workflow.tasks if task.is_strict),
+            *(f"declared {task.name}".encode() for task in workflow.tasks if is_stub(task)),
             *(found[name].encode() for name in sorted(children - workflow.declared_children)),
-            *([b"strict"] if workflow.is_strict else []),
         )
     return found
 

@@ -124,6 +124,9 @@ def complete_task(context: Context, request: CompleteTaskRequest) -> Empty:
             f"the task {task.task_def} cannot take this result: it does not fit the task's return annotation. "
             "Pass task= to see why"
         )
+    if run is not None and version.STRICT_COMPLETIONS.is_active(context.txn):
+        if wrong := engine_of(run.plan).check_completion(run, task.node_run_id, task.task_def, task.attempt.output):
+            raise wrong_fields(f"the task {task.task_def} cannot take this result", wrong)
     completion.finish(task, status, _back_off(task, report, status))
     return Empty()
 

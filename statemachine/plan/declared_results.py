@@ -1,12 +1,17 @@
 """The linked result type of a task that a WfSpec only declares."""
 
 from collections.abc import Mapping
+from typing import Final
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.notes import DeclaredTask, Notes
 from konik.api.programs.tree import Json
+from konik.statemachine import version
 from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.values.classes import RecordClass
+
+_PLAIN_SCALARS: Final = ("str", "int", "bool")
+"""Each is the name of a type, and of its field in a VariableValue."""
 
 
 class DeclaredResult:
@@ -19,12 +24,18 @@ class DeclaredResult:
         self._is_decided_by_pattern = "typeddict" not in names and not any(each.checks for each in every)
         """A pattern knows neither the required keys of a TypedDict nor the constraints in notes."""
 
+    def is_plain_scalar(self, value: VariableValue) -> bool:
+        """Recognises a string, an integer or a boolean of a type that is nothing more."""
+        is_exact = self.task.result in _PLAIN_SCALARS and value.WhichOneof("value") == self.task.result
+        return is_exact and not self.task.note.checks and not value.tags
+
     def needs_check(self, output: VariableValue) -> bool:
         """Recognises, without decoding it, a stored output that is what a Python worker would have written."""
         if self.task.result in ("any", "none"):
             return False
         if not (text := output.json_obj or output.json_arr):
-            return self.task.is_strict
+            is_plain = version.PLAIN_INPUTS.is_in(self._language) and self.is_plain_scalar(output)
+            return self.task.is_strict and not is_plain
         form = self._forms.of_whole(self.type, text[0] == "[", self._language) if self._is_decided_by_pattern else None
         return form is None or not form.matches(text)
 

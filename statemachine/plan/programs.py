@@ -105,11 +105,19 @@ class Programs:
         return self._of_job_types or self
 
     @cached_property
+    def checking(self) -> "Programs":
+        """Like `typed`. A job's types are in the language version that reads every value which its worker reads."""
+        return self._job_types_in(version.CHECKED_JOBS.version) or self
+
+    @cached_property
     def _of_job_types(self) -> "Programs | None":
+        return self._job_types_in(version.JOB_TYPES.version)
+
+    def _job_types_in(self, language: int) -> "Programs | None":
         """Types that are malformed or exceed the limits of a module count as none."""
         if self._spec.job.types:
             with suppress(InvalidProgram):
-                found = Programs(WfSpec(module=job_types.module_of(self._spec.job.types)))
+                found = Programs(WfSpec(module=job_types.module_of(self._spec.job.types, language)))
                 found.module.definitions.codec.link(found.document["result"])
                 found.has_masks = self.has_masks
                 return found

@@ -194,6 +194,10 @@ class Engine(ABC):
         """Returns whether the code after a task can read this result, which fits the TaskDef."""
         return True
 
+    def check_completion(self, run: Run, step: NodeRunId, task: str, result: VariableValue) -> dict[str, str]:
+        """Like a strict `check_answer`, for a result that a caller has sent with the task's token."""
+        return {}
+
     def results_read_alike(self, run: Run, step: NodeRunId, one: VariableValue, other: VariableValue) -> bool:
         """Like `reads_alike`, for two results of a task."""
         return False

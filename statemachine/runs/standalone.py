@@ -16,6 +16,7 @@ from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.standalone_pb2 import TaskOptions
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import DECLARED_SIGNATURE
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import fingerprint_key
@@ -140,6 +141,8 @@ def _versions(reader: Reader, name: str, inputs: Collection[str], signature: str
             "later that serves it, or start the task once from Python with the permission to register tasks"
         )
     latest = served[0]
+    if _lacks_declaration(reader, name, inputs, signature):
+        signature = ""
     if signature == latest.spec.fingerprint or (not signature and _takes(latest, inputs)):
         return latest, latest
     if not signature:
@@ -155,6 +158,17 @@ def _versions(reader: Reader, name: str, inputs: Collection[str], signature: str
     if not version.JOB_DEPLOYS.is_active(reader.txn):
         return _legacy_versions(reader, task, own, latest)
     return own, _newest_for(reader, own, served)
+
+
+def _lacks_declaration(reader: Reader, name: str, inputs: Collection[str], signature: str) -> bool:
+    """Whether a declaration's job has to start by its inputs.
+
+    Its caller may not be allowed to register tasks, or may leave out an argument whose default only the worker knows.
+    """
+    if not signature.startswith(DECLARED_SIGNATURE) or not version.CHECKED_JOBS.is_active(reader.txn):
+        return False
+    key = fingerprint_key(reader, name, signature)
+    return key is None or not _takes(plan_at(reader, key), inputs)
 
 
 def _newest_for(reader: Reader, own: Plan, served: Iterable[Plan]) -> Plan:

@@ -16,6 +16,7 @@ from konik.api.pb.wf_spec_pb2 import PRIVATE_VAR
 from konik.statemachine import version
 from konik.statemachine.commands import wf_runs
 from konik.statemachine.context import Context, Written
+from konik.statemachine.engines.python.live.sessions import checks
 from konik.statemachine.engines.python.live.steps import standalone
 from konik.statemachine.indexing import index_entries, indexes
 from konik.statemachine.limits.names import TASK_OPTIONS
@@ -125,6 +126,8 @@ class RunTemplate:
         values = {each: ingest(given[each], declared, each, context) for each, declared in self._inputs}
         if not plan.is_task:
             engine_of(plan).check_inputs(context, plan, values)
+        elif refusal := checks.of_inputs(context, plan, values):
+            raise refusal
 
         wf_run = WfRun.FromString(self._wf_run)
         id = wf_run.id

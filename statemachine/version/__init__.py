@@ -500,6 +500,12 @@ CHECKED_SCHEDULES: Final = Change(8)
 """The inputs of a schedule for a `@workflow` or a job are checked even if it has no options."""
 SPELT_KEYS: Final = Change(8)
 """In this language version, a strict check refuses a record that has a field's key only in another spelling."""
+CHECKED_JOBS: Final = Change(8)
+"""A job's inputs get the strict check. A declaration without a fitting version starts the job by its inputs."""
+PLAIN_INPUTS: Final = Change(8)
+"""A strict check skips an input that equals its default, and spends no fuel on any scalar without constraints."""
+STRICT_COMPLETIONS: Final = Change(8)
+"""A result that `CompleteTask` sends to a job or a strict workflow gets the strict check."""
 
 
 class UnknownVersion(Exception):

@@ -20,7 +20,7 @@ NOT_IN_WORKFLOWS = {
     "WorkflowFunction.options(delay) Task.every Task.options(id) Task.options(if_exists) Task.options(delay) "
     "TaskStart( RepeatedTask(",
     "it chooses how a deploy works, and is not compiled": "workflow(from_now_on)",
-    "it is for declarations, and workflows/schemas/test_declared_results.py migrates one": "task(strict)",
+    "it states the default": "task(strict) workflow(strict)",
     "it compiles to the call of a task": "validate(",
     "a function with edits makes it": "Answer( Assignment( Comment( Escalation( Permit( Reminder( Task( "
     "WorkflowFunction(",

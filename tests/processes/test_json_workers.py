@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 one_at_a_time = Limit("one-at-a-time", concurrent=1)
 
 
-@task(strict=True, queue="eu", limit=one_at_a_time)
+@task(queue="eu", limit=one_at_a_time)
 def double(number: int) -> int: ...
 
 

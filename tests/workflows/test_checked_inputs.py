@@ -1,4 +1,4 @@
-"""The cluster refuses a start whose input the run could not read."""
+"""The cluster refuses a start, a job or a completion whose value does not fit its type."""
 
 from dataclasses import dataclass, field
 from datetime import date
@@ -6,14 +6,18 @@ from typing import Annotated
 
 import pydantic
 import pytest
+from annotated_types import Gt
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.api.pb.schedules_pb2 import ScheduleOptions
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Var, to_value, workflow
+from konik.sdk import CompleteLater, InvalidArgument, Var, task, task_context, to_value, workflow
+from konik.sdk.client.standalone import name_of
 from konik.statemachine import version
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.earlier_versions import unchecked_values
 
 
 @dataclass
@@ -39,7 +43,9 @@ def reads(
 
 @pytest.fixture(scope="module")
 def engine():
-    return Cluster(reads).engine
+    """Has a version of 0.7.0, which refuses only what a run could not read."""
+    with unchecked_values():
+        return Cluster(reads).engine
 
 
 def start(engine, **inputs):
@@ -89,3 +95,60 @@ def test_a_schedule_with_such_an_input_is_refused(engine):
 def test_in_an_earlier_language_version_the_run_starts_and_fails(engine, monkeypatch):
     monkeypatch.setattr(version, "CHECKED_INPUTS", version.Change(version.KNOWN + 1))
     assert "ValueError" in start(engine, day="20260105").failure.classes
+
+
+@dataclass
+class Refund:
+    cents: Annotated[int, Gt(0)]
+    is_approved: bool = False
+
+
+def refunding(refund: Refund, is_blocked: bool, tries: Annotated[int, Gt(0)] = 0) -> int:
+    return refund.cents
+
+
+GOOD = {"refund": to_value(Refund(1)), "is_blocked": to_value(False)}
+
+
+@pytest.mark.parametrize("decorator", [workflow, task])
+@pytest.mark.parametrize(
+    ("inputs", "field"),
+    [
+        ({"refund": to_value(Refund(-5))}, "refund/cents"),
+        ({"refund": to_value({"cents": 1, "is_approved": None})}, "refund/is_approved"),
+        ({"is_blocked": VariableValue()}, "is_blocked"),
+        ({"tries": VariableValue()}, "tries"),
+        ({"tries": to_value(-1)}, "tries"),
+    ],
+)
+def test_a_start_is_checked_against_its_whole_type(decorator, inputs, field):
+    cluster = Cluster(started := decorator(refunding))
+    assert cluster.start(started, Refund(1), False, 0).result == 1  # Python does not check a default either.
+    request = RunWfRequest(wf_spec_name=name_of(started), variables=GOOD | inputs)
+    with pytest.raises(Refused, match=f"INVALID_ARGUMENT.*{field}: expected"):
+        cluster.engine.call("RunWf", request, WfRun)
+
+
+@pytest.mark.parametrize("is_job", [False, True])
+@pytest.mark.parametrize(
+    ("kind", "wrong", "right"),
+    [(Refund, Refund(-5), Refund(5)), (Annotated[int, Gt(0)], -5, 5), (bool, None, True)],
+)
+def test_a_wrong_completion_is_refused_and_the_call_stays_open(kind, wrong, right, is_job):
+    tokens = []
+
+    @task
+    def approve() -> kind:
+        tokens.append(task_context().token)
+        raise CompleteLater(60)
+
+    @workflow
+    def waits() -> kind:
+        return approve()
+
+    cluster = Cluster(waits)
+    run = cluster.start(approve if is_job else waits)
+    with pytest.raises(InvalidArgument, match="cannot take this result"):
+        cluster.complete(tokens[0], wrong)
+    cluster.complete(tokens[0], right)
+    assert run.result == right

@@ -104,13 +104,6 @@ def test_masked_content_cannot_be_guessed_by_repeating_its_id(cluster, caplog):
     assert not caplog.text
 
 
-def test_none_for_a_parameter_that_is_not_optional_is_reported(cluster, caplog):
-    cluster.start(review, None)
-    assert not caplog.text
-    cluster.start(count_up, None)
-    assert "None for naps" in caplog.text
-
-
 @pytest.mark.parametrize("naps", [0, 12])
 def test_a_reader_learns_how_many_published_events_were_dropped(cluster, caplog, naps):
     run = cluster.start(count_up, naps)

@@ -120,13 +120,16 @@ def test_an_incompatible_difference_from_a_foreign_task_is_refused(theirs, mine,
         ((str, Any), (str, Masked), "masked only in the declaration"),
     ],
 )
-def test_a_difference_that_only_a_python_worker_can_serve_is_reported(theirs, mine, reason, caplog):
-    with_foreign_task(implemented(*theirs)).sync_client().register(declared(*mine))
+def test_a_difference_that_only_a_python_worker_can_serve_needs_force(theirs, mine, reason, caplog):
+    client = with_foreign_task(implemented(*theirs)).sync_client()
+    with pytest.raises(AlreadyExists, match=reason):
+        client.register(declared(*mine))
+    client.deploy(declared(*mine), force=True)
 
     assert "no worker would serve its calls" in caplog.text and reason in caplog.text
 
 
-def test_a_declaration_with_a_further_parameter_may_precede_its_python_worker(caplog):
+def test_a_declaration_with_a_further_parameter_precedes_its_python_worker_by_force(caplog):
     @task
     def salute(whom: str, title: str = "") -> str: ...
 
@@ -138,11 +141,11 @@ def test_a_declaration_with_a_further_parameter_may_precede_its_python_worker(ca
     def greet() -> str:
         return salute("Ada")
 
-    with_foreign_task(implemented(str, str)).sync_client().deploy(greet)
+    with_foreign_task(implemented(str, str)).sync_client().deploy(greet, force=True)
     assert "about to start a Python worker" in caplog.text and "'title' is missing in the cluster" in caplog.text
 
     cluster = with_python_task(implemented(str, str))
-    cluster.sync_client().deploy(greet)
+    cluster.sync_client().deploy(greet, force=True)
     assert revisions(cluster) == 2
 
     run_blocking(register_task(cluster.client(), newer))

@@ -12,6 +12,7 @@ from konik.api.pb.queries_pb2 import ListNodeRunsRequest, ListUserTaskRunRequest
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, SaveUserTaskRunProgressRequest
+from konik.api.programs.notes import Notes
 from konik.sdk import Var, ask, workflow
 from konik.sdk.admin.roles import ROLES
 from konik.sdk.compiler.codegen import notes
@@ -87,11 +88,10 @@ class Remark:
     note: str
 
 
-@pytest.mark.filterwarnings("ignore:.*too large to store")
 @pytest.mark.parametrize(("form", "fits", "note"), [(Remark, True, "a"), (Reset, True, "a"), (Reset, False, "*****")])
 def test_an_ignored_answer_is_listed_only_if_its_masks_are_known(monkeypatch, form, fits, note):
-    if not fits:
-        monkeypatch.setattr(notes, "_CHARACTERS_MAX", 0)
+    if not fits:  # The SDK of 0.7.0 left out notes that were too large.
+        monkeypatch.setattr(notes, "_notes", lambda *_: Notes())
 
     @workflow
     def ignores() -> None:

@@ -1,6 +1,7 @@
 """`konik start` and `rerun` start runs, and `konik send` and `interrupt` send events."""
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum
 from typing import Annotated
@@ -30,7 +31,7 @@ from konik.sdk.cli.parameters import parameters_of
 from konik.sdk.cli.spec_names import current_spec
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.recordings import assigned_variables, changed_variables
-from konik.sdk.errors import InvalidArgument, RequestError
+from konik.sdk.errors import PermissionDenied
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_OPTIONS
 from konik.sdk.resources import dropped_events
@@ -180,19 +181,17 @@ def send(
     key: Annotated[str, typer.Argument(help="The key that a run waits for.")],
     content: Content = None,
     id: Annotated[str | None, typer.Option(help="Send nothing if the key already had an event with this id.")] = None,
-    check: Annotated[
-        bool, typer.Option("--check", help="Send nothing if the content does not fit the event's type.")
-    ] = False,
+    check: Annotated[bool, typer.Option("--check", help="Refuse content that does not fit, as by default.")] = False,
     server: Server = None,
     certificates: Certificates = None,
     needs_receiver: NeedsReceiver = False,
 ) -> None:
-    """Send an event to the runs that wait for its key, now or later."""
+    """Send an event to the runs that wait for its key, now or later. Content that does not fit is refused."""
 
     async def put(client: Client) -> CorrelatedEvent:
         with owned_by(lambda: Owner(tenant_of(client), "events", (event, key))):
             value = await event_content(client, event, content)
-            await _check_event(client, event, to_value(value), is_required=check)
+            await _check_event(client, event, to_value(value))
             return await client.put_correlated_event(key, event, value, guid=id, needs_receiver=needs_receiver)
 
     sent = ask_cluster(server, certificates, put)
@@ -207,17 +206,11 @@ def send(
         typer.echo(f"{advice}.", err=True)
 
 
-async def _check_event(client: Client, event: str, value: VariableValue, is_required: bool) -> None:
-    """Unless the check is required, a refusal is only a warning."""
+async def _check_event(client: Client, event: str, value: VariableValue) -> None:
+    """The cluster itself refuses the event only for workflows that the SDK of 0.8.0 or later has deployed."""
     request = CheckEventRequest(external_event_def_id=ExternalEventDefId(name=event), content=value)
-    try:
+    with suppress(PermissionDenied):
         await client.call("CheckEvent", request, Empty)
-    except RequestError as error:
-        if is_required:
-            raise
-        if isinstance(error, InvalidArgument) and error.fields:
-            advice = "It is sent anyway, and may fail the run that takes it. --check refuses such an event"
-            typer.echo(f"warning: {printable(error.message)}. {advice}", err=True)
 
 
 def interrupt(

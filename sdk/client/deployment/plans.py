@@ -158,7 +158,7 @@ async def plan_deploy(client: ApiClient, workflows: Sequence[WorkflowFunction[..
         if not planned.is_changed:
             await meanings.warn_of_registered(client, candidate(code, planned.current, compiled, refused))
         else:
-            unchecked_values.warn_of_workflow(planned.name, code.exchanged, code.tasks, is_strict=code.is_strict)
+            unchecked_values.warn_of_workflow(planned.name, code.exchanged, code.tasks)
     return DeployPlan(every, changes, changed_tasks, [*declared.refusals.values(), *values], declared.deployed)
 
 

@@ -8,7 +8,7 @@ from konik.sdk.language.validation import Validation
 from konik.sdk.logs import logger
 from konik.sdk.values.annotations import bare, remarks
 from konik.sdk.values.marked_fields import readable_paths, secret_fields
-from konik.sdk.values.notes import NoteReader, has_checks
+from konik.sdk.values.notes import NoteReader
 from konik.sdk.values.records import is_record, library_of, record_of
 from konik.sdk.values.schema import has_constant_default, has_mask_outside_envelopes, is_masked
 
@@ -18,9 +18,7 @@ _INCOMING: Final = ("input", "event")
 _OUTGOING: Final = ("result", "reply", "failure")
 
 
-def warn_of_workflow(
-    name: str, exchanged: Mapping[tuple[str, str], Any], tasks: Iterable[Task[Any]], *, is_strict: bool
-) -> None:
+def warn_of_workflow(name: str, exchanged: Mapping[tuple[str, str], Any], tasks: Iterable[Task[Any]]) -> None:
     """Takes the annotations of the values that the workflow exchanges, and the tasks that it calls."""
     validated = _read(each.returns for each in tasks if isinstance(each, Validation))
     for (kind, form), annotation in exchanged.items():
@@ -41,10 +39,6 @@ def warn_of_workflow(
             )
     if aliased := list(_aliased_fields(incoming)):
         log.warning("%s does not read the validation alias of %s. Write alias= instead", name, ", ".join(aliased))
-    if not is_strict:
-        _warn_of_rules(
-            name, [x for (kind, _), x in exchanged.items() if kind in (*_INCOMING, "form")], "Write strict=True"
-        )
     every = _read(each for (kind, _), each in exchanged.items() if kind in (*_INCOMING, *_OUTGOING, "form"))
     _warn_of_unions(name, every)
 
@@ -68,8 +62,6 @@ def warn_of_job(task: Task[Any]) -> None:
         log.warning(
             "nothing checks the pattern of %s in the job %s. Use a pydantic model", ", ".join(patterns), task.name
         )
-    parameters = [each.annotation for each in task.parameters if not each.is_context]
-    _warn_of_rules(f"the job {task.name}", parameters, "Start it from a workflow with strict=True to check them")
     _warn_of_unions(task.name, _read(task.types))
 
 
@@ -96,21 +88,6 @@ def _warn_of_form(name: str, form: Any, *, is_validated: bool) -> None:
         log.warning(
             "everybody who can see the form %s can read the masked data in %s. Use Masked[…] or Sealed() for a secret",
             *(name, ", ".join(masked)),
-        )
-
-
-def _warn_of_rules(name: str, annotations: list[Any], advice: str) -> None:
-    """Every reader checks the bounds in a pydantic model."""
-    reader = NoteReader(str)
-    places = ["a parameter or an event"] if any([has_checks(reader.read(each)) for each in annotations]) else []
-    for kind, note in reader.records.items():
-        has_bounds = has_checks(note) and not hasattr(kind, "__pydantic_validator__")
-        has_tags = any(each.discriminator for each in note.parts.values())
-        places += [kind.__name__] if has_bounds or has_tags or note.forbids_extra else []
-    if places:
-        log.warning(
-            "%s checks the bounds, tags and forbidden keys of %s only for plain JSON and for people's answers. %s",
-            *(name, ", ".join(places), advice),
         )
 
 

@@ -153,6 +153,9 @@ class PythonEngine(Engine):
     def takes_result(self, run: Run, step: NodeRunId, result: VariableValue) -> bool:
         return results.fits(run, step, result)
 
+    def check_completion(self, run: Run, step: NodeRunId, task: str, result: VariableValue) -> dict[str, str]:
+        return results.wrong_parts(run, step, task, result)
+
     def results_read_alike(self, run: Run, step: NodeRunId, one: VariableValue, other: VariableValue) -> bool:
         return results.read_alike(run, step, one, other)
 

@@ -25,6 +25,7 @@ from konik.sdk.values.codec import compiler, scalars, wrappers
 from konik.sdk.values.codec.shape import Dialect, Shape, walk
 from konik.statemachine.programs.errors import Raised
 from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
 from tests.unit.values import specimens
 from tests.unit.values.specimens import LEAVES, NESTINGS, drawn, union
 from tests.unit.values.trips import Program, details, stored
@@ -118,6 +119,13 @@ def assert_fills_a_form(specimen):
         run = cluster.start(asks)
         cluster.answer(form)
         assert details(run.result) == details(form), f"{form!r} arrives as {run.result!r}"
+
+
+@pytest.fixture(autouse=True)
+def any_value():
+    """These tests are about the codec, which also carries the values that a caller may not send, such as NaN."""
+    with unchecked_values():
+        yield
 
 
 RECORDS = {"subclass": LEAVES["subclass"], "optional": union(LEAVES["naive"], LEAVES["subclass"], LEAVES["NoneType"])}

@@ -6,6 +6,7 @@ import pytest
 
 from konik.sdk import sleep, task, workflow
 from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
 from tests.samples import sample
 from tests.unit.values import test_libraries, test_types
 from tests.unit.values.trips import details
@@ -31,7 +32,8 @@ def test_a_value_passes_through_a_run(annotation, value):
         sleep(timedelta(seconds=1))
         return echo(held[0])
 
-    cluster = Cluster(relay)
+    with unchecked_values():  # The check of inputs would refuse NaN.
+        cluster = Cluster(relay)
     run = cluster.start(relay, value)
     cluster.skip(timedelta(seconds=1))
     assert list(map(details, [*seen, run.result])) == [details(value)] * 3

@@ -178,7 +178,7 @@ async def test_the_cluster_names_the_field_and_the_marker_of_a_plain_value():
     @workflow
     def flow(patient: Patient) -> None: ...
 
-    with pytest.raises(InvalidArgument, match=r"Patient.ssn: Sealed\[str\] is expected, not str"):
+    with pytest.raises(InvalidArgument, match=r"patient/ssn: expected a value of the type Sealed\[str\]"):
         await Cluster(flow).client().run_wf("flow", {"patient": {"name": "Ada", "ssn": "plain"}})
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from konik.sdk import ChildNotStarted, Failure, InvalidArgument, RunFailed, restart, task, validate, workflow
 from konik.sdk.errors import WorkflowSyntaxError
+from konik.sdk.registration.workflows import fingerprints
 from konik.testing import Cluster
 from tests.workflows.schemas.test_openapi import classes, document_of, operations, reference, taking
 from tests.workflows.schemas.test_verdicts import Booking, Bounded, Period
@@ -40,7 +41,7 @@ class TooHeavy(Failure):
     content: Bounded
 
 
-@task(strict=True)
+@task
 def weigh(basket: Basket) -> int: ...
 
 
@@ -110,7 +111,7 @@ def test_a_declared_task_and_a_business_error_have_their_types():
     assert served <= operations(document).keys()
 
 
-@workflow(strict=True)
+@workflow
 def count_down(value: Bounded) -> None:
     restart(Bounded(value.count - 1))
 
@@ -124,7 +125,7 @@ def parent() -> str:
     return ""
 
 
-def test_a_parent_and_a_restart_cannot_pass_a_strict_workflow_what_a_client_cannot():
+def test_a_parent_and_a_restart_cannot_pass_a_workflow_what_a_client_cannot():
     cluster, refusal = Cluster(parent, count_down), "value/count: expected at least 0"
     assert refusal in cluster.start(parent).result
     with pytest.raises(RunFailed, match=refusal):
@@ -133,12 +134,9 @@ def test_a_parent_and_a_restart_cannot_pass_a_strict_workflow_what_a_client_cann
         cluster.start(count_down, Bounded(-1))
 
 
-def test_strict_alone_makes_a_new_version():
-    cluster, function = Cluster(), count_down.function
-    for strict in False, True:
-        cluster.sync_client().wait_for(workflow(strict=strict)(function).register(cluster.sync_client().client))
-    with pytest.raises(InvalidArgument):
-        cluster.start(count_down, Bounded(-1))
+def test_strict_makes_no_new_version():
+    plain, stated = (decorate(count_down.function).compiled for decorate in (workflow, workflow(strict=True)))
+    assert fingerprints([plain]) == fingerprints([stated])
 
 
 @workflow

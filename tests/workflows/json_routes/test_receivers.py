@@ -22,7 +22,7 @@ def deliver(order: UUID) -> bool:
     return packed.wait(order)
 
 
-@workflow(strict=True)
+@workflow
 def count() -> int:
     return unused.wait("key").count
 

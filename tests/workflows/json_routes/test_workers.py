@@ -39,7 +39,7 @@ class BadCard(Failure):
     content: Annotated[str, Var(masked=True)]
 
 
-@task(strict=True, timeout=TIMEOUT)
+@task(timeout=TIMEOUT)
 def quote(parcel: Parcel) -> Quote: ...
 
 

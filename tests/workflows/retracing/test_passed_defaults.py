@@ -25,12 +25,14 @@ class Box:
 
 
 @task
-def ship(order: str) -> None: ...
+def ship(order: str) -> None:
+    pass
 
 
 def wider(kind, default):
     @task
-    def ship(order: str, is_gift: bool = False, how: kind = default, tries: int = 1) -> None: ...
+    def ship(order: str, is_gift: bool = False, how: kind = default, tries: int = 1) -> None:
+        pass
 
     return ship
 

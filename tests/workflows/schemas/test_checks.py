@@ -2,6 +2,7 @@
 
 import json
 import pickle
+from contextlib import nullcontext
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Annotated, NamedTuple
@@ -19,6 +20,7 @@ from konik.statemachine import limits
 from konik.statemachine.runs import people
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.earlier_versions import unchecked_values
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.schemas.loans import GOOD, Decision, Review, request_for, reviewed, value_of, valued, wrong_fields
 from tests.workflows.schemas.test_schemas import asking
@@ -37,6 +39,13 @@ def asked(shared):
     run = shared.start(reviewed)
     yield shared, run
     run.terminate()
+
+
+@pytest.fixture
+def asked_by_0_7():
+    with unchecked_values():
+        cluster = Cluster(flow := workflow(name="reviewed")(reviewed.function))
+    return cluster, cluster.start(flow)
 
 
 def opened(form):
@@ -102,18 +111,31 @@ def test_a_draft_can_be_wrong_until_the_answer_includes_it(asked):
     assert run.status == "COMPLETED"
 
 
-def test_only_a_person_is_refused_what_the_run_can_read_and_the_schema_excludes(asked, monkeypatch):
+def test_a_run_of_0_7_refuses_only_a_person_what_it_can_read(asked_by_0_7, monkeypatch):
+    cluster, _ = asked_by_0_7
     given = {"amount": None, "fees": {"2030-01-01": "NaN"}, "address": {}, "assets": [CAR | {"valued": "2030-01-01"}]}
     monkeypatch.setattr(people, "is_person", lambda reader, task: True)
     monkeypatch.setattr(people, "acting_name", lambda reader, task, name: name)
-    wrong = wrong_fields(asked[0], GOOD | given | {"first_payment": None}, is_strict=False)
+    wrong = wrong_fields(cluster, GOOD | given | {"first_payment": None}, is_strict=False)
     assert list(wrong) == ["/amount", "/assets/0/valued", "/fees/2030-01-01", "/address/city"]
     monkeypatch.undo()
-    assert not wrong_fields(asked[0], GOOD | given, is_strict=False)
+    assert not wrong_fields(cluster, GOOD | given, is_strict=False)
 
 
-def test_a_backends_answer_is_refused_only_if_the_run_cannot_read_it(asked):
-    cluster, run = asked
+def test_a_backends_answer_is_checked_like_a_persons(asked):
+    assert list(wrong_fields(asked[0], GOOD | {"amount": "-1"}, is_strict=False)) == ["/amount"]
+
+
+def test_a_run_of_0_7_is_checked_after_its_migration(asked_by_0_7):
+    cluster, run = asked_by_0_7
+    cluster.deploy(reviewed, migrate=True)
+    with pytest.raises(InvalidArgument, match="amount"):
+        cluster.answer(Review(Decision.APPROVE, Decimal(-1)))
+    assert run.status == "RUNNING"
+
+
+def test_a_run_of_0_7_refuses_a_backends_answer_only_if_it_cannot_read_it(asked_by_0_7):
+    cluster, run = asked_by_0_7
     assert wrong_fields(cluster, GOOD | {"amount": "x", "reason": "no"}, is_strict=False) == {"/amount": DECIMAL}
     cluster.answer(answer := Review(Decision.APPROVE, Decimal(-1)))
     assert run.result == answer
@@ -170,14 +192,13 @@ def test_an_open_form_has_the_constraints_of_its_run_until_that_migrates():
     assert wrong_fields(cluster, {"amount": 10}) == {"/amount": "at most 9"}
 
 
-def test_an_answer_that_the_code_ignores_is_checked_only_strictly():
+def test_an_answer_that_the_code_ignores_is_checked():
     @workflow
     def ignores() -> None:
         ask(Review, group="credit")
 
     (cluster := Cluster(ignores)).start(ignores)
-    assert wrong_fields(cluster, GOOD | {"amount": "x"}) == {"/amount": DECIMAL}
-    assert not wrong_fields(cluster, GOOD | {"amount": "x"}, is_strict=False)
+    assert wrong_fields(cluster, GOOD | {"amount": "x"}, is_strict=False) == {"/amount": DECIMAL}
 
 
 @pytest.mark.parametrize("notes", [None, 1, "[" * 999, '{"records":{"Grant":{"content":["enum","X"]}}}'], ids=range(4))
@@ -213,11 +234,13 @@ def test_an_event_is_refused_if_no_version_that_may_get_it_can_read_it():
     assert wrong({"kind": "car"}, wf_spec_id={"name": "valued"}) == ["/value"]
 
 
-def test_konik_send_warns_and_refuses_only_with_check(monkeypatch):
-    cluster, wrong = connect(monkeypatch, Cluster(valued)), '{"kind": "car", "value": "12,000"}'
-    run = cluster.start(valued, "k")
-    assert "value: expected a decimal" in konik("send", "valued", "k", wrong, "--check", code=1).stderr
+@pytest.mark.parametrize("sdk", [nullcontext, unchecked_values])
+@pytest.mark.parametrize("options", [[], ["--check"]])
+def test_konik_send_refuses_content_that_does_not_fit(monkeypatch, sdk, options):
+    with sdk():
+        cluster = connect(monkeypatch, Cluster(flow := workflow(name="valued")(valued.function)))
+    run, wrong = cluster.start(flow, "k"), '{"kind": "car", "value": "12,000"}'
+    assert "value: expected a decimal" in konik("send", "valued", "k", wrong, *options, code=1).stderr
     assert run.status == "RUNNING"
-    assert "sent anyway" in konik("send", "valued", "k", wrong).stderr
-    assert run.status == "ERROR"
-    assert "warning" not in konik("send", "valued", "other", json.dumps(CAR), "--check").stderr
+    konik("send", "valued", "k", json.dumps(CAR), *options)
+    assert run.status == "COMPLETED"

@@ -1,5 +1,6 @@
 """Declared tasks, with the results, errors and idempotency keys of LittleHorse's Java and Go workers."""
 
+from contextlib import nullcontext
 from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
@@ -10,31 +11,32 @@ from annotated_types import Gt
 from pydantic import BaseModel, Field
 
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
-from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.task_run_pb2 import LHTaskException
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import (
     AlreadyExists,
     Assignment,
     DeployError,
     Failure,
-    Limit,
     RunFailed,
     TaskSignatureError,
     Var,
+    WorkflowError,
     ask,
     sleep,
     task,
     undo,
     workflow,
 )
+from konik.sdk.client.standalone import startable
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.resources import machine_version
 from konik.statemachine import version
 from konik.statemachine.machine import Machine
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
 
 slow = pytest.mark.slow
 CALLERS = pytest.mark.parametrize("is_job", [False, pytest.param(True, marks=slow)], ids=["call", "job"])
@@ -103,8 +105,8 @@ class Refused(Failure):
     content: Why
 
 
-def declared(result, strict=False, given=int, **options):
-    @task(strict=strict, **options)
+def declared(result, given=int, **options):
+    @task(**options)
     def charge(order: given) -> result: ...
 
     return charge
@@ -132,9 +134,11 @@ class Shop:
         self.engine.view.put(version.KEY, keys.number(machine))
         machine_version._ACTIVE.clear()
 
-    def start(self, started, is_job=False):
+    def start(self, started, is_job=False, strict=True, unread=()):
+        """Without `strict`, it deploys the workflow as 0.7.0 did by default."""
         if not is_job:
-            self.client.deploy(started)
+            with nullcontext() if strict else unchecked_values(unread):
+                self.client.deploy(started)
         return self.client.start(started, 1)
 
     def work(self, text="null", **report):
@@ -146,8 +150,8 @@ class Shop:
 
 
 def reported(result, strict, text, is_job=False):
-    shop, charge = Shop(), declared(result, strict)
-    run = shop.start(charge if is_job else calling(charge), is_job)
+    shop, charge = Shop(), declared(result)
+    run = shop.start(charge if is_job else calling(charge), is_job, strict)
     shop.work(text)
     return run
 
@@ -178,7 +182,7 @@ def first_quick(*cases):
     ),
 )
 def test_a_result_is_read(result, strict, text, expected, is_job):
-    assert repr(reported(result, strict, text, is_job).result()) == repr(expected)
+    assert repr(reported(result, strict, text, is_job and strict).result()) == repr(expected)
 
 
 @CALLERS
@@ -200,7 +204,7 @@ def test_a_result_is_read(result, strict, text, expected, is_job):
 )
 def test_a_wrong_result_names_its_fields(result, strict, text, error, is_job):
     with pytest.raises(RunFailed, match=error):
-        reported(result, strict, text, is_job).result()
+        reported(result, strict, text, is_job and strict).result()
 
 
 @slow
@@ -219,7 +223,7 @@ def test_a_refusal_has_no_masked_key(is_job):
 
 @CALLERS
 def test_a_refused_result_is_rescued_with_its_key(is_job):
-    shop, charge = Shop(), declared(Receipt, strict=True)
+    shop, charge = Shop(), declared(Receipt)
     run = shop.start(charge if is_job else calling(charge), is_job)
     key = shop.work('{"is_declined":1}')
     run.rescue()
@@ -227,17 +231,26 @@ def test_a_refused_result_is_rescued_with_its_key(is_job):
 
 
 @slow
-def test_a_migrated_call_is_checked_by_its_new_version():
-    run = (shop := Shop()).start(calling(declared(Basket)))
-    shop.client.deploy(calling(declared(Basket, strict=True)), migrate=True)
-    shop.work('{"receipts":null}')
-    assert run.result() == Basket([])
+def test_a_run_of_0_7_keeps_its_rules_unless_it_is_migrated():
+    shop = Shop()
+    finished, migrated = (shop.start(calling(declared(Plan)), strict=False) for _ in range(2))
+    shop.client.deploy(calling(declared(Plan)))
+    shop.work("{}")
+    shop.client.deploy(calling(declared(Plan)), migrate=True)
+    shop.work("{}")
+    assert (finished.result(), migrated.result()) == (Plan(), Plan(None, None))
+
+
+def test_a_run_of_0_7_ignores_another_spelling_of_a_key_that_it_does_not_read():
+    run = (shop := Shop()).start(calling(declared(Receipt)), strict=False, unread=["is_declined"])
+    shop.work('{"note":"x","isDeclined":true}')
+    assert run.result().note == "x"
 
 
 @slow
 @pytest.mark.parametrize(("strict", "expected"), [(False, "ignored"), (True, "caught")])
 def test_only_a_strict_task_fails_for_a_result_that_nothing_reads(strict, expected):
-    charge = declared(Receipt, strict)
+    charge = declared(Receipt)
 
     @workflow
     def ignores(order: int) -> str:
@@ -247,15 +260,15 @@ def test_only_a_strict_task_fails_for_a_result_that_nothing_reads(strict, expect
             return "caught"
         return "ignored"
 
-    run = (shop := Shop()).start(ignores)
+    run = (shop := Shop()).start(ignores, strict=strict)
     shop.work('{"isDeclined":true}')
     assert run.result() == expected
 
 
 @slow
-def test_a_job_is_checked_by_its_strict_declaration_or_else_by_the_latest():
-    shop, strict = Shop(), declared(Paid, strict=True, retention=timedelta(days=1))
-    for charge in (strict, declared(Model), declared(Receipt), declared(Model), strict):
+def test_a_job_is_checked_by_its_own_declaration():
+    shop, first = Shop(), declared(Paid, retention=timedelta(days=1))
+    for charge in (first, declared(Model), declared(Receipt), declared(Model), first):
         run = shop.start(charge, is_job=True)
         shop.work('{"cents":0,"isDeclined":true}')
         if charge.returns is Model:
@@ -264,9 +277,16 @@ def test_a_job_is_checked_by_its_strict_declaration_or_else_by_the_latest():
             pytest.raises(RunFailed, run.result)
 
 
+def test_a_declaration_that_its_caller_may_not_register_gets_the_latest_version():
+    shop = Shop()
+    shop.start(declared(Paid), is_job=True)
+    request = startable(declared(Receipt)).request(1)
+    assert shop.engine.call("RunWf", request, WfRun).id.id
+
+
 @slow
 def test_the_test_kit_checks_a_stand_in():
-    cluster = Cluster(buy := calling(charge := declared(Paid, strict=True)))
+    cluster = Cluster(buy := calling(charge := declared(Paid)))
     cluster.replace(charge, Paid)
     for started in (buy, charge):
         assert [cluster.start(started, cents).status for cents in (1, 0)] == ["COMPLETED", "ERROR"]
@@ -279,14 +299,10 @@ def test_strict_needs_a_declaration():
     assert is_stub(task(strict=True)(names["sourceless"]))
 
 
-@slow
-def test_rival_declarations_keep_the_first_options_and_add_few_versions():
-    shop, specs = Shop(), []
-    first = declared(Paid, retries=7, non_retryable=[KeyError], limit=Limit("bank", concurrent=2))
-    for charge in (first, *map(declared, [Receipt, Pending] * 5)):
-        shop.start(charge, is_job=True)
-        specs.append(shop.engine.get("GetLatestWfSpec", GetLatestWfSpecRequest(name="task:charge"), WfSpec))
-    assert specs[-1].id.revision == 6 and specs[-1].thread_specs == specs[0].thread_specs
+@pytest.mark.parametrize("decorator", [task, workflow])
+def test_the_checks_cannot_be_turned_off(decorator):
+    with pytest.raises((TaskSignatureError, WorkflowError), match="Remove strict=False"):
+        decorator(strict=False)(calling)
 
 
 @slow
@@ -313,7 +329,7 @@ def test_a_business_error_from_go_is_caught():
 
 
 def refused(strict, text, is_in_child=False, is_read=True):
-    charge = calling(declared(int, strict)) if is_in_child else declared(int, strict)
+    charge = calling(declared(int)) if is_in_child else declared(int)
 
     @workflow
     def explain(order: int) -> Why | None:
@@ -332,7 +348,7 @@ def refused(strict, text, is_in_child=False, is_read=True):
         except Refused:
             return None
 
-    run = (shop := Shop()).start(explain if is_read else ignore)
+    run = (shop := Shop()).start(explain if is_read else ignore, strict=strict)
     shop.work(status=TASK_FAILED, exception=LHTaskException(name="refused", content={"json_obj": text}))
     return run
 
@@ -349,15 +365,14 @@ def test_a_business_errors_content_is_read_like_a_result(strict, is_in_child):
 @pytest.mark.parametrize(
     ("text", "error"), [('{"canRetry":true}', "not canRetry"), ('{"fee":0}', "more than 0"), ("null", "expected")]
 )
-def test_only_a_strict_task_fails_for_content_that_nothing_reads(text, error):
-    assert refused(False, text, is_read=False).result() is None
+def test_a_call_fails_for_content_that_nothing_reads(text, error):
     with pytest.raises(RunFailed, match=f"the business error's content does not fit.*{error}"):
         refused(True, text, is_read=False).result()
 
 
 @slow
 def test_a_jobs_business_error_has_plain_content():
-    run = (shop := Shop()).start(declared(int, strict=True), is_job=True)
+    run = (shop := Shop()).start(declared(int), is_job=True)
     shop.work(status=TASK_FAILED, exception=LHTaskException(name="refused", content={"json_obj": '{"hint":"x"}'}))
     assert pytest.raises(RunFailed, run.result).value.content == {"hint": "x"}
 
@@ -419,23 +434,16 @@ def test_a_task_that_loses_its_body_gets_unique_guids_in_new_runs(caplog):
     assert [len(shop.work()) for _ in range(2)] == [3, 20]
 
 
-def billing(*fields, strict, name="buy"):
-    return calling(declared(int, strict, make_dataclass("Bill", fields)), name)
+def billing(*fields, name="buy"):
+    return calling(declared(int, make_dataclass("Bill", fields)), name)
 
 
-def test_a_deploy_warns_of_a_renamed_field(caplog):
-    (client := Shop().client).deploy(billing(("cents", int), strict=False))
-    client.deploy(billing(("total", int), strict=False))
-    assert "Bill.cents was replaced by Bill.total" in caplog.text
-
-
-@slow
-def test_a_strict_task_changes_only_compatibly_or_by_force():
-    (client := Shop().client).deploy(billing(("cents", int), strict=True))
-    client.deploy(billing(("cents", int), ("tip", int, 0), strict=True))
-    renamed = billing(("total", int), strict=True)
+def test_a_declared_task_changes_only_compatibly_or_by_force():
+    (client := Shop().client).deploy(billing(("cents", int)))
+    client.deploy(billing(("cents", int), ("tip", int, 0)))
+    renamed = billing(("total", int))
     for change, flow in [
-        (client.deploy, billing(("total", int), strict=True, name="other")),
+        (client.deploy, billing(("total", int), name="other")),
         (client.register, renamed),
     ]:
         with pytest.raises(DeployError, match="Bill.cents was replaced by Bill.total"):
@@ -445,9 +453,9 @@ def test_a_strict_task_changes_only_compatibly_or_by_force():
 
 
 @slow
-def test_a_strict_task_gets_a_new_parameter_only_with_a_new_name_or_by_force():
+def test_a_declared_task_gets_a_new_parameter_only_with_a_new_name_or_by_force():
     def tipping(name):
-        @task(name=name, strict=True)
+        @task(name=name)
         def charge(order: int, tip: int = 0) -> int: ...
 
         @workflow
@@ -456,7 +464,7 @@ def test_a_strict_task_gets_a_new_parameter_only_with_a_new_name_or_by_force():
 
         return buy
 
-    (client := Shop().client).deploy(calling(declared(int, strict=True)))
+    (client := Shop().client).deploy(calling(declared(int)))
     for change in (client.deploy, client.register):
         with pytest.raises((DeployError, AlreadyExists), match=r"no worker would serve.*name='charge-2'"):
             change(tipping("charge"))

@@ -144,7 +144,6 @@ def test_schemas_have_a_size_limit(monkeypatch):
 def test_notes_change_no_fingerprint_and_only_a_deploy_stores_new_ones(caplog):
     bare, noted = (asking(make_dataclass("Memo", [("text", x)])) for x in (str, Annotated[str, Multiline(), Doc("?")]))
     assert fingerprints([bare.compiled]) == fingerprints([noted.compiled])
-    assert "notes" not in json.loads(bare.compiled.request.module)
     client = (cluster := Cluster(bare)).sync_client()
     client.register(noted)
     assert "keep their stored descriptions and constraints" in caplog.text

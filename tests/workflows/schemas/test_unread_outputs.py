@@ -11,6 +11,7 @@ from konik.api.pb.enums_pb2 import TASK_SUCCESS
 from konik.sdk import Event, FailedPrecondition, Limit, interrupt, parallel, sleep, task, workflow
 from konik.statemachine import version
 from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
 from tests.workflows.schemas.loans import GOOD, VALUED, Asset, reviewed, value_of, valued, wrong_fields
 
 DAY, POKE, LOCK = timedelta(days=1), Event("poke"), Limit("quotes", concurrent=1)
@@ -185,7 +186,8 @@ def test_a_migration_to_a_corrected_type_reads_the_result_without_another_call(o
 
         return flow_of(body, **options)
 
-    cluster, run = started(version_with({}))
+    with unchecked_values():  # Otherwise the report itself is refused.
+        cluster, run = started(version_with({}))
     work(cluster, {})
     cluster.deploy(version_with({"default": 3}), force=True)
     cluster.repair_incident(*cluster.incidents(), migrate=True)
@@ -214,8 +216,9 @@ def test_code_that_has_run_after_the_step_still_prevents_a_rescue(body, result):
 
 
 def test_a_wait_for_an_event_takes_the_next_one():
-    cluster = Cluster(valued)
-    run = cluster.start(valued, "k")
+    with unchecked_values():
+        cluster = Cluster(flow := workflow(name="valued")(valued.function))
+    run = cluster.start(flow, "k")
     cluster.send(Event("valued", dict), "k", {"kind": "boat", "value": "1"})
     run.rescue()
     cluster.send(VALUED, "k", Asset("car", Decimal(8)))

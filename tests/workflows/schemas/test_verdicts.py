@@ -105,8 +105,6 @@ RULES = {
     "validator": (Period, {"start": 2, "end": 1}),
     "pattern": (Patterned, {"code": "a"}),
 }
-TOLERATED = {"none", "nan"}
-"""A dataclass checks nothing, so its own constructor accepts these."""
 ROUTES = {
     "workflow": ("sdk", "json", "command line", "console", "schedule", "backend"),
     "job": ("sdk", "json", "command line", "console", "backend"),
@@ -127,11 +125,11 @@ def shown(value):
     return repr(Drawn(value.count, None) if isinstance(value, Drawn) else value)
 
 
-def receiving(receiver, kind, strict):
+def receiving(receiver, kind):
     """Returns the workflow or the job, which gives back what it has got."""
     event, request, attempts = Event("given", kind), Request("given", kind), []
     form = make_dataclass("Given", [("value", kind)])
-    checked = validate if strict and kind in (Period, Patterned) else unchanged
+    checked = validate if kind in (Period, Patterned) else unchanged
 
     @task(name="takes", retries=1)
     def job(value: kind) -> kind:
@@ -160,7 +158,7 @@ def receiving(receiver, kind, strict):
         return checked(ask(form, group="clerks").value)
 
     bodies = {"workflow": by_input, "event": by_event, "request": by_request, "form": by_form}
-    taker = job if receiver == "job" else workflow(name="takes", strict=strict)(bodies[receiver])
+    taker = job if receiver == "job" else workflow(name="takes")(bodies[receiver])
     return taker, {"event": event, "request": request, "form": form}.get(receiver), attempts
 
 
@@ -171,9 +169,9 @@ def unchanged(value):
 class Cell:
     """Sends a document to one receiver. A refusal by the worker or the run counts as a refusal."""
 
-    def __init__(self, receiver, kind, strict):
+    def __init__(self, receiver, kind):
         self.receiver, self.kind, self.count = receiver, kind, 0
-        self.taker, self.subject, self.attempts = receiving(receiver, kind, strict)
+        self.taker, self.subject, self.attempts = receiving(receiver, kind)
         self.kit = Cluster(retries=True)
         self.client, self.http, self.call = self.kit.sync_client(), Gateway(self.kit.engine), self.kit.engine.call
         self.name = "task:takes" if receiver == "job" else "takes"
@@ -266,22 +264,17 @@ class Cell:
 
 
 @pytest.mark.parametrize(
-    ("receiver", "strict"),
-    [
-        ("workflow", True),
-        *(pytest.param(each, True, marks=pytest.mark.slow) for each in ("event", "request", "form")),
-        *(pytest.param(each, False, marks=pytest.mark.slow) for each in ROUTES),
-    ],
+    "receiver", [pytest.param(each, marks=[pytest.mark.slow] * (each != "workflow")) for each in ROUTES]
 )
 @pytest.mark.parametrize("rule", RULES)
-def test_every_route_has_the_verdict_of_the_class(rule, receiver, strict, caplog):
+def test_every_route_has_the_verdict_of_the_class(rule, receiver, caplog):
     kind, document = RULES[rule]
     with caplog.at_level(logging.WARNING):
-        cell = Cell(receiver, kind, strict)
+        cell = Cell(receiver, kind)
     is_named, expected = kind.__name__ in caplog.text, verdict(kind, document)
     outcomes = {route: cell.outcome(route, document) for route in ROUTES[receiver]}
     different = {route: each for route, each in outcomes.items() if each != expected}
-    assert not different or (not strict and (is_named or rule in TOLERATED)), f"{expected} is expected"
+    assert not different or (receiver == "job" and rule == "pattern" and is_named), f"{expected} is expected"
     if rule not in ("validator", "pattern"):
         assert outcomes["json"] == expected
     if receiver == "job" and rule == "factory":

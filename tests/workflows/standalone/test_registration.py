@@ -166,10 +166,9 @@ def test_an_input_that_names_a_child_workflow_starts_no_task():
     assert "A task cannot be started as a child workflow" in thread.error_message
 
 
-def test_a_start_before_any_worker_queues_and_the_worker_then_sets_the_options(caplog):
+def test_a_start_before_any_worker_queues_and_the_worker_then_sets_the_options():
     site = Site()
     assert site.start(send, "ada", by="anonymous") == (1, 60, ["ada"])
-    assert "have the declaration's options" in caplog.text
     assert site.start(old(20), "ada", by="anonymous") == (1, 20, ["ada"])
     site.serve(old(10))
     assert site.start(old(30), "ada", by="anonymous") == site.start(send, "ada") == (1, 10, ["ada"])
@@ -215,7 +214,8 @@ def test_a_declaration_gets_the_latest_version_that_takes_its_arguments():
     with pytest.raises(InvalidArgument, match="there is no variable too"):
         site.start(misspelt, "ada")
     schedule = asyncio.run(EngineClient(site.engine).start(with_copies.every("0 * * * *"), "ada", 4))
-    assert site.call_of(run_blocking(schedule.trigger()).id) == (2, 10, ["ada", 4])
+    assert site.call_of(run_blocking(schedule.trigger()).id) == (2, 60, ["ada", 4])  # No worker serves this one.
+    assert site.start(with_copies, "ada", by="anonymous") == (1, 10, ["ada"])
 
 
 def test_an_old_worker_gets_a_struct_without_its_new_field():

@@ -28,6 +28,7 @@ from konik.sdk.compiler.types import class_of, is_exception_class
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.primitives import Failure
 from konik.sdk.lazy_imports import globals_of
+from konik.sdk.registration.tasks import is_stub
 from konik.sdk.released_bytecode import all_names_in
 from konik.sdk.source_files import SourceLost
 from konik.sdk.values.records import is_record, record_of
@@ -39,8 +40,8 @@ def resolve(to: Translator) -> None:
     """Completes the class table."""
     # A value of one of these types, or of an unknown one, can be any business error.
     reads_any = any(use.name == "content" and class_of(use.owner) in (None, Failure, Exception) for use in to.members)
-    # The cluster also checks the errors of a strict task that the workflow does not catch.
-    if reads_any or any(task.is_strict for task in to.definitions.tasks.values()):
+    # The cluster also checks the errors of a declared task that the workflow does not catch.
+    if reads_any or any(map(is_stub, to.definitions.tasks.values())):
         _add_failures(to)
     options, done = Options(to, list(to.uses)), set[tuple[type, str | None]]()
     _add_members(done, _add_used, to)
@@ -102,12 +103,6 @@ def add_text_methods(kind: type, node: ast.AST, to: Translator) -> str | None:
             with to.refusing(node, WorkflowError):
                 _add(kind, name, to)
     return None
-
-
-def read_contents(to: Translator) -> list[str]:
-    """Returns the class ids of the business errors whose `content` the code may read."""
-    owners = {class_of(use.owner) or object for use in to.members if use.name == "content"}
-    return [id for kind, id in to.module.class_ids.items() if issubclass(kind, Failure) and owners & {*kind.__mro__}]
 
 
 def _add_failures(to: Translator) -> None:

@@ -33,6 +33,7 @@ from konik.sdk.language.rehearsal import NOT_IN_AN_ID, InvalidChildId, problem_o
 from konik.sdk.language.retries import CLASS_LISTS, InvalidOption
 from konik.sdk.language.tasks import StartOptions, StepOptions, Task, write_options
 from konik.sdk.registration.standalone import public_default
+from konik.sdk.registration.tasks import is_stub
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
 from konik.sdk.values.codec.messages import without_unset
@@ -154,7 +155,7 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     """Writes a call into the node of a task, a compensation or a reminder."""
     configured, task = call.configured, call.configured.task
     node.task_def_id.name = task.name
-    if task.is_strict:
+    if is_stub(task):
         to.describe(task.returns, at)  # The cluster needs its classes even if no code reads the result.
     with to.refusing(at, InvalidOption):
         write_options(task, node, to.module.exception_name, are_retries_computed=configured.retries is not None)

@@ -47,11 +47,11 @@ class Closed(Failure):
     content: int
 
 
-@task(strict=True)
+@task
 def audit(booking: Booking) -> Approved | Rejected: ...
 
 
-@workflow(strict=True)
+@workflow
 def book(booking: Booking) -> Approved | Rejected:
     if booking.lines:
         return audit(booking)

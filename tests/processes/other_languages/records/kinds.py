@@ -74,7 +74,7 @@ class Kinds:
     sizes: list[int] = field(default_factory=lambda: [1])
 
 
-@task(strict=True)
+@task
 def echo(kinds: Kinds) -> Kinds: ...
 
 

@@ -54,16 +54,26 @@ def require_inputs(context: Context, plan: Plan, given: Mapping[str, VariableVal
 
 
 def of_inputs(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> Rejection | None:
-    """Returns the refusal of a strict workflow's inputs, if they do not fit."""
-    if not plan.is_strict_in(context.txn):
+    """Returns the refusal of the inputs of a job or a strict workflow, if they do not fit."""
+    if not (version.CHECKED_JOBS.is_active(context.txn) if plan.is_task else plan.is_strict_in(context.txn)):
         return None
     wrong: dict[str, str] = {}
-    for name, declared in plan.programs.strict_inputs.items():
-        if name in given and declared.needs_check(given[name]):
+    for name, declared in plan.programs.typed.strict_inputs.items():
+        if name in given and not _is_plain(context, plan, name, given[name]) and declared.needs_check(given[name]):
             inner = _of_whole(context, plan, declared.task.result, given[name], declared.task.note, set())
             wrong |= {pointer("", name) + path: expected for path, expected in inner.items()}
     listed = dict(islice(wrong.items(), limits.WRONG_FIELDS_MAX))
     return wrong_fields(f"the inputs do not fit {plan.name}", listed) if wrong else None
+
+
+def _is_plain(context: Context, plan: Plan, name: str, value: VariableValue) -> bool:
+    """Python does not check a parameter's default either, and a rerun or a restart passes it."""
+    if not version.PLAIN_INPUTS.is_active(context.txn):
+        return False
+    if plan.programs.typed.strict_inputs[name].is_plain_scalar(value):
+        return True
+    variable = plan.entrypoint.variables[name]
+    return not variable.required and value == variable.var_def.default_value
 
 
 def _of_whole(
@@ -89,7 +99,7 @@ def _shared_fuel(context: Context) -> int:
 def of_result(
     context: Context, plan: Plan, task: DeclaredTask, result: VariableValue, hides_keys: bool
 ) -> dict[str, str]:
-    """Like `of_answer`, for a strict task's completed result."""
+    """Like `of_answer`, for a task's result."""
     check = _run(context, plan, task.result, result, task.note, set(), FUEL_MAX, True, hides_keys)
     return check.wrong or ({} if check.is_complete else {"": SMALLER_RESULT})
 
@@ -106,7 +116,7 @@ def _run(
     hides_keys: bool = False,
     sender: Sender | None = None,
 ) -> ValueCheck:
-    programs = plan.programs.typed
+    programs = plan.programs.checking if version.CHECKED_JOBS.is_active(context.txn) else plan.programs.typed
     session = Session(programs.module, GivenInputs(context, {}))
     session.meter.refill(fuel)
     hides_keys |= programs.has_masks

@@ -1,8 +1,8 @@
 """Completes and checks a declared task's result or business error at its report, so that all readers get one value.
 
-* A job is checked by its caller's declaration if that is strict. Otherwise the declaration that was registered last
-  applies, and none once a Python worker has registered the task. One declaration replaces others at most three times. A
-  caller warns of an incompatible change.
+* A job is checked by its caller's declaration. If the caller could not register one, the declaration that was
+  registered last applies, and none once a Python worker has registered the task.
+* Only the SDKs of 0.7.0 and earlier have stored declarations that are not strict.
 * Limits: completing and checking each have 1,000,000 units of fuel. A strict task's result that needs more is an error.
   A `@struct` is checked but not completed.
 """

@@ -4,9 +4,11 @@ from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs import tree
+from konik.api.programs.notes import OUTPUT, DeclaredTask
 from konik.api.programs.serialization import dump
 from konik.api.programs.walker import find
 from konik.statemachine import limits
+from konik.statemachine.engines.python.live.sessions import checks
 from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.node_code import code_of
@@ -25,6 +27,24 @@ def fits(run: Run, step: NodeRunId, result: VariableValue) -> bool:
     except ProgramFailed as failed:
         return {"TypeError", "ValueError"}.isdisjoint(failed.failure.classes)
     return True
+
+
+def wrong_parts(run: Run, step: NodeRunId, task: str, result: VariableValue) -> dict[str, str]:
+    """Implements `Engine.check_completion`."""
+    context, plan = run.context, run.plan
+    programs, node_run = plan.programs.typed, run.find_node_run(step.thread_run_number, step.position)
+    if plan.is_task and (described := plan.programs.sent_types.get(("result", ""))):
+        note = programs.notes.on_value("result", "")
+    elif plan.is_strict_in(context.txn) and node_run is not None and node_run.HasField("task"):
+        if node_run.wf_spec_id != plan.spec.id:
+            return {}
+        described = _type_after(plan, node_run)
+        note = programs.notes.on_value(OUTPUT, task)
+    else:
+        return {}
+    if described in ("any", "none"):
+        return {}
+    return checks.of_result(context, plan, DeclaredTask(described, "", True, note), result, hides_keys=False)
 
 
 def read_alike(run: Run, step: NodeRunId, one: VariableValue, other: VariableValue) -> bool:
