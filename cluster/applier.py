@@ -88,6 +88,8 @@ class Applier:
         """How many commands the first entry has."""
         self._spent = 0.0
         """How many seconds the first entry has taken in earlier slices."""
+        self._is_founding = False
+        """Whether the first entry writes the initial state. No caller may see that before the entry has closed it."""
         self._yields = False
         """Whether the slice ends with the current command."""
         self._waiting: list[tuple[int, int, Callable[[], None]]] = []
@@ -233,7 +235,7 @@ class Applier:
                 self._on_step(step)
             else:
                 self._withheld.append(step)
-            if self._clock.monotonic() >= until:
+            if self._clock.monotonic() >= until and not self._is_founding:
                 return False
             # Only the step that gives a command its result has an id.
             if self._yields and step.id is not None:
@@ -258,6 +260,7 @@ class Applier:
             return iter(())
         unpacked = entries.unpack(entry.data)
         self._commands = len(unpacked.commands)
+        self._is_founding = self.machine.time_ms == 0
         return self.machine.apply(entry.index, unpacked)
 
     def _finish(self, entry: Entry) -> None:

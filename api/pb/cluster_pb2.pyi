@@ -1,5 +1,6 @@
 from google.protobuf import empty_pb2 as _empty_pb2
 from konik.api.pb import continuous_backup_pb2 as _continuous_backup_pb2
+from konik.api.pb import credentials_pb2 as _credentials_pb2
 from konik.api.pb import founding_pb2 as _founding_pb2
 from konik.api.pb import recovery_pb2 as _recovery_pb2
 from konik.api.pb import splits_pb2 as _splits_pb2
@@ -370,7 +371,7 @@ class PartitionStatus(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., slots: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., replica: _Optional[_Union[NodeStatus, _Mapping]] = ..., first_slot: _Optional[int] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys", "restorable_ms", "is_paused", "transfers", "growth", "disk_reserve_bytes", "write_stall", "max_machine_version", "backups", "is_restored", "founding_id", "state_keys")
+    __slots__ = ("node", "role", "leader", "term", "commit_index", "applied_index", "pid", "members", "version", "entries_applied", "commands_applied", "syncs", "checkpoints", "log_cuts", "sync_p50_ms", "mark_index", "mark_hash", "machine_version", "machine_version_known", "log_bytes", "state_bytes", "disk_free_bytes", "disk_bytes", "partitions", "split", "cluster_id", "directory", "uptime_s", "last_backup_ms", "recent_sync_ms", "time_offset_ms", "has_suspended_keys", "restorable_ms", "is_paused", "transfers", "growth", "disk_reserve_bytes", "write_stall", "max_machine_version", "backups", "is_restored", "founding_id", "state_keys", "credentials", "is_open_by_mistake", "unbound_admins")
     NODE_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -414,6 +415,9 @@ class NodeStatus(_message.Message):
     IS_RESTORED_FIELD_NUMBER: _ClassVar[int]
     FOUNDING_ID_FIELD_NUMBER: _ClassVar[int]
     STATE_KEYS_FIELD_NUMBER: _ClassVar[int]
+    CREDENTIALS_FIELD_NUMBER: _ClassVar[int]
+    IS_OPEN_BY_MISTAKE_FIELD_NUMBER: _ClassVar[int]
+    UNBOUND_ADMINS_FIELD_NUMBER: _ClassVar[int]
     node: str
     role: Role
     leader: str
@@ -457,7 +461,10 @@ class NodeStatus(_message.Message):
     is_restored: bool
     founding_id: str
     state_keys: int
-    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ..., transfers: _Optional[_Iterable[_Union[StateTransfer, _Mapping]]] = ..., growth: _Optional[_Union[StateGrowth, _Mapping]] = ..., disk_reserve_bytes: _Optional[int] = ..., write_stall: _Optional[str] = ..., max_machine_version: _Optional[int] = ..., backups: _Optional[_Union[_continuous_backup_pb2.BackupRecords, _Mapping]] = ..., is_restored: bool = ..., founding_id: _Optional[str] = ..., state_keys: _Optional[int] = ...) -> None: ...
+    credentials: _containers.RepeatedScalarFieldContainer[_credentials_pb2.CredentialKind]
+    is_open_by_mistake: bool
+    unbound_admins: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ..., transfers: _Optional[_Iterable[_Union[StateTransfer, _Mapping]]] = ..., growth: _Optional[_Union[StateGrowth, _Mapping]] = ..., disk_reserve_bytes: _Optional[int] = ..., write_stall: _Optional[str] = ..., max_machine_version: _Optional[int] = ..., backups: _Optional[_Union[_continuous_backup_pb2.BackupRecords, _Mapping]] = ..., is_restored: bool = ..., founding_id: _Optional[str] = ..., state_keys: _Optional[int] = ..., credentials: _Optional[_Iterable[_Union[_credentials_pb2.CredentialKind, str]]] = ..., is_open_by_mistake: bool = ..., unbound_admins: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class StateGrowth(_message.Message):
     __slots__ = ("occupied_bytes", "reusable_bytes", "bytes_per_day", "observed_s", "days_until_full")

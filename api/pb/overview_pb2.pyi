@@ -3,6 +3,7 @@ import datetime
 from google.protobuf import empty_pb2 as _empty_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import calls_pb2 as _calls_pb2
+from konik.api.pb import credentials_pb2 as _credentials_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
@@ -25,20 +26,22 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Caller(_message.Message):
-    __slots__ = ("name", "groups", "acls", "tenants", "is_login", "ignores_case")
+    __slots__ = ("name", "groups", "acls", "tenants", "is_login", "ignores_case", "credential")
     NAME_FIELD_NUMBER: _ClassVar[int]
     GROUPS_FIELD_NUMBER: _ClassVar[int]
     ACLS_FIELD_NUMBER: _ClassVar[int]
     TENANTS_FIELD_NUMBER: _ClassVar[int]
     IS_LOGIN_FIELD_NUMBER: _ClassVar[int]
     IGNORES_CASE_FIELD_NUMBER: _ClassVar[int]
+    CREDENTIAL_FIELD_NUMBER: _ClassVar[int]
     name: str
     groups: _containers.RepeatedScalarFieldContainer[str]
     acls: _security_pb2.ServerACLs
     tenants: _containers.RepeatedScalarFieldContainer[str]
     is_login: bool
     ignores_case: bool
-    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ..., tenants: _Optional[_Iterable[str]] = ..., is_login: bool = ..., ignores_case: bool = ...) -> None: ...
+    credential: _credentials_pb2.CredentialKind
+    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ..., tenants: _Optional[_Iterable[str]] = ..., is_login: bool = ..., ignores_case: bool = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ...) -> None: ...
 
 class RunSummary(_message.Message):
     __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name", "delayed_until", "call_state", "stage")

@@ -23,10 +23,11 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
+from konik.api.pb import credentials_pb2 as konik_dot_v1_dot_credentials__pb2
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/security.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\"\x96\x02\n\tPrincipal\x12!\n\x02id\x18\x01 \x01(\x0b\x32\x15.konik.v1.PrincipalId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12?\n\x0fper_tenant_acls\x18\x03 \x03(\x0b\x32&.konik.v1.Principal.PerTenantAclsEntry\x12)\n\x0bglobal_acls\x18\x04 \x01(\x0b\x32\x14.konik.v1.ServerACLs\x1aJ\n\x12PerTenantAclsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12#\n\x05value\x18\x02 \x01(\x0b\x32\x14.konik.v1.ServerACLs:\x02\x38\x01\"\xaf\x01\n\x06Tenant\x12\x1e\n\x02id\x18\x01 \x01(\x0b\x32\x12.konik.v1.TenantId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12=\n\x13output_topic_config\x18\x03 \x01(\x0b\x32\x1b.konik.v1.OutputTopicConfigH\x00\x88\x01\x01\x42\x16\n\x14_output_topic_config\"y\n\x05Quota\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.QuotaId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12!\n\x19write_requests_per_second\x18\x03 \x01(\x05\"/\n\nServerACLs\x12!\n\x04\x61\x63ls\x18\x01 \x03(\x0b\x32\x13.konik.v1.ServerACL\"\xae\x01\n\tServerACL\x12(\n\tresources\x18\x01 \x03(\x0e\x32\x15.konik.v1.ACLResource\x12,\n\x0f\x61llowed_actions\x18\x02 \x03(\x0e\x32\x13.konik.v1.ACLAction\x12\x0e\n\x04name\x18\x03 \x01(\tH\x00\x12\x10\n\x06prefix\x18\x04 \x01(\tH\x00\x12\x14\n\x0buser_groups\x18\x8c\x15 \x03(\tB\x11\n\x0fresource_filter\"\xf6\x01\n\x13PutPrincipalRequest\x12\n\n\x02id\x18\x01 \x01(\t\x12I\n\x0fper_tenant_acls\x18\x02 \x03(\x0b\x32\x30.konik.v1.PutPrincipalRequest.PerTenantAclsEntry\x12)\n\x0bglobal_acls\x18\x03 \x01(\x0b\x32\x14.konik.v1.ServerACLs\x12\x11\n\toverwrite\x18\x05 \x01(\x08\x1aJ\n\x12PerTenantAclsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12#\n\x05value\x18\x02 \x01(\x0b\x32\x14.konik.v1.ServerACLs:\x02\x38\x01\";\n\x16\x44\x65letePrincipalRequest\x12!\n\x02id\x18\x01 \x01(\x0b\x32\x15.konik.v1.PrincipalId\"\xb5\x01\n\x11OutputTopicConfig\x12V\n\x17\x64\x65\x66\x61ult_recording_level\x18\x01 \x01(\x0e\x32\x35.konik.v1.OutputTopicConfig.OutputTopicRecordingLevel\"H\n\x19OutputTopicRecordingLevel\x12\x15\n\x11\x41LL_ENTITY_EVENTS\x10\x00\x12\x14\n\x10NO_ENTITY_EVENTS\x10\x01\"u\n\x10PutTenantRequest\x12\n\n\x02id\x18\x01 \x01(\t\x12=\n\x13output_topic_config\x18\x02 \x01(\x0b\x32\x1b.konik.v1.OutputTopicConfigH\x00\x88\x01\x01\x42\x16\n\x14_output_topic_config\"\x82\x01\n\x0fPutQuotaRequest\x12\"\n\x06tenant\x18\x01 \x01(\x0b\x32\x12.konik.v1.TenantId\x12(\n\tprincipal\x18\x02 \x01(\x0b\x32\x15.konik.v1.PrincipalId\x12!\n\x19write_requests_per_second\x18\x03 \x01(\x05\"3\n\x12\x44\x65leteQuotaRequest\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.QuotaId*\xe4\x01\n\x0b\x41\x43LResource\x12\x10\n\x0c\x41\x43L_WORKFLOW\x10\x00\x12\x0c\n\x08\x41\x43L_TASK\x10\x01\x12\x16\n\x12\x41\x43L_EXTERNAL_EVENT\x10\x02\x12\x11\n\rACL_USER_TASK\x10\x03\x12\x11\n\rACL_PRINCIPAL\x10\x04\x12\x0e\n\nACL_TENANT\x10\x05\x12\x15\n\x11\x41\x43L_ALL_RESOURCES\x10\x06\x12\x19\n\x15\x41\x43L_TASK_WORKER_GROUP\x10\x07\x12\x16\n\x12\x41\x43L_WORKFLOW_EVENT\x10\x08\x12\x0e\n\nACL_STRUCT\x10\t\x12\r\n\tACL_QUOTA\x10\n*\x87\x01\n\tACLAction\x12\x08\n\x04READ\x10\x00\x12\x07\n\x03RUN\x10\x01\x12\x12\n\x0eWRITE_METADATA\x10\x02\x12\x0f\n\x0b\x41LL_ACTIONS\x10\x03\x12\x0b\n\x06REPAIR\x10\xe8\x07\x12\x0b\n\x06\x41NSWER\x10\xb4\x10\x12\r\n\x08REASSIGN\x10\xe6\x10\x12\t\n\x04VIEW\x10\x92\x13\x12\x0e\n\tSUPERVISE\x10\x8c\x15\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/security.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1akonik/v1/credentials.proto\x1a\x12konik/v1/ids.proto\"\xc5\x02\n\tPrincipal\x12!\n\x02id\x18\x01 \x01(\x0b\x32\x15.konik.v1.PrincipalId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12?\n\x0fper_tenant_acls\x18\x03 \x03(\x0b\x32&.konik.v1.Principal.PerTenantAclsEntry\x12)\n\x0bglobal_acls\x18\x04 \x01(\x0b\x32\x14.konik.v1.ServerACLs\x12-\n\ncredential\x18\xfa\x15 \x01(\x0e\x32\x18.konik.v1.CredentialKind\x1aJ\n\x12PerTenantAclsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12#\n\x05value\x18\x02 \x01(\x0b\x32\x14.konik.v1.ServerACLs:\x02\x38\x01\"\xaf\x01\n\x06Tenant\x12\x1e\n\x02id\x18\x01 \x01(\x0b\x32\x12.konik.v1.TenantId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12=\n\x13output_topic_config\x18\x03 \x01(\x0b\x32\x1b.konik.v1.OutputTopicConfigH\x00\x88\x01\x01\x42\x16\n\x14_output_topic_config\"y\n\x05Quota\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.QuotaId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12!\n\x19write_requests_per_second\x18\x03 \x01(\x05\"/\n\nServerACLs\x12!\n\x04\x61\x63ls\x18\x01 \x03(\x0b\x32\x13.konik.v1.ServerACL\"\xae\x01\n\tServerACL\x12(\n\tresources\x18\x01 \x03(\x0e\x32\x15.konik.v1.ACLResource\x12,\n\x0f\x61llowed_actions\x18\x02 \x03(\x0e\x32\x13.konik.v1.ACLAction\x12\x0e\n\x04name\x18\x03 \x01(\tH\x00\x12\x10\n\x06prefix\x18\x04 \x01(\tH\x00\x12\x14\n\x0buser_groups\x18\x8c\x15 \x03(\tB\x11\n\x0fresource_filter\"\xb9\x02\n\x13PutPrincipalRequest\x12\n\n\x02id\x18\x01 \x01(\t\x12I\n\x0fper_tenant_acls\x18\x02 \x03(\x0b\x32\x30.konik.v1.PutPrincipalRequest.PerTenantAclsEntry\x12)\n\x0bglobal_acls\x18\x03 \x01(\x0b\x32\x14.konik.v1.ServerACLs\x12\x11\n\toverwrite\x18\x05 \x01(\x08\x12\x32\n\ncredential\x18\xfa\x15 \x01(\x0e\x32\x18.konik.v1.CredentialKindH\x00\x88\x01\x01\x1aJ\n\x12PerTenantAclsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12#\n\x05value\x18\x02 \x01(\x0b\x32\x14.konik.v1.ServerACLs:\x02\x38\x01\x42\r\n\x0b_credential\";\n\x16\x44\x65letePrincipalRequest\x12!\n\x02id\x18\x01 \x01(\x0b\x32\x15.konik.v1.PrincipalId\"\xb5\x01\n\x11OutputTopicConfig\x12V\n\x17\x64\x65\x66\x61ult_recording_level\x18\x01 \x01(\x0e\x32\x35.konik.v1.OutputTopicConfig.OutputTopicRecordingLevel\"H\n\x19OutputTopicRecordingLevel\x12\x15\n\x11\x41LL_ENTITY_EVENTS\x10\x00\x12\x14\n\x10NO_ENTITY_EVENTS\x10\x01\"u\n\x10PutTenantRequest\x12\n\n\x02id\x18\x01 \x01(\t\x12=\n\x13output_topic_config\x18\x02 \x01(\x0b\x32\x1b.konik.v1.OutputTopicConfigH\x00\x88\x01\x01\x42\x16\n\x14_output_topic_config\"\x82\x01\n\x0fPutQuotaRequest\x12\"\n\x06tenant\x18\x01 \x01(\x0b\x32\x12.konik.v1.TenantId\x12(\n\tprincipal\x18\x02 \x01(\x0b\x32\x15.konik.v1.PrincipalId\x12!\n\x19write_requests_per_second\x18\x03 \x01(\x05\"3\n\x12\x44\x65leteQuotaRequest\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.QuotaId*\xe4\x01\n\x0b\x41\x43LResource\x12\x10\n\x0c\x41\x43L_WORKFLOW\x10\x00\x12\x0c\n\x08\x41\x43L_TASK\x10\x01\x12\x16\n\x12\x41\x43L_EXTERNAL_EVENT\x10\x02\x12\x11\n\rACL_USER_TASK\x10\x03\x12\x11\n\rACL_PRINCIPAL\x10\x04\x12\x0e\n\nACL_TENANT\x10\x05\x12\x15\n\x11\x41\x43L_ALL_RESOURCES\x10\x06\x12\x19\n\x15\x41\x43L_TASK_WORKER_GROUP\x10\x07\x12\x16\n\x12\x41\x43L_WORKFLOW_EVENT\x10\x08\x12\x0e\n\nACL_STRUCT\x10\t\x12\r\n\tACL_QUOTA\x10\n*\x87\x01\n\tACLAction\x12\x08\n\x04READ\x10\x00\x12\x07\n\x03RUN\x10\x01\x12\x12\n\x0eWRITE_METADATA\x10\x02\x12\x0f\n\x0b\x41LL_ACTIONS\x10\x03\x12\x0b\n\x06REPAIR\x10\xe8\x07\x12\x0b\n\x06\x41NSWER\x10\xb4\x10\x12\r\n\x08REASSIGN\x10\xe6\x10\x12\t\n\x04VIEW\x10\x92\x13\x12\x0e\n\tSUPERVISE\x10\x8c\x15\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -37,36 +38,36 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_PRINCIPAL_PERTENANTACLSENTRY']._serialized_options = b'8\001'
   _globals['_PUTPRINCIPALREQUEST_PERTENANTACLSENTRY']._loaded_options = None
   _globals['_PUTPRINCIPALREQUEST_PERTENANTACLSENTRY']._serialized_options = b'8\001'
-  _globals['_ACLRESOURCE']._serialized_start=1698
-  _globals['_ACLRESOURCE']._serialized_end=1926
-  _globals['_ACLACTION']._serialized_start=1929
-  _globals['_ACLACTION']._serialized_end=2064
-  _globals['_PRINCIPAL']._serialized_start=91
-  _globals['_PRINCIPAL']._serialized_end=369
-  _globals['_PRINCIPAL_PERTENANTACLSENTRY']._serialized_start=295
-  _globals['_PRINCIPAL_PERTENANTACLSENTRY']._serialized_end=369
-  _globals['_TENANT']._serialized_start=372
-  _globals['_TENANT']._serialized_end=547
-  _globals['_QUOTA']._serialized_start=549
-  _globals['_QUOTA']._serialized_end=670
-  _globals['_SERVERACLS']._serialized_start=672
-  _globals['_SERVERACLS']._serialized_end=719
-  _globals['_SERVERACL']._serialized_start=722
-  _globals['_SERVERACL']._serialized_end=896
-  _globals['_PUTPRINCIPALREQUEST']._serialized_start=899
-  _globals['_PUTPRINCIPALREQUEST']._serialized_end=1145
-  _globals['_PUTPRINCIPALREQUEST_PERTENANTACLSENTRY']._serialized_start=295
-  _globals['_PUTPRINCIPALREQUEST_PERTENANTACLSENTRY']._serialized_end=369
-  _globals['_DELETEPRINCIPALREQUEST']._serialized_start=1147
-  _globals['_DELETEPRINCIPALREQUEST']._serialized_end=1206
-  _globals['_OUTPUTTOPICCONFIG']._serialized_start=1209
-  _globals['_OUTPUTTOPICCONFIG']._serialized_end=1390
-  _globals['_OUTPUTTOPICCONFIG_OUTPUTTOPICRECORDINGLEVEL']._serialized_start=1318
-  _globals['_OUTPUTTOPICCONFIG_OUTPUTTOPICRECORDINGLEVEL']._serialized_end=1390
-  _globals['_PUTTENANTREQUEST']._serialized_start=1392
-  _globals['_PUTTENANTREQUEST']._serialized_end=1509
-  _globals['_PUTQUOTAREQUEST']._serialized_start=1512
-  _globals['_PUTQUOTAREQUEST']._serialized_end=1642
-  _globals['_DELETEQUOTAREQUEST']._serialized_start=1644
-  _globals['_DELETEQUOTAREQUEST']._serialized_end=1695
+  _globals['_ACLRESOURCE']._serialized_start=1840
+  _globals['_ACLRESOURCE']._serialized_end=2068
+  _globals['_ACLACTION']._serialized_start=2071
+  _globals['_ACLACTION']._serialized_end=2206
+  _globals['_PRINCIPAL']._serialized_start=119
+  _globals['_PRINCIPAL']._serialized_end=444
+  _globals['_PRINCIPAL_PERTENANTACLSENTRY']._serialized_start=370
+  _globals['_PRINCIPAL_PERTENANTACLSENTRY']._serialized_end=444
+  _globals['_TENANT']._serialized_start=447
+  _globals['_TENANT']._serialized_end=622
+  _globals['_QUOTA']._serialized_start=624
+  _globals['_QUOTA']._serialized_end=745
+  _globals['_SERVERACLS']._serialized_start=747
+  _globals['_SERVERACLS']._serialized_end=794
+  _globals['_SERVERACL']._serialized_start=797
+  _globals['_SERVERACL']._serialized_end=971
+  _globals['_PUTPRINCIPALREQUEST']._serialized_start=974
+  _globals['_PUTPRINCIPALREQUEST']._serialized_end=1287
+  _globals['_PUTPRINCIPALREQUEST_PERTENANTACLSENTRY']._serialized_start=370
+  _globals['_PUTPRINCIPALREQUEST_PERTENANTACLSENTRY']._serialized_end=444
+  _globals['_DELETEPRINCIPALREQUEST']._serialized_start=1289
+  _globals['_DELETEPRINCIPALREQUEST']._serialized_end=1348
+  _globals['_OUTPUTTOPICCONFIG']._serialized_start=1351
+  _globals['_OUTPUTTOPICCONFIG']._serialized_end=1532
+  _globals['_OUTPUTTOPICCONFIG_OUTPUTTOPICRECORDINGLEVEL']._serialized_start=1460
+  _globals['_OUTPUTTOPICCONFIG_OUTPUTTOPICRECORDINGLEVEL']._serialized_end=1532
+  _globals['_PUTTENANTREQUEST']._serialized_start=1534
+  _globals['_PUTTENANTREQUEST']._serialized_end=1651
+  _globals['_PUTQUOTAREQUEST']._serialized_start=1654
+  _globals['_PUTQUOTAREQUEST']._serialized_end=1784
+  _globals['_DELETEQUOTAREQUEST']._serialized_start=1786
+  _globals['_DELETEQUOTAREQUEST']._serialized_end=1837
 # @@protoc_insertion_point(module_scope)

@@ -1,6 +1,7 @@
 import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import credentials_pb2 as _credentials_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
@@ -58,7 +59,7 @@ VIEW: ACLAction
 SUPERVISE: ACLAction
 
 class Principal(_message.Message):
-    __slots__ = ("id", "created_at", "per_tenant_acls", "global_acls")
+    __slots__ = ("id", "created_at", "per_tenant_acls", "global_acls", "credential")
     class PerTenantAclsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -70,11 +71,13 @@ class Principal(_message.Message):
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     PER_TENANT_ACLS_FIELD_NUMBER: _ClassVar[int]
     GLOBAL_ACLS_FIELD_NUMBER: _ClassVar[int]
+    CREDENTIAL_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.PrincipalId
     created_at: _timestamp_pb2.Timestamp
     per_tenant_acls: _containers.MessageMap[str, ServerACLs]
     global_acls: ServerACLs
-    def __init__(self, id: _Optional[_Union[_ids_pb2.PrincipalId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., per_tenant_acls: _Optional[_Mapping[str, ServerACLs]] = ..., global_acls: _Optional[_Union[ServerACLs, _Mapping]] = ...) -> None: ...
+    credential: _credentials_pb2.CredentialKind
+    def __init__(self, id: _Optional[_Union[_ids_pb2.PrincipalId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., per_tenant_acls: _Optional[_Mapping[str, ServerACLs]] = ..., global_acls: _Optional[_Union[ServerACLs, _Mapping]] = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ...) -> None: ...
 
 class Tenant(_message.Message):
     __slots__ = ("id", "created_at", "output_topic_config")
@@ -117,7 +120,7 @@ class ServerACL(_message.Message):
     def __init__(self, resources: _Optional[_Iterable[_Union[ACLResource, str]]] = ..., allowed_actions: _Optional[_Iterable[_Union[ACLAction, str]]] = ..., name: _Optional[str] = ..., prefix: _Optional[str] = ..., user_groups: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PutPrincipalRequest(_message.Message):
-    __slots__ = ("id", "per_tenant_acls", "global_acls", "overwrite")
+    __slots__ = ("id", "per_tenant_acls", "global_acls", "overwrite", "credential")
     class PerTenantAclsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -129,11 +132,13 @@ class PutPrincipalRequest(_message.Message):
     PER_TENANT_ACLS_FIELD_NUMBER: _ClassVar[int]
     GLOBAL_ACLS_FIELD_NUMBER: _ClassVar[int]
     OVERWRITE_FIELD_NUMBER: _ClassVar[int]
+    CREDENTIAL_FIELD_NUMBER: _ClassVar[int]
     id: str
     per_tenant_acls: _containers.MessageMap[str, ServerACLs]
     global_acls: ServerACLs
     overwrite: bool
-    def __init__(self, id: _Optional[str] = ..., per_tenant_acls: _Optional[_Mapping[str, ServerACLs]] = ..., global_acls: _Optional[_Union[ServerACLs, _Mapping]] = ..., overwrite: bool = ...) -> None: ...
+    credential: _credentials_pb2.CredentialKind
+    def __init__(self, id: _Optional[str] = ..., per_tenant_acls: _Optional[_Mapping[str, ServerACLs]] = ..., global_acls: _Optional[_Union[ServerACLs, _Mapping]] = ..., overwrite: bool = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ...) -> None: ...
 
 class DeletePrincipalRequest(_message.Message):
     __slots__ = ("id",)

@@ -253,9 +253,12 @@ class Proposer:
             self._sweeper = self._scheduler.call_at(now + SWEEP_SECONDS, self._sweep)
         return command.id.number
 
-    def submit_own(self, method: str, request: bytes, done: Done | None = None) -> None:
-        """Queues an internal command of this replica, which never times out. `done` is called with the result."""
-        command = Command(method, "", self._node, self._next_id(), None, request)
+    def submit_own(self, method: str, request: bytes, done: Done | None = None, tenant: str = "") -> None:
+        """Queues a command of this replica, which never times out. `done` is called with the result.
+
+        An internal command has no tenant.
+        """
+        command = Command(method, tenant, self._node, self._next_id(), None, request)
         self._enqueue(PendingCommand(command, done, inf, inf))
 
     def _next_id(self) -> CommandId:

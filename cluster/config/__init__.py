@@ -30,6 +30,7 @@ from pydantic_settings import (
 )
 
 from konik.api.inputs.documents import pasting_hint, read_text
+from konik.api.pb.credentials_pb2 import CERTIFICATE, LOGIN, SERVICE, CredentialKind
 from konik.cluster.config.address import Address
 from konik.cluster.config.errors import explained, misspelt_variables, refuse_misspelt_hold, removed_settings
 from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES, replicas_within
@@ -48,6 +49,9 @@ from konik.cluster.config.types import (
     Seconds,
 )
 from konik.statemachine import version
+from konik.statemachine.limits.names import require_principal_id
+from konik.statemachine.rejection import Rejection
+from konik.statemachine.security.identity import ANONYMOUS
 from konik.statemachine.topology.routing import PARTITIONS_MAX, REPLICAS_DEFAULT, replica_count
 
 
@@ -207,7 +211,14 @@ class ListenerConfig(_Settings):
     @property
     def knows_callers(self) -> bool:
         """Whether every caller must authenticate."""
-        return self.client_ca is not None or self.oauth is not None
+        return bool(self.credentials)
+
+    @property
+    def credentials(self) -> tuple[CredentialKind, ...]:
+        """The kinds of credential that name its callers. With OAuth that is the token, even with mutual TLS."""
+        if self.oauth is not None:
+            return LOGIN, SERVICE
+        return () if self.client_ca is None else (CERTIFICATE,)
 
 
 class Config(BaseSettings):
@@ -240,8 +251,18 @@ class Config(BaseSettings):
         le=65_535,
         description="the local port that this node's `client` address leads to, if a load balancer changes the port",
     )
+    administrator: str | None = Field(
+        None,
+        description="the principal that is the only one with permissions in a new cluster; required to found one that "
+        "serves other machines, unless `allow_anonymous` is set. Set it on all nodes",
+    )
+    administrator_credential: Annotated[Literal["certificate", "login", "service"], ANY_CASE] = Field(
+        "certificate", description="how `administrator` authenticates: by a certificate, or a user's or service's token"
+    )
     allow_anonymous: Flag = Field(
-        False, description="accept unauthenticated callers from other machines, for example on a private network"
+        False,
+        description="accept unauthenticated callers from other machines, for example on a private network; without "
+        "`administrator`, every caller of a new cluster is an admin",
     )
     peer_listen: HostPort | None = Field(
         None, description="the address to listen on for peers; default: the member's peer address"
@@ -387,6 +408,20 @@ class Config(BaseSettings):
     ) -> tuple[PydanticBaseSettingsSource, ...]:
         return init_settings, env_settings, InitSettingsSource(settings_cls, cls._from_file)
 
+    @field_validator("administrator")
+    @classmethod
+    def _names_a_principal(cls, name: str | None) -> str | None:
+        """The cluster would refuse another name only in its first entry, and stay open."""
+        if name is None:
+            return None
+        if name == ANONYMOUS or not name.isprintable():
+            raise ValueError("write the name in the administrator's certificate or token, or remove the setting")
+        try:
+            require_principal_id(name)
+        except Rejection as rejection:
+            raise ValueError(rejection.message) from None
+        return name
+
     @field_validator("replace_after_s")
     @classmethod
     def _outlasts_a_restart(cls, seconds: float) -> float:
@@ -455,6 +490,17 @@ class Config(BaseSettings):
             return []
         known = {each.listen for each in self.listeners.values() if each.knows_callers}
         return [address for address in self._client_addresses if address not in known]
+
+    @property
+    def credentials(self) -> list[CredentialKind]:
+        """The kinds of credential that the listeners accept."""
+        return sorted({kind for listener in self.listeners.values() for kind in listener.credentials})
+
+    @property
+    def must_be_closed(self) -> bool:
+        """Whether it is a mistake if callers without a principal are admins."""
+        serves_others = not all(address.is_loopback for address in self._client_addresses)
+        return self.administrator is not None or (serves_others and not self.allow_anonymous)
 
     @property
     def replicas_max(self) -> int | None:

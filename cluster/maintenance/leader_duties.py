@@ -6,12 +6,13 @@ nodes.
 """
 
 import secrets
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 
 import structlog
 
 from konik.api.pb.founding_pb2 import Founding
 from konik.api.pb.internal_pb2 import ConfigureCluster, ForgetNode, LoseNode, RaiseVersion, SetRandomSecret
+from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.cluster.applier import Applier
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.clock import Clock, Scheduler, Timer
@@ -19,6 +20,7 @@ from konik.cluster.consensus.network import Peer
 from konik.cluster.maintenance.members import Members
 from konik.statemachine import dedup, meta, version
 from konik.statemachine.entry import Process, Result
+from konik.statemachine.security.access import DEFAULT_TENANT
 from konik.statemachine.storage.transaction import View
 from konik.statemachine.topology import routing
 
@@ -52,17 +54,19 @@ class LeaderDuties:
         admits: bool = False,
         random_bytes: Callable[[int], bytes] = secrets.token_bytes,
         cluster_name: str = "",
+        closing: Sequence[PutPrincipalRequest] = (),
     ) -> None:
         """`configured` returns the cluster settings, which include the members' client addresses.
 
         `processes` returns the process of each member, or None for an unreachable member. With `admits`, nodes that ask
         to join are added. `random_bytes` generates the secret from which workflows derive random values, and
-        the id of the founding of `cluster_name`.
+        the id of the founding of `cluster_name`. `closing` has the commands that close a new cluster.
         """
         self._configured, self._view, self._members = configured, view, members
         self._applier, self._proposer = applier, proposer
         self._clock, self._scheduler, self._processes = clock, scheduler, processes
         self._admits, self._random_bytes, self._cluster_name = admits, random_bytes, cluster_name
+        self._closing = closing
         self.node_loss_seconds = NODE_LOSS_SECONDS
         self._leading = False
         self._check_timer: Timer | None = None
@@ -112,6 +116,7 @@ class LeaderDuties:
         self._raised = 0
         self._has_set_secret = self._has_checked_founding = self._configuring = False
         self._check()
+        self._close_new_cluster()
 
     def follow(self) -> None:
         """Stops the duties, because this replica is no longer the leader."""
@@ -225,6 +230,12 @@ class LeaderDuties:
             origin = Founding.UPGRADED if meta.now_ms(self._view) else Founding.EMPTY
             request = Founding(id=self._random_bytes(FOUNDING_ID_BYTES).hex(), name=self._cluster_name, origin=origin)
             self._proposer.submit_own("konik.RecordFounding", request.SerializeToString())
+
+    def _close_new_cluster(self) -> None:
+        """Adds the closing commands to the first entry with a time. They follow RaiseVersion, for their new fields."""
+        if meta.now_ms(self._view) == 0:
+            for request in self._closing:
+                self._proposer.submit_own("PutPrincipal", request.SerializeToString(), tenant=DEFAULT_TENANT)
 
     def _check_sessions(self, processes: Mapping[str, Peer | None], now: float) -> None:
         """Finds processes that have a session in the state but have ended, or have been unreachable for too long."""

@@ -1,11 +1,12 @@
 """Assembles the parts of a replica that maintain the membership, check the clocks and compare the replicas' states."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Protocol
 
 import structlog
 
 from konik.api.pb.internal_pb2 import ConfigureCluster
+from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.cluster.applier import Applier
 from konik.cluster.callers.services import CallerServices
 from konik.cluster.clock import Clock, Scheduler
@@ -58,8 +59,9 @@ class MaintenanceServices:
         random_run_ids: bool,
         random_bytes: Callable[[int], bytes],
         cluster_name: str,
+        closing: Sequence[PutPrincipalRequest],
     ) -> None:
-        """`ahead` and `met` are described in `Members`, and `random_bytes` and `cluster_name` in `LeaderDuties`.
+        """`ahead` and `met` are described in `Members`, and the last three parameters in `LeaderDuties`.
 
         `when_checkpointed(then)` calls `then` once a checkpoint holds everything that is applied now.
 
@@ -93,6 +95,7 @@ class MaintenanceServices:
             admits,
             random_bytes,
             cluster_name,
+            closing,
         )
         self.repair = Repair(applier, driver, clock, scheduler, when_checkpointed, callers.polls.on_node_lost)
         send, repair, leads = driver.send, self.repair.begin, lambda: driver.core.role is Role.LEADER

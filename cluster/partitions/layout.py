@@ -120,5 +120,6 @@ def partition_config(config: Config, number: int, routing: Routing = SINGLE) -> 
             },
             "peer_listen": config.peer_listen and peer_address(config.peer_listen, number),
             "admit_nodes": False,  # The placement decides which nodes are admitted.
+            "administrator": None,  # The principals are copied from partition 0.
         }
     )

@@ -26,6 +26,7 @@ from konik.cluster.consensus.driver import Driver, core_from_disk
 from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, Network, Peer
 from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.journal.journal import LmdbJournal
+from konik.cluster.maintenance import closing
 from konik.cluster.maintenance.member_view import SILENT_SECONDS_MAX
 from konik.cluster.peers import frames
 from konik.cluster.peers.address_book import AddressBook
@@ -126,6 +127,7 @@ class Replica:
             fail_at_thread_limit=config.fail_at_thread_limit,
             random_run_ids=config.random_run_ids,
             cluster_name=config.cluster_id,
+            closing=closing.closing_requests(config),
             follow_clock_jumps=config.follow_clock_jumps,
             straight_path=config.straight_path,
             memory=self._memory,
@@ -449,6 +451,9 @@ class Replica:
             recent_sync_ms=journal.recent_seconds() * 1000,
             time_offset_ms=services.maintenance.time.offset_ms,
             write_stall=services.maintenance.write_stalls.reason,
+            credentials=self.config.credentials,
+            is_open_by_mistake=closing.is_open_by_mistake(self.config, self.store),
+            unbound_admins=closing.unbound_admins(self.config, self.store),
         )
         for each in self.store.copies.running:
             transfer = status.transfers.add(purpose=each.purpose, phase=each.phase, peer=each.peer)

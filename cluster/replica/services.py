@@ -5,11 +5,12 @@ module, and the services that it assembles, must not use files, sockets or async
 """
 
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, Protocol, get_args
 
 import structlog
 
+from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.cluster.applier import Applier
 from konik.cluster.callers.services import CallerServices, WatchableState
 from konik.cluster.clock import Clock, LeaderClock, Scheduler
@@ -82,6 +83,7 @@ class Services:
         straight_path: bool = True,
         random_bytes: Callable[[int], bytes] = secrets.token_bytes,
         cluster_name: str = "",
+        closing: Sequence[PutPrincipalRequest] = (),
     ) -> None:
         """`state` is the state after entry `applied` (index, term).
 
@@ -160,6 +162,7 @@ class Services:
             random_run_ids=random_run_ids,
             random_bytes=random_bytes,
             cluster_name=cluster_name,
+            closing=closing,
         )
         self.courier = Courier(state, self.applier, clock, scheduler, self.callers.proposer.submit_own)
         self.disk_alarms = DiskAlarms(self.member_view, driver, clock)

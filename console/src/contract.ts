@@ -8,6 +8,7 @@ export type BulkJobStatus = "BULK_JOB_RUNNING" | "BULK_JOB_COMPLETED" | "BULK_JO
 export type ChangeKind = "CHANGE_GAP" | "CHANGE_TASK_RUN" | "CHANGE_WORKFLOW_EVENT" | "CHANGE_WF_RUN" | "CHANGE_USER_TASK_RUN" | "CHANGE_VARIABLE" | "CHANGE_EXTERNAL_EVENT" | "CHANGE_CORRELATED_EVENT" | "CHANGE_TASK_CHECKPOINT" | "CHANGE_DEFINITION" | "CHANGE_DELETED" | "CHANGE_ACTION";
 export type Compaction_Phase = "MEASURING" | "COPYING" | "DONE" | "FAILED";
 export type Comparator = "LESS_THAN" | "GREATER_THAN" | "LESS_THAN_EQ" | "GREATER_THAN_EQ" | "EQUALS" | "NOT_EQUALS" | "IN" | "NOT_IN";
+export type CredentialKind = "ANY_CREDENTIAL" | "CERTIFICATE" | "LOGIN" | "SERVICE";
 export type FailureHandlerDef_LHFailureType = "FAILURE_TYPE_ERROR" | "FAILURE_TYPE_EXCEPTION";
 export type FailureHold_Outcome = "UNDECIDED" | "RETRIED" | "SKIPPED" | "RELEASED" | "EXPIRED" | "CANCELLED";
 export type Firing_Cause = "CRON" | "TRIGGER" | "BACKFILL";
@@ -327,6 +328,7 @@ export interface Caller {
   tenants?: string[];
   isLogin?: boolean;
   ignoresCase?: boolean;
+  credential?: CredentialKind;
 }
 
 export interface CancelUserTaskRunRequest {
@@ -1685,6 +1687,9 @@ export interface NodeStatus {
   isRestored?: boolean;
   foundingId?: string;
   stateKeys?: string;
+  credentials?: CredentialKind[];
+  isOpenByMistake?: boolean;
+  unboundAdmins?: string[];
 }
 
 export interface NopNode {
@@ -1860,6 +1865,7 @@ export interface Principal {
   createdAt?: string;
   perTenantAcls?: Record<string, ServerACLs>;
   globalAcls?: ServerACLs;
+  credential?: CredentialKind;
 }
 
 export interface PrincipalId {
@@ -1930,6 +1936,7 @@ export interface PutPrincipalRequest {
   perTenantAcls?: Record<string, ServerACLs>;
   globalAcls?: ServerACLs;
   overwrite?: boolean;
+  credential?: CredentialKind;
 }
 
 export interface PutQuotaRequest {

@@ -4,11 +4,14 @@ from collections.abc import Sequence
 from copy import deepcopy
 from typing import Final, NamedTuple
 
+from konik.api.pb.credentials_pb2 import ANY_CREDENTIAL, CredentialKind
 from konik.api.pb.ids_pb2 import PrincipalId
 from konik.api.pb.queries_pb2 import PrincipalIdList, SearchPrincipalRequest
 from konik.api.pb.security_pb2 import Principal, PutPrincipalRequest, ServerACL, ServerACLs
+from konik.sdk.admin.credentials import Credential, binding
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, WorkflowError
+from konik.sdk.names import ANONYMOUS
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.searches import every_page
@@ -95,44 +98,50 @@ def acls_in(principal: Principal, tenant: str) -> Sequence[ServerACL]:
     return principal.per_tenant_acls.get(tenant, principal.global_acls).acls
 
 
-async def grant(client: Client, role: str, id: str, led_groups: Sequence[str] = ()) -> bool:
+async def grant(
+    client: Client, role: str, id: str, led_groups: Sequence[str] = (), credential: Credential | None = None
+) -> bool:
     """Adds the role's ACLs to a principal or group, in the client's tenant. Returns False if it has them already.
 
-    For a lead, `led_groups` replace the earlier ones.
+    For a lead, `led_groups` replace the earlier ones. A new principal is bound to a kind of credential, as `binding`
+    chooses it.
     """
-    principal, added = await _principal(client, id), deepcopy(ROLES[role].acls).acls
+    principal, added = await principal_of(client, id), deepcopy(ROLES[role].acls).acls
     current = list(acls_in(principal, tenant_of(client)))
     if role == LEAD:
         await require_konik(client, "the role lead")
         current = [acl for acl in current if _without_groups(acl) not in added]
         added[0].user_groups.extend(sorted(set(led_groups)))
-    return await _replace(client, principal, [*current, *(acl for acl in added if acl not in current)])
+    is_shared = id == ANONYMOUS or id.startswith(GROUP_PREFIX)
+    kind = ANY_CREDENTIAL if is_shared else await binding(client, principal, credential)
+    return await _replace(client, principal, [*current, *(acl for acl in added if acl not in current)], kind)
 
 
 async def revoke(client: Client, role: str, id: str) -> bool:
     """The opposite of `grant`. The principal stays, because a caller without one can fall back to `anonymous`."""
-    principal = await _principal(client, id)
+    principal = await principal_of(client, id)
     current = acls_in(principal, tenant_of(client))
     others = [acl for acl in current if _without_groups(acl) not in ROLES[role].acls.acls]
-    return role in roles_in(current) and await _replace(client, principal, others)
+    return role in roles_in(current) and await _replace(client, principal, others, principal.credential)
 
 
 async def principals(client: Client) -> list[Principal]:
     """Returns all principals and groups."""
     ids = await every_page(client, "SearchPrincipal", SearchPrincipalRequest(), PrincipalIdList)
-    return [await _principal(client, each.id) for each in ids]
+    return [await principal_of(client, each.id) for each in ids]
 
 
-async def _principal(client: Client, id: str) -> Principal:
+async def principal_of(client: Client, id: str) -> Principal:
+    """Returns the stored principal, or one that has only this id."""
     try:
         return await client.call("GetPrincipal", PrincipalId(id=id), Principal)
     except NotFound:
         return Principal(id=PrincipalId(id=id))
 
 
-async def _replace(client: Client, principal: Principal, acls: list[ServerACL]) -> bool:
+async def _replace(client: Client, principal: Principal, acls: list[ServerACL], kind: CredentialKind) -> bool:
     tenant = tenant_of(client)
-    if acls == list(acls_in(principal, tenant)):
+    if acls == list(acls_in(principal, tenant)) and kind == principal.credential:
         return False
     if principal.global_acls.acls and tenant not in principal.per_tenant_acls:
         raise WorkflowError(
@@ -144,6 +153,7 @@ async def _replace(client: Client, principal: Principal, acls: list[ServerACL]) 
         global_acls=principal.global_acls,
         per_tenant_acls={**principal.per_tenant_acls, tenant: ServerACLs(acls=acls)},
         overwrite=principal.HasField("created_at"),
+        credential=kind,
     )
     await client.call("PutPrincipal", request, Principal)
     return True

@@ -1,7 +1,7 @@
 """Authorises admin requests: only administrators, and anonymous ones only from the node's own machine.
 
-Admin requests affect all tenants; a backup, for example, holds all of their data. A new cluster gives `anonymous` every
-permission, so permissions alone would not protect it.
+Admin requests affect all tenants; a backup, for example, holds all of their data. An open cluster gives `anonymous`
+every permission, so permissions alone would not protect it.
 """
 
 from typing import Final

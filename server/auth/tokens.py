@@ -162,7 +162,8 @@ def identity_of(claims: Claims, settings: OAuth) -> CallerIdentity:
     groups = None if settings.groups_claim is None else _groups(claims, settings.groups_claim)
     is_login = not _is_service(claims)
     ignores_case = is_login and settings.ignore_case
-    return CallerIdentity(name.lower() if ignores_case else name, groups, is_login, ignores_case=ignores_case)
+    name = name.lower() if ignores_case else name
+    return CallerIdentity(name, groups, is_login, ignores_case=ignores_case, is_service=not is_login)
 
 
 def _groups(claims: Claims, claim: str) -> tuple[str, ...]:

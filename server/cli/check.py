@@ -30,6 +30,7 @@ from konik.cluster.data_directory import LOG_DIRECTORY
 from konik.cluster.journal.identity import DirectoryInUse, DirectoryRefused, NotBootstrapped
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.journal.records import CorruptLog
+from konik.cluster.maintenance.closing import founding_problem
 from konik.cluster.partitions import layout
 from konik.cluster.peers import removal
 from konik.cluster.peers.tls import TlsFiles, certified_names
@@ -82,6 +83,7 @@ def findings(config: Config) -> Iterator[Finding]:
         _clock,
         _descriptors,
         _membership,
+        _administrator,
         _memory,
         _ports,
         certificate_findings,
@@ -225,6 +227,12 @@ def _membership(config: Config) -> Iterator[Finding]:
     replicas = nodes if config.partitions == 1 else min(nodes, wanted)
     found = f"{replicas} for each partition on {nodes} nodes, of which {(replicas - 1) // 2} may fail"
     yield Finding("replicas", found, f"add nodes: {wanted} replicas need {wanted} nodes" if nodes < wanted else None)
+
+
+def _administrator(config: Config) -> Iterator[Finding]:
+    """A node without data may also join a cluster, so the problem does not prevent its start."""
+    if not (config.data_dir / LOG_DIRECTORY).exists() and (problem := founding_problem(config)) is not None:
+        yield Finding("administrator", f"{config.node} can join a cluster, but cannot found one", problem)
 
 
 def _memory(config: Config) -> Iterator[Finding]:

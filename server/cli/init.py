@@ -54,8 +54,10 @@ def init(
     """Write the configuration and the certificates for the machines of a new cluster.
 
     Writes one directory for each node, to be copied to /etc/konik on its machine, and one with the operator's
-    certificate. The certificates expire after a year. Run the command again with the same --directory to renew them: it
-    uses the certificate authorities in that directory, and never overwrites a konik.toml that you have edited.
+    certificate. In the new cluster, only that certificate has permissions.
+
+    The certificates expire after a year. Run the command again with the same --directory to renew them: it uses the
+    certificate authorities in that directory, and never overwrites a konik.toml that you have edited.
     """
     hosts = dict(_parse_node(given) for given in nodes)
     if len(hosts) < len(nodes):
@@ -108,17 +110,20 @@ def _write_configuration(
 ) -> None:
     """Writes a node's configuration. If the file was edited, or has another cluster id, it goes into FILE.new.
 
-    Without `partitions`, `replicas` or `prefer`, the file keeps the value that it has.
+    Without `partitions`, `replicas` or `prefer`, the file keeps the value that it has. A file without an administrator
+    gets none, because its cluster may still be rolled back to a release without that setting.
     """
     existing = read_text(file, errors="replace") if file.exists() else None
     had = int(found[1]) if (found := _PARTITIONS.search(existing or "")) else 1
     had_replicas = int(found[1]) if (found := _REPLICAS.search(existing or "")) else REPLICAS_DEFAULT
     had_preferred = found[1].split('", "') if (found := _PREFERRED.search(existing or "")) else []
+    is_closed = existing is None or ADMINISTRATOR in existing
     content = configuration(
-        cluster_id, node, hosts, partitions or had, replicas or had_replicas, prefer or had_preferred
+        cluster_id, node, hosts, partitions or had, replicas or had_replicas, prefer or had_preferred, is_closed
     )
     proposed = file.with_name(f"{file.name}.new")
-    unedited = configuration(cluster_id, node, dict(_MEMBER.findall(existing or "")), had, had_replicas, had_preferred)
+    had_hosts = dict(_MEMBER.findall(existing or ""))
+    unedited = configuration(cluster_id, node, had_hosts, had, had_replicas, had_preferred, is_closed)
     if existing not in (None, unedited):
         proposed.write_text(content, "utf-8")
         typer.echo(f"  kept {file}, which was edited or has another cluster_id; compare it with {proposed}")
@@ -160,16 +165,23 @@ def configuration(
     partitions: int = 1,
     replicas: int = REPLICAS_DEFAULT,
     preferred: Sequence[str] = (),
+    is_closed: bool = True,
 ) -> str:
     """Returns the konik.toml of one node. `hosts` maps every node's id to its host."""
     members = "\n".join(
         f'\n[members.{name}]\npeer = "{host}:{PEERS}"\nclient = "{host}:{CLIENTS}"' for name, host in hosts.items()
     )
-    several = "" if partitions == 1 else SEVERAL.format(count=partitions, step=PORT_STEP, peers=PEERS)
+    several = ADMINISTRATOR if is_closed else ""
+    several += "" if partitions == 1 else SEVERAL.format(count=partitions, step=PORT_STEP, peers=PEERS)
     several += "" if replicas == REPLICAS_DEFAULT else REPLICAS.format(count=replicas)
     several += PREFERRED.format(nodes=json.dumps(list(preferred))) if preferred else ""
     return FILE.format(cluster_id=cluster_id, node=node, members=members, several=several, peers=PEERS, clients=CLIENTS)
 
+
+ADMINISTRATOR = f"""
+# In a new cluster, only the certificate with this name has permissions.
+administrator = "{OPERATOR}"
+"""
 
 SEVERAL = """
 # The number of partitions of a new cluster. Partition N listens for other nodes on port {peers} + {step} * N.

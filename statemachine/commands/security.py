@@ -1,9 +1,11 @@
 """Commands on tenants, principals and quotas."""
 
+from collections.abc import Callable, Iterable, Iterator
 from itertools import filterfalse, islice
 
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.pb.credentials_pb2 import ANY_CREDENTIAL, CredentialKind
 from konik.api.pb.ids_pb2 import PrincipalId
 from konik.api.pb.security_pb2 import (
     ACL_ALL_RESOURCES,
@@ -98,7 +100,7 @@ def put_principal(context: Context, request: PutPrincipalRequest) -> Principal:
     """Creates the principal, or replaces all permissions of an existing one if the request sets `overwrite`.
 
     Raises INVALID_ARGUMENT; ALREADY_EXISTS, even if nothing would change; or FAILED_PRECONDITION if no admin would be
-    left.
+    left, or if the caller would no longer match its own principal.
     """
     _check_id(context, request.id)
     actions = ACLAction.DESCRIPTOR.values_by_number
@@ -114,6 +116,11 @@ def put_principal(context: Context, request: PutPrincipalRequest) -> Principal:
         raise already_exists(f"Must set overwrite == true to modify existing Principal {request.id}")
     principal = Principal(per_tenant_acls=request.per_tenant_acls, global_acls=request.global_acls)
     principal.id.id = request.id
+    if request.HasField("credential"):
+        _check_credential(context, request)
+        principal.credential = request.credential
+    elif stored is not None:
+        principal.credential = stored.credential
     if stored is not None and not is_admin(principal) and _is_last_admin(context, stored):
         raise failed_precondition(f"{request.id} is the last Admin left.")
     if principal.global_acls.acls and not is_admin(_caller(context)):
@@ -163,6 +170,19 @@ def _check_id(context: Context, id: str) -> None:
         raise invalid(f"the id of a group is a slash and its name, which has 1 to {GROUP_CHARACTERS_MAX} characters")
 
 
+def _check_credential(context: Context, request: PutPrincipalRequest) -> None:
+    if request.credential == ANY_CREDENTIAL:
+        return
+    if request.id == ANONYMOUS or is_group(request.id):
+        raise invalid(f"{request.id} stands for many callers, so it cannot be bound to a kind of credential")
+    own = context.identity.credential
+    if request.id == _caller(context).id.id and request.credential != own:
+        raise failed_precondition(
+            f"you are calling as {request.id} with a credential of the kind {CredentialKind.Name(own)}, and would lose "
+            f"its permissions. Call with one of the kind {CredentialKind.Name(request.credential)}, or as another admin"
+        )
+
+
 def _caller(context: Context) -> Principal:
     return resolve(context.txn, context.identity.pack())
 
@@ -171,11 +191,15 @@ def _is_last_admin(context: Context, principal: Principal) -> bool:
     """Returns whether the principal is the only admin. A group does not count, because it may have no members."""
     if not is_admin(principal) or is_group(principal.id.id):
         return False
-    admins = indexes.principals(are_admins=True)
-    ids = (PrincipalId.FromString(raw).id for _, raw in context.scan(admins, keys.after(admins)))
-    found = list(islice(filterfalse(is_group, ids), 2))
+    found = list(islice(admins(context.scan), 2))
     assert found, "an admin is stored that is not indexed as one"
     return len(found) == 1
+
+
+def admins(scan: Callable[[bytes, bytes], Iterable[tuple[bytes, bytes]]]) -> Iterator[str]:
+    """Returns the ids of the admins that are not groups. `scan` reads a range of the state."""
+    index = indexes.principals(are_admins=True)
+    return filterfalse(is_group, (PrincipalId.FromString(raw).id for _, raw in scan(index, keys.after(index))))
 
 
 def _check_tenants(context: Context, principal: Principal) -> None:

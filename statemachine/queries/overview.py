@@ -184,6 +184,7 @@ def get_caller(reader: Reader, request: Empty) -> Caller:
         tenants=sorted(tenant for tenant, granted in principal.per_tenant_acls.items() if granted.acls),
         is_login=caller.is_login,
         ignores_case=caller.ignores_case,
+        credential=caller.credential,
     )
 
 

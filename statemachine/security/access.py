@@ -5,6 +5,7 @@ again when it runs, and that check decides: a caller that has lost the permissio
 
 A caller without a Principal counts as `anonymous`. To close a cluster, remove the permissions of `anonymous`. On a
 listener with groups nobody does, and a call is allowed if the caller's Principal or that of any one group allows it.
+A Principal that is bound to one kind of credential does not exist for callers with another kind.
 
 Each `principal` in this module is a packed `CallerIdentity`.
 
@@ -26,6 +27,7 @@ from collections.abc import Callable, Sequence
 from functools import cache, lru_cache, partial
 from typing import Final, NamedTuple
 
+from konik.api.pb.credentials_pb2 import ANY_CREDENTIAL, CERTIFICATE, CredentialKind
 from konik.api.pb.security_pb2 import (
     ACL_ALL_RESOURCES,
     ACL_PRINCIPAL,
@@ -55,7 +57,7 @@ from konik.statemachine.storage.tables import PRINCIPALS, principal_key, tenant_
 from konik.statemachine.storage.transaction import Readable
 
 DEFAULT_TENANT: Final = "default"
-ANONYMOUS: Final = "anonymous"
+ANONYMOUS: Final = identity.ANONYMOUS
 
 CLUSTER_SCOPED: Final = frozenset((ACL_TENANT, ACL_PRINCIPAL, ACL_QUOTA))
 """Resources that belong to no tenant. Per-tenant ACLs never cover them."""
@@ -175,9 +177,9 @@ def of_groups(state: Readable, groups: tuple[str, ...]) -> dict[str, Holder]:
 def _holders(state: Readable, principal: str) -> tuple[Holder, ...]:
     """Returns the sources of the caller's permissions. Its own Principal is the first."""
     if identity.is_bare(principal):
-        return (_named(state, principal),)
+        return (_named(state, principal, CERTIFICATE),)
     caller = identity.unpack(principal)
-    own = _named(state, caller.name)
+    own = _named(state, caller.name, caller.credential)
     if caller.groups is None:
         return (own,)
     if own.principal.id.id == ANONYMOUS:
@@ -185,9 +187,13 @@ def _holders(state: Readable, principal: str) -> tuple[Holder, ...]:
     return own, *of_groups(state, caller.groups).values(), *([_VISITOR] if caller.is_visitor else [])
 
 
-def _named(state: Readable, name: str) -> Holder:
+def _named(state: Readable, name: str, credential: CredentialKind) -> Holder:
     """Returns the Principal of that name, or `anonymous`. A caller whose name is a group's id is not that group."""
-    raw = (not identity.is_group(name) and state.get(principal_key(name))) or state.get(principal_key(ANONYMOUS))
+    if not identity.is_group(name) and (raw := state.get(principal_key(name))):
+        named = _parsed(raw)
+        if named.principal.credential in (ANY_CREDENTIAL, credential):
+            return named
+    raw = state.get(principal_key(ANONYMOUS))
     if raw is None:
         raise Rejection(Code.UNAVAILABLE, "Server Initializing")
     return _parsed(raw)

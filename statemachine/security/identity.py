@@ -1,4 +1,4 @@
-"""What a listener has authenticated: a caller's name, its groups, and whether it is a person's login.
+"""What a listener has authenticated: a caller's name, its groups, and its kind of credential.
 
 Calls and commands carry it packed in their `principal`, so links, frames and entries keep their formats. A bare name is
 its own packed form. Listeners accept only printable names, so no name can contain a separator.
@@ -6,11 +6,15 @@ its own packed form. Listeners accept only printable names, so no name can conta
 
 from typing import Final, NamedTuple
 
+from konik.api.pb.credentials_pb2 import ANY_CREDENTIAL, CERTIFICATE, LOGIN, SERVICE, CredentialKind
+
+ANONYMOUS: Final = "anonymous"
+
 GROUP_PREFIX: Final = "/"
 """Starts the id of the Principal that holds a group's ACLs. No other Principal's id has a slash."""
 
 _SEPARATOR: Final = "\x1f"
-_GROUPS, _LOGIN, _VISITOR, _ANY_CASE = "g", "l", "v", "c"
+_GROUPS, _LOGIN, _VISITOR, _ANY_CASE, _SERVICE = "g", "l", "v", "c", "s"
 
 
 class CallerIdentity(NamedTuple):
@@ -25,10 +29,21 @@ class CallerIdentity(NamedTuple):
     """Whether it is a user of `konik dev`, who may answer forms without an ACL."""
     ignores_case: bool = False
     """Whether its name in any letter case is this caller."""
+    is_service: bool = False
+    """Whether the caller has a service's token."""
+
+    @property
+    def credential(self) -> CredentialKind:
+        """Only a certificate gives a name without a token."""
+        if self.is_login:
+            return LOGIN
+        if self.is_service:
+            return SERVICE
+        return ANY_CREDENTIAL if self.name == ANONYMOUS else CERTIFICATE
 
     def pack(self) -> str:
         flags = _GROUPS * (self.groups is not None) + _LOGIN * self.is_login + _VISITOR * self.is_visitor
-        flags += _ANY_CASE * self.ignores_case
+        flags += _ANY_CASE * self.ignores_case + _SERVICE * self.is_service
         return _SEPARATOR.join((self.name, flags, *(self.groups or ()))) if flags else self.name
 
     def is_in(self, group: str) -> bool:
@@ -45,7 +60,7 @@ def unpack(packed: str) -> CallerIdentity:
         return CallerIdentity(packed)
     name, flags, *groups = packed.split(_SEPARATOR)
     known = tuple(groups) if _GROUPS in flags else None
-    return CallerIdentity(name, known, _LOGIN in flags, _VISITOR in flags, _ANY_CASE in flags)
+    return CallerIdentity(name, known, _LOGIN in flags, _VISITOR in flags, _ANY_CASE in flags, _SERVICE in flags)
 
 
 def name_in(packed: str) -> str:

@@ -506,6 +506,8 @@ PLAIN_INPUTS: Final = Change(8)
 """A strict check skips an input that equals its default, and spends no fuel on any scalar without constraints."""
 STRICT_COMPLETIONS: Final = Change(8)
 """A result that `CompleteTask` sends to a job or a strict workflow gets the strict check."""
+BOUND_PRINCIPALS: Final = Change(8)
+"""A principal can be bound to one kind of credential."""
 
 
 class UnknownVersion(Exception):

@@ -210,11 +210,15 @@ _ADDED_IN_7: Final = {
     "ScheduleCalendar": "start_ms end_ms phase_seconds jitter_seconds skipped_days",
 }
 
+_ADDED_IN_8: Final = {
+    "PutPrincipalRequest": "credential",
+}
+
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(
     {
         f"konik.v1.{message}.{field}": number
         for number, added in enumerate(
-            (_ADDED_IN_2, _ADDED_IN_3, _ADDED_IN_4, _ADDED_IN_5, _ADDED_IN_6, _ADDED_IN_7), 2
+            (_ADDED_IN_2, _ADDED_IN_3, _ADDED_IN_4, _ADDED_IN_5, _ADDED_IN_6, _ADDED_IN_7, _ADDED_IN_8), 2
         )
         for message, fields in added.items()
         for field in fields.split()

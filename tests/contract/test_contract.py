@@ -33,6 +33,7 @@ ADDITIONS = {
     "cluster_pb2",
     "continuous_backup_pb2",
     "courier_pb2",
+    "credentials_pb2",
     "feed_pb2",
     "forks_pb2",
     "forms_pb2",

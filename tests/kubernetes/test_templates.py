@@ -128,7 +128,7 @@ def test_a_strict_network_policy_lets_in_the_jobs_of_the_chart():
     others = [{"podSelector": {"matchLabels": {"app": "other"}}}]
     objects = render(backup=NIGHTLY, networkPolicy={"clients": others, "monitoring": others})
     rules = objects["NetworkPolicy", "konik"]["spec"]["ingress"]
-    callers = ("CronJob", "backup"), ("Job", "administrator"), ("Job", "scale-down"), ("Pod", "test")
+    callers = ("CronJob", "backup"), ("Job", "scale-down"), ("Pod", "test")
     for kind, name in (*callers, ("Deployment", "backup"), ("CronJob", "verify")):
         labels = pod(objects[kind, f"konik-{name}"])["metadata"]["labels"].items()
         matching = [
@@ -227,4 +227,14 @@ def test_the_values_of_the_last_release_are_enough(tmp_path):
     shutil.copy(released / "values.yaml", chart)
     for file in (released / "ci").iterdir():
         values = yaml.safe_load(file.read_text())
-        assert render(chart=released, **values).keys() <= render(chart=chart, **values).keys()
+        dropped = render(chart=released, **values).keys() - render(chart=chart, **values).keys()
+        assert all(name.endswith("-administrator") for _, name in dropped), "only the setting replaces its hook"
+
+
+@pytest.mark.parametrize(
+    ("values", "administrator"),
+    [({}, "operator"), ({"settings": {"administrator": "ada"}}, "ada"), ({"clients": {"allowAnonymous": True}}, None)],
+)
+def test_the_nodes_know_the_first_administrator(values, administrator):
+    [node] = pod(render(**values)["StatefulSet", "konik"])["spec"]["containers"]
+    assert {each["name"]: each.get("value") for each in node["env"]}.get("KONIK_ADMINISTRATOR") == administrator

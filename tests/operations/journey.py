@@ -106,7 +106,6 @@ def travel(machines: Machines) -> tuple[list[str], bool]:
     """Goes all the way; the table of it, and whether all was well."""
     fleet, table = Fleet(machines), Table()
     table.without_calls("first start", machines.start)
-    machines.follow("konik administrator operator --server konik-1.example.org:2023")
     own = machines.directory / "cluster" / "operator"
     files = {"CA_CERT": own / "ca.pem", "CLIENT_CERT": own / "certificate.pem", "CLIENT_KEY": own / "key.pem"}
     environment = os.environ | {f"LHC_{key}": str(file) for key, file in files.items()} | {"LHC_API_PROTOCOL": "TLS"}
@@ -124,7 +123,7 @@ def on_new_machines() -> tuple[list[str], bool]:
     with (
         tempfile.TemporaryDirectory(prefix="konik-machines-") as directory,
         Network([*FIRST, *LATER]) as network,
-        Machines(Path(directory), FIRST, network) as machines,
+        Machines(Path(directory), FIRST, network, is_closed=True) as machines,
     ):
         return travel(machines)
 

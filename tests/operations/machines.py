@@ -13,6 +13,7 @@ from itertools import count
 from pathlib import Path
 
 from konik.api.pb.cluster_pb2 import NodeStatus
+from konik.server.cli.init import ADMINISTRATOR
 from tests.chaos.network import Network
 from tests.polling import eventually
 from tests.processes.fork_server import run_konik
@@ -46,9 +47,14 @@ class Machines:
         directory: Path,
         names: Iterable[str] = ("konik-1", "konik-2", "konik-3"),
         network: Network | None = None,
+        is_closed: bool = False,
     ) -> None:
-        """Without a `network` of their own they share this machine's loopback addresses."""
+        """Without a `network` of their own they share this machine's loopback addresses.
+
+        Unless the cluster `is_closed`, it has no administrator, so that tests can use the plain port.
+        """
         self.network = network
+        self.is_closed = is_closed
         network = next(_networks) % 60_000 + 256
         self._network = f"127.{network // 250}.{network % 250 + 1}"
         self.directory = directory
@@ -85,6 +91,8 @@ class Machines:
         if (new := place / "konik.toml.new").exists():  # `konik init` keeps a file that has been edited.
             new.replace(file)
         text = file.read_text().replace("0.0.0.0", host)
+        if not self.is_closed:
+            text = text.replace(ADMINISTRATOR, "")
         plain = f'listen = "{host}:{PLAIN}"\nallow_anonymous = true\nlog_format = "journal"\n'
         file.write_text(self._here(name, text).replace("peer_listen =", f"{plain}peer_listen =", 1))
         if name not in self.nodes:

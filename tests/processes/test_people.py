@@ -155,7 +155,7 @@ def test_one_command_makes_a_group_reviewers(partitioned, callers):
     assert "no longer has" in role("revoke", "reviewer", "--group", "eu/risk").output
     assert callers.grpc(ada, "ListForms")[0] is Code.PERMISSION_DENIED
     listed = map(json.loads, role("list", "--output", "json").output.splitlines())
-    assert {"kind": "group", "name": "eu/risk", "roles": ["worker"], "other_acls": 0} in listed
+    assert {"kind": "group", "name": "eu/risk", "credential": "any", "roles": ["worker"], "other_acls": 0} in listed
     assert "would replace them" in role("grant", "reviewer", "--group", "admin").output
     assert role("grant", "reviewer").exit_code == role("grant", "boss", "--user", "ada").exit_code == 2
 

@@ -19,6 +19,8 @@ from tests.processes.identity_provider import AUDIENCE, CLIENT, USER, IdentityPr
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio]
 
+SERVICE = CallerIdentity(CLIENT, is_service=True).pack()
+
 
 @pytest.fixture(scope="module")
 def issuer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[IdentityProvider]:
@@ -53,12 +55,12 @@ async def refusal(known: Tokens, *authorization: str) -> tuple[Code, str]:
 @BOTH
 async def test_a_program_is_its_client_id_and_a_person_the_user(issuer, listener):
     known = listener(issuer)
-    assert await known.identify(call(f"Bearer {issuer.clients_token()}")) == CLIENT
+    assert await known.identify(call(f"Bearer {issuer.clients_token()}")) == SERVICE
     assert await known.identify(call(f"bearer  {issuer.users_token()} ")) == CallerIdentity(USER, is_login=True).pack()
 
 
 async def test_the_word_bearer_may_be_missing_as_in_the_published_python_client(issuer):
-    assert await signed(issuer).identify(call(issuer.clients_token())) == CLIENT
+    assert await signed(issuer).identify(call(issuer.clients_token())) == SERVICE
 
 
 @BOTH
@@ -100,8 +102,8 @@ async def test_new_keys_of_the_provider_are_fetched_when_a_token_names_one(issue
     before = issuer.clients_token()
     await known.identify(call(before))
     issuer.change_keys()
-    assert await known.identify(call(issuer.clients_token())) == CLIENT
-    assert await signed(issuer).identify(call(before)) == CLIENT
+    assert await known.identify(call(issuer.clients_token())) == SERVICE
+    assert await signed(issuer).identify(call(before)) == SERVICE
 
 
 class Provider:
@@ -159,7 +161,7 @@ async def test_while_the_provider_is_away_known_callers_go_on_and_others_are_tol
         await known.identify(call(before))
         issuer.stop()
         asked = Provider(monkeypatch)
-        assert await known.identify(call(before)) == CLIENT
+        assert await known.identify(call(before)) == SERVICE
         assert asked.questions == []
         fresh = listener(issuer)
         for _ in range(2):
@@ -168,7 +170,7 @@ async def test_while_the_provider_is_away_known_callers_go_on_and_others_are_tol
             assert f"the identity provider {issuer.issuer}: it cannot be reached" in message
         issuer.start()
         monkeypatch.setattr(provider, "PAUSE_SECONDS", 0.0)
-        assert await fresh.identify(call(issuer.clients_token())) == CLIENT
+        assert await fresh.identify(call(issuer.clients_token())) == SERVICE
 
 
 async def test_a_provider_that_calls_itself_something_else_is_not_believed(issuer):
@@ -184,5 +186,5 @@ async def test_a_provider_is_not_taken_for_failed_because_too_many_wait_to_ask_i
         monkeypatch.setattr(provider, "ANSWER_SECONDS_MAX", 0.01)
         code, message = await refusal(known, "one of a flood")
     monkeypatch.undo()
-    assert await known.identify(call(token)) == CLIENT
+    assert await known.identify(call(token)) == SERVICE
     assert code is Code.UNAVAILABLE and "too many" in message

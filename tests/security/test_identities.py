@@ -53,7 +53,8 @@ def test_a_token_whose_groups_are_unknown_is_refused_with_the_reason(claims, rea
 
 
 def test_a_service_has_groups_but_is_no_login():
-    assert identity({"client_id": "portal", "groups": ["apps"]}, "groups") == CallerIdentity("portal", ("apps",))
+    portal = CallerIdentity("portal", ("apps",), is_service=True)
+    assert identity({"client_id": "portal", "groups": ["apps"]}, "groups") == portal
 
 
 @pytest.mark.asyncio

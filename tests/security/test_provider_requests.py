@@ -13,11 +13,13 @@ from konik.server.auth import tokens as node_tokens
 from konik.server.auth.login import Login
 from konik.server.auth.tokens import Tokens
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.security.identity import CallerIdentity
 from tests.processes.authority import Authority
 from tests.security.provider import JWK, call_with, mock_provider, mock_proxy, resolve_only_loopback
 
 pytestmark = pytest.mark.asyncio
 
+BILLING = CallerIdentity("billing", is_service=True).pack()
 SERVICE = {"client_id": "billing"}
 
 
@@ -58,7 +60,7 @@ async def refusal(tokens, token):
 @pytest.mark.parametrize("algorithm", ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"])
 async def test_an_rsa_key_without_alg_verifies_every_rsa_algorithm(provider, algorithm):
     assert "alg" not in JWK
-    assert await Tokens(provider.settings()).identify(call_with(provider.sign(SERVICE, algorithm))) == "billing"
+    assert await Tokens(provider.settings()).identify(call_with(provider.sign(SERVICE, algorithm))) == BILLING
 
 
 async def test_a_key_with_alg_verifies_only_that_algorithm(provider):
@@ -73,9 +75,9 @@ async def test_an_encryption_key_verifies_nothing(provider):
 
 async def test_an_introspection_result_without_exp_is_cached_for_a_minute(provider, tmp_path, monkeypatch):
     tokens = introspecting(provider, tmp_path)
-    assert await tokens.identify(call_with("opaque")) == "billing"
+    assert await tokens.identify(call_with("opaque")) == BILLING
     provider.introspection = {"active": False}
-    assert await tokens.identify(call_with("opaque")) == "billing"
+    assert await tokens.identify(call_with("opaque")) == BILLING
     later = node_tokens.time() + 61
     monkeypatch.setattr(node_tokens, "time", lambda: later)
     assert (await refusal(tokens, "opaque")).code is Code.UNAUTHENTICATED
@@ -88,9 +90,9 @@ async def test_any_secret_works_whether_or_not_the_provider_decodes_it(provider,
     assert await ClientCredentials(f"{provider.issuer}/token", "konik", secret)() == "issued"
     assert len(provider.requests) == (1 if decodes else 2)
     tokens = introspecting(provider, tmp_path, f"\ufeff{secret}\r\n")
-    assert await tokens.identify(call_with("first")) == "billing"
+    assert await tokens.identify(call_with("first")) == BILLING
     provider.requests.clear()
-    assert await tokens.identify(call_with("second")) == "billing"
+    assert await tokens.identify(call_with("second")) == BILLING
     assert len(provider.requests) == 1
 
 
@@ -151,7 +153,7 @@ async def test_the_sdk_follows_a_token_file(tmp_path, monkeypatch):
 async def test_a_node_reaches_the_provider_through_https_proxy(remote, monkeypatch):
     monkeypatch.setenv("https_proxy", remote.proxy.url)
     settings, token = remote.provider.settings(ca=remote.ca), remote.provider.sign(SERVICE)
-    assert await Tokens(settings).identify(call_with(token)) == "billing"
+    assert await Tokens(settings).identify(call_with(token)) == BILLING
     assert set(remote.proxy.targets) == {f"id.test:{remote.provider.port}"}
     assert "CERTIFICATE_VERIFY_FAILED" in (await refusal(Tokens(remote.provider.settings()), token)).message
     monkeypatch.setenv("no_proxy", "id.test")
@@ -170,7 +172,7 @@ async def test_the_sdk_uses_https_proxy_and_the_systems_cas(remote, monkeypatch)
 async def test_a_provider_on_loopback_is_reached_without_the_proxy(provider, monkeypatch):
     with mock_proxy(provider.port) as proxy:  # it answers everything but CONNECT with an error
         monkeypatch.setenv("http_proxy", proxy.url)
-        assert await Tokens(provider.settings()).identify(call_with(provider.sign(SERVICE))) == "billing"
+        assert await Tokens(provider.settings()).identify(call_with(provider.sign(SERVICE))) == BILLING
         assert await ClientCredentials(f"{provider.issuer}/token", "konik", "secret")() == "issued"
 
 
@@ -179,7 +181,7 @@ async def test_discovery_can_require_a_token_as_on_kubernetes(provider, tmp_path
     assert "system:anonymous" in (await refusal(Tokens(provider.settings()), token)).message
     (tmp_path / "token").write_text("of-the-pod")
     tokens = Tokens(provider.settings(discovery_token_file=tmp_path / "token"))
-    assert await tokens.identify(call_with(token)) == "billing"
+    assert await tokens.identify(call_with(token)) == BILLING
 
 
 async def test_the_console_is_told_the_scope_and_the_providers_reason_for_a_failed_login(provider):

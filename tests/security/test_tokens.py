@@ -23,10 +23,12 @@ from konik.cluster.config import OAuth
 from konik.server.auth import provider
 from konik.server.auth.tokens import Tokens
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.security.identity import CallerIdentity
 from tests.security.provider import call_with
 
 pytestmark = pytest.mark.asyncio
 
+BILLING = CallerIdentity("billing", is_service=True).pack()
 ISSUER, AUDIENCE = "https://id.example.org", "konik"
 RSA, CURVE, STRANGERS = generate_private_key(65537, 2048), new_curve_key(SECP256R1()), new_curve_key(SECP256R1())
 PUBLIC = {"rsa": RSA.public_key(), "curve": CURVE.public_key()}
@@ -175,12 +177,12 @@ async def is_refused(known: Tokens, token: str) -> None:
 
 async def test_a_good_token_is_believed(known: Tokens) -> None:
     """So the others are refused for what is wrong with them."""
-    assert await known.identify(call_with(token())) == "billing"
+    assert await known.identify(call_with(token())) == BILLING
 
 
 @pytest.mark.parametrize(("claim", "off_s"), [("exp", -10), ("nbf", 20), ("iat", 20)])
 async def test_the_clock_of_the_provider_may_be_some_seconds_off(known: Tokens, claim: str, off_s: int) -> None:
-    assert await known.identify(call_with(token(payload=claims(**{claim: int(time()) + off_s})))) == "billing"
+    assert await known.identify(call_with(token(payload=claims(**{claim: int(time()) + off_s})))) == BILLING
 
 
 async def test_a_key_that_the_provider_has_given_up_signs_nothing_after_ten_minutes(
@@ -239,6 +241,6 @@ async def test_what_the_provider_does_not_clearly_say_does_not_count(
     documents = {f"{ISSUER}{provider.DISCOVERY}": discovered, where: claims() | {"active": True}}
     answered_with(monkeypatch, documents)
     settings = OAuth(issuer=ISSUER, audience=AUDIENCE, client_id="konik", client_secret_file=secret)
-    assert await Tokens(settings).identify(call_with("opaque")) == "billing"
+    assert await Tokens(settings).identify(call_with("opaque")) == BILLING
     documents[where] = (claims() | said) if said else {}
     await is_refused(Tokens(settings), "opaque")

@@ -1,5 +1,6 @@
 """Derives all problems from a survey, and has the rules that are not about replication or backups."""
 
+import shlex
 from collections import defaultdict
 from collections.abc import Iterator
 from statistics import median
@@ -41,6 +42,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_thin_links(survey),
         *_clocks(survey),
         *_time_offsets(survey),
+        *_admins(survey),
         *_certificates(survey),
         *callers.problems((use for each in survey.facts.values() for use in each.presence.callers), survey.time_ms),
         *backups.problems(survey),
@@ -168,6 +170,21 @@ def _time_offsets(survey: Survey) -> Iterator[Problem]:
                 f"{slew:.0%} {pace} until they agree, in about {duration(seconds / slew)}",
                 partition=number,
             )
+
+
+def _admins(survey: Survey) -> Iterator[Problem]:
+    current = [replica.status for replica in survey.replicas(DEFINITIONS).values() if replica.is_current]
+    if any(status.is_open_by_mistake for status in current):
+        yield kinds.CLUSTER_OPEN(
+            "every caller without a principal is an admin. Grant roles to the callers that need them, and then run "
+            "`konik administrator NAME` with the name in your certificate or token"
+        )
+    for name in sorted({name for status in current for name in status.unbound_admins}):
+        yield kinds.ADMIN_UNBOUND(
+            f"any certificate or token with the name {name} is an admin. Bind it to one kind of credential with "
+            f"`konik administrator {shlex.quote(name)} --credential KIND`",
+            subject=name,
+        )
 
 
 def _certificates(survey: Survey) -> Iterator[Problem]:

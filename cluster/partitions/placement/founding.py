@@ -18,6 +18,7 @@ from konik.cluster.consensus.network import Hello
 from konik.cluster.data_directory import BootstrapMode, has_data_directory, make_data_directory
 from konik.cluster.files import sync_directory
 from konik.cluster.journal.identity import DirectoryRefused
+from konik.cluster.maintenance.closing import founding_problem
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.interface import submit
 from konik.cluster.partitions.local import LocalPartition
@@ -38,7 +39,8 @@ log = structlog.get_logger()
 def make_node_directory(config: Config, mode: BootstrapMode) -> None:
     """Calls `make_data_directory`, and marks a founder that has settings to store.
 
-    Also raises DirectoryRefused if a founder's directory holds partitions of an earlier cluster.
+    Also raises DirectoryRefused if a founder's directory holds partitions of an earlier cluster, or if its settings do
+    not suit a new cluster.
     """
     if not has_data_directory(config.data_dir):
         if mode is not BootstrapMode.JOINING and layout.stored_partitions(config):
@@ -47,6 +49,8 @@ def make_node_directory(config: Config, mode: BootstrapMode) -> None:
                 "node with --join, or name another data_dir"
             )
         if mode is not BootstrapMode.JOINING:
+            if (problem := founding_problem(config)) is not None:
+                raise DirectoryRefused(f"{config.node} cannot found a cluster: {problem}")
             _check_memory(config)
         if (config.partitions > 1 or config.replicas != routing.REPLICAS_DEFAULT) and mode is not BootstrapMode.JOINING:
             config.data_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -110,6 +114,9 @@ class Founder:
         self._applicants[hello.node] = hello
 
     async def run(self) -> None:
+        # The leader's first entry raises the version and closes the cluster. No other command may come between the two.
+        while self._local.replica.services.machine.time_ms == 0:
+            await asyncio.sleep(POLL_SECONDS)
         if self._config.partitions > 1:
             await self._wait_for_zones()
             await self._store_table()
@@ -126,8 +133,6 @@ class Founder:
     async def _wait_for_zones(self) -> None:
         """Returns at once if every node gets every partition anyway."""
         members, loop = self._config.members.keys(), asyncio.get_running_loop()
-        while self._local.replica.services.leader is None:
-            await asyncio.sleep(POLL_SECONDS)
         until = loop.time() + ZONES_SECONDS_MAX
         while len(members) > self._config.replicas and members - self._zones.keys() and loop.time() < until:
             await asyncio.sleep(POLL_SECONDS)

@@ -8,9 +8,11 @@ from rich.table import Table
 from rich.text import Text
 
 from konik.api.inputs.escapes import printable
+from konik.api.pb.credentials_pb2 import ANY_CREDENTIAL
 from konik.api.pb.ids_pb2 import PrincipalId
 from konik.api.pb.security_pb2 import Principal
 from konik.sdk.admin import roles
+from konik.sdk.admin.credentials import Credential, name_of
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, print_all
@@ -36,6 +38,14 @@ Users = Annotated[
     list[str] | None,
     typer.Option("--user", metavar="NAME", help="A user or service, as its token or certificate names it. Repeatable."),
 ]
+CredentialOption = Annotated[
+    Credential | None,
+    typer.Option(
+        case_sensitive=False,
+        help="How the principal authenticates: by a certificate, a user's token or a service's token. A new principal "
+        "needs it if the cluster accepts several kinds.",
+    ),
+]
 
 
 @app.command()
@@ -48,15 +58,21 @@ def grant(
     led: Annotated[
         list[str] | None, typer.Option("--of", metavar="GROUP", help="For a lead: a group that they lead. Repeatable.")
     ] = None,
+    credential: CredentialOption = None,
 ) -> None:
     """Add a role's permissions in the tenant. Groups count on listeners that have oauth.groups_claim."""
     role, ids = _known(role), _ids(groups, users)
     if (role == roles.LEAD) != bool(led):
         raise UsageError("the role lead, and no other, needs the groups that it leads: --of GROUP")
+    if credential is not None and not users:
+        raise UsageError("--credential is for a principal; name one with --user")
 
     async def grant_all(client: Client) -> None:
         for id in ids:
-            _report(client, id, "now has" if await roles.grant(client, role, id, led or ()) else "already has", role)
+            is_changed = await roles.grant(client, role, id, led or (), credential)
+            _report(client, id, "now has" if is_changed else "already has", role)
+            if (kind := (await roles.principal_of(client, id)).credential) != ANY_CREDENTIAL:
+                typer.echo(f"note: the role applies only to the {name_of(kind)} with that name", err=True)
         if role == "supervisor":
             typer.echo("note: a supervisor can assign any form to themselves and answer it. A lead cannot", err=True)
         if groups:
@@ -110,7 +126,7 @@ async def _note_anonymous_access(client: Client) -> None:
         if anonymous.global_acls.acls or roles.acls_in(anonymous, tenant_of(client)):
             typer.echo(
                 "note: `anonymous` still has permissions, and a caller without a principal can get them. "
-                "In a new cluster, `konik administrator NAME` removes them",
+                "In an open cluster, `konik administrator NAME` removes them",
                 err=True,
             )
 
@@ -121,12 +137,14 @@ async def _holders(client: Client) -> list[dict[str, Any]]:
         if acls := roles.acls_in(principal, tenant_of(client)):
             (kind, name), held = _kind_and_name(principal.id.id), roles.roles_in(acls)
             others = len(acls) - sum(len(roles.ROLES[each].acls.acls) for each in held)
-            found.append({"kind": kind, "name": name, "roles": held, "other_acls": others})
+            credential = name_of(principal.credential)
+            found.append({"kind": kind, "name": name, "credential": credential, "roles": held, "other_acls": others})
     return found
 
 
 def _table(found: list[dict[str, Any]]) -> Table:
-    table = Table("kind", "name", "roles", "other ACLs")
+    table = Table("kind", "name", "credential", "roles", "other ACLs")
     for each in found:
-        table.add_row(each["kind"], Text(printable(each["name"])), ", ".join(each["roles"]), str(each["other_acls"]))
+        name = Text(printable(each["name"]))
+        table.add_row(each["kind"], name, each["credential"], ", ".join(each["roles"]), str(each["other_acls"]))
     return table

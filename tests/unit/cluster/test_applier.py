@@ -20,6 +20,7 @@ class SlowMachine:
         self.applied: list[int] = []
         self.terms: list[int] = []
         self.fails_at = 0
+        self.time_ms = 1
         self.internal_errors = 0
         self.defect_at: int | None = None
 
@@ -81,6 +82,13 @@ def test_a_long_entry_is_applied_in_slices_and_counts_only_when_it_is_done(world
     assert world.machine.applied == [0, 1] and world.applier.applied == 0 and world.entries == []
     clock.advance(1.0)
     assert world.machine.applied == [0, 1, 2, 3, 4, 5] and world.applier.applied == 1 and world.entries == [1]
+
+
+def test_the_entry_that_writes_the_initial_state_is_applied_in_one_slice(world: World) -> None:
+    world.machine.cost = SLICE_SECONDS * 2
+    world.machine.time_ms = 0
+    world.applier.feed([entry(1, 1, 2, 3)])
+    assert world.machine.applied == [1, 2, 3] and world.applier.applied == 1
 
 
 def test_what_the_loop_does_between_slices_does_not_count_as_the_time_of_an_entry(

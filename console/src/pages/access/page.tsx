@@ -8,6 +8,7 @@ import { Header, Panel, Trouble } from "../../components/layout";
 import { Pager, usePages } from "../../components/pager";
 import { Time } from "../../components/time";
 import type { ACLAction, Principal, PrincipalIdList, Quota, ServerACL, ServerACLs } from "../../contract";
+import { CREDENTIALS, useCredential } from "./credentials";
 import { Grant, GROUP_PREFIX, Revoke, rolesIn, without } from "./roles";
 
 const PAGE_ROWS = 50;
@@ -110,7 +111,7 @@ function Principals({
   const actions = (
     <>
       <Grant toGroup={areGroups} done={done} />
-      {!areGroups && <Allow done={done} />}
+      {!areGroups && <NewPrincipal done={done} />}
     </>
   );
   return (
@@ -130,7 +131,10 @@ function Principals({
           <tbody>
             {(principals.answer ?? []).map((principal) => (
               <tr key={principal.id?.id}>
-                <td>{principal.id?.id?.slice(areGroups ? GROUP_PREFIX.length : 0)}</td>
+                <td>
+                  {principal.id?.id?.slice(areGroups ? GROUP_PREFIX.length : 0)}
+                  {principal.credential && <span class="faint"> with {CREDENTIALS[principal.credential]}</span>}
+                </td>
                 <td>{rights(principal)}</td>
                 <td class="number">
                   <Revoke of={principal} done={done} /> <Allow of={principal} done={done} />{" "}
@@ -180,8 +184,12 @@ function right(acl: ServerACL): string {
   return `${words(acl.allowedActions).join(", ")}: ${words(acl.resources).join(", ")}${about}`;
 }
 
-/** Creates a principal, or replaces the permissions of an existing one. */
-function Allow({ of, done }: { of?: Principal; done: () => void }) {
+function NewPrincipal({ done }: { done: () => void }) {
+  return <Allow kind={useCredential()} done={done} />;
+}
+
+/** Creates a principal of that `kind`, or replaces the permissions of an existing one. */
+function Allow({ of, kind, done }: { of?: Principal; kind?: ReturnType<typeof useCredential>; done: () => void }) {
   const [texts, change] = useState<Record<string, string>>({});
   const [where, choose] = useState(EVERYWHERE);
   const [what, allow] = useState(Object.keys(MAY)[0]!);
@@ -190,6 +198,7 @@ function Allow({ of, done }: { of?: Principal; done: () => void }) {
     call("littlehorse.LittleHorse/PutPrincipal", {
       id: of?.id?.id ?? texts.name,
       overwrite: of !== undefined,
+      credential: kind?.credential,
       ...(where === EVERYWHERE ? { globalAcls: acls } : { perTenantAcls: { [where]: acls } }),
     });
   const question = of
@@ -200,6 +209,7 @@ function Allow({ of, done }: { of?: Principal; done: () => void }) {
       {!of && (
         <Fields of={[{ name: "name", label: "Name", type: "STR", isRequired: true }]} texts={texts} changed={change} />
       )}
+      {kind?.field}
       <div class="fields">
         <label>
           <span>Permissions</span>

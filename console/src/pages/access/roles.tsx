@@ -4,7 +4,8 @@ import { useState } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
 import { session } from "../../api/session";
 import { Action, Fields } from "../../components/dialog";
-import { type Principal, ROLES, type ServerACL } from "../../contract";
+import { type CredentialKind, type Principal, ROLES, type ServerACL } from "../../contract";
+import { useCredential } from "./credentials";
 
 /** Starts the id of the principal that holds a group's ACLs. */
 export const GROUP_PREFIX = "/";
@@ -23,8 +24,12 @@ export function without(acls: ServerACL[], roles: string[]): ServerACL[] {
   return acls.filter((acl) => !roles.some((role) => has(ROLES[role]!.acls, acl)));
 }
 
-/** Changes the ACLs in the current tenant, and keeps all others. */
-async function update(id: string, changed: (acls: ServerACL[]) => ServerACL[]): Promise<void> {
+/** Changes the ACLs in the current tenant, and keeps all others. `credential` binds a new principal. */
+async function update(
+  id: string,
+  changed: (acls: ServerACL[]) => ServerACL[],
+  credential?: CredentialKind,
+): Promise<void> {
   const { tenant } = session;
   const principal = await call("littlehorse.LittleHorse/GetPrincipal", { id }).catch((error: unknown) => {
     if (!(error instanceof Refusal && error.code === "not_found")) throw error;
@@ -39,6 +44,7 @@ async function update(id: string, changed: (acls: ServerACL[]) => ServerACL[]): 
     globalAcls,
     perTenantAcls: { ...perTenantAcls, [tenant]: { acls: changed(perTenantAcls[tenant]?.acls ?? []) } },
     overwrite: !!principal,
+    credential: principal ? undefined : credential,
   });
 }
 
@@ -62,6 +68,7 @@ function useRole(roles: string[]) {
 export function Grant({ toGroup, done }: { toGroup: boolean; done: () => void }) {
   const [texts, change] = useState<Record<string, string>>({});
   const { role, field } = useRole(Object.keys(ROLES));
+  const kind = useCredential();
   const name = texts.name?.trim() ?? "";
   const id = toGroup && !name.startsWith(GROUP_PREFIX) ? GROUP_PREFIX + name : name;
   const hint = toGroup ? "As in the tokens of your identity provider." : "As in its certificate or token.";
@@ -71,7 +78,13 @@ export function Grant({ toGroup, done }: { toGroup: boolean; done: () => void })
     <Action
       name="Grant a role"
       question={`The role is added to any other permissions in the tenant ${session.tenant}.`}
-      act={() => update(id, (acls) => [...without(acls, [role]), ...added])}
+      act={() =>
+        update(
+          id,
+          (acls) => [...without(acls, [role]), ...added],
+          id.startsWith(GROUP_PREFIX) ? undefined : kind.credential,
+        )
+      }
       done={done}
     >
       <Fields
@@ -79,6 +92,7 @@ export function Grant({ toGroup, done }: { toGroup: boolean; done: () => void })
         texts={texts}
         changed={change}
       />
+      {!toGroup && kind.field}
       {field}
       {role === "lead" && (
         <Fields

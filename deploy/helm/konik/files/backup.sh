@@ -1,6 +1,5 @@
 # Runs `konik backup` with the given arguments, and starts it again when it fails.
-# The container must stay up: a new cluster refuses the operator until a hook has run, and `helm install --wait` runs
-# that hook only when all pods are ready. Kubernetes would also wait up to five minutes between restarts.
+# The container stays up, because Kubernetes would wait up to five minutes between restarts.
 trap 'kill $! 2>/dev/null; wait; exit 0' TERM
 while true; do
   konik backup "$@" &

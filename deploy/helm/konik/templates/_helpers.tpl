@@ -233,6 +233,7 @@ tolerations: {{- toYaml . | nindent 2 }}
 {{- $_ := set $settings "listen" "0.0.0.0:2023" }}
 {{- $_ := set $settings "allow_anonymous" true }}
 {{- else }}
+{{- $_ := set $settings "administrator" "operator" }}
 {{- $_ := set $settings "listeners" (dict "clients" (dict
     "listen" "0.0.0.0:2023"
     "certificate" "/etc/konik/tls/clients/tls.crt"

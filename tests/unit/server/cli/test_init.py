@@ -140,3 +140,10 @@ def test_init_says_whose_authorities_sign_and_keeps_the_preferred_nodes(tmp_path
     assert "Signed by the existing" in CliRunner().invoke(app, command).stdout
     assert 'preferred_leaders = ["b"]' in (tmp_path / "a" / "konik.toml").read_text()
     assert not list(tmp_path.glob("*/*.new")) and CliRunner().invoke(app, [*command, "--prefer", "c"]).exit_code
+
+
+def test_a_renewal_adds_no_administrator_to_the_file_of_an_earlier_release(tmp_path: Path) -> None:
+    command, file = ["init", "a=localhost", "--directory", str(tmp_path)], tmp_path / "a" / "konik.toml"
+    assert CliRunner().invoke(app, command).exit_code == 0 and 'administrator = "operator"' in file.read_text()
+    file.write_text(earlier := configuration("production", "a", {"a": "localhost"}, is_closed=False))
+    assert "kept" not in CliRunner().invoke(app, command).stdout and file.read_text() == earlier
