@@ -25,7 +25,15 @@ RequireEncryption = Annotated[
     typer.Option(
         "--require-encryption",
         envvar="KONIK_BACKUP_REQUIRE_ENCRYPTION",
-        help="Refuse to run without --encrypt-to.",
+        help="Refuse to run without --encrypt-to, even for a new destination.",
+    ),
+]
+AllowUnencrypted = Annotated[
+    bool,
+    typer.Option(
+        "--allow-unencrypted",
+        envvar="KONIK_BACKUP_ALLOW_UNENCRYPTED",
+        help="Store a plain backup even if the destination's newest one is encrypted.",
     ),
 ]
 KeyFiles = Annotated[

@@ -75,6 +75,7 @@ backup:
   verifySchedule: ""            # of `konik backups verify`, such as "0 4 * * *"; empty: none
   encryptTo: []                 # public keys from `konik backups keygen`; empty: no encryption
   requireEncryption: false      # refuse a release whose encryptTo is empty
+  allowUnencrypted: false       # store plain backups although the destination's newest one is encrypted
   keySecret: ""                 # a Secret with the private keys as backup.key, for verifying and restoring only
   resources: {}                 # of the pods that write backups; by default a limit of 256Mi
   verifyResources: {}           # by default those of a node, because it replays the log

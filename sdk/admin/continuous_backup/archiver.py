@@ -28,7 +28,7 @@ from konik.sdk.admin.backup_reports import backup_report, destination_name, send
 from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.calls import failed_verification_ms, reachable_servers, read_segment
 from konik.sdk.admin.continuous_backup.catalogue import BASES, NAMES, Span, base_name, shown
-from konik.sdk.admin.continuous_backup.encryption_lapses import LAPSING, has_encrypted_base
+from konik.sdk.admin.continuous_backup.encryption_lapses import require_plain
 from konik.sdk.admin.continuous_backup.listing import Listing, listing, stored_cut
 from konik.sdk.admin.continuous_backup.owners import TOP, Folder, Refused
 from konik.sdk.admin.continuous_backup.watch import LOOK_EVERY_S, QUIET_S, Watch
@@ -137,8 +137,13 @@ class Archiver:
         on_stored: Callable[[str], None],
         note: Callable[[str], None],
         recipients: Sequence[str] = (),
+        allow_unencrypted: bool = False,
     ) -> None:
-        """`destination` is the name of `place` in reports, and `recipients` are the public keys to encrypt to."""
+        """`destination` is the name of `place` in reports, and `recipients` are the public keys to encrypt to.
+
+        Without recipients, a destination with encrypted backups needs `allow_unencrypted`.
+        """
+        self._allow_unencrypted = allow_unencrypted
         self._client, self._place, self._keep_s, self._base_every_s = client, place, keep_s, base_every_s
         self._destination, self._recipients, self._on_stored, self._note = destination, recipients, on_stored, note
         self._target: _Target
@@ -165,8 +170,8 @@ class Archiver:
         except _FAILURES:  # The cluster must expect this backup, or its health would not miss it.
             await send_report(self._client, backup_report(BackupReport.CONTINUOUS, self._destination), self._note)
             raise
-        if not self._recipients and await asyncio.to_thread(has_encrypted_base, self._target.place):
-            self._note(LAPSING)
+        if not self._recipients and not self._allow_unencrypted:
+            await self._require_plain()
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._store_segments())
@@ -190,6 +195,14 @@ class Archiver:
             self._note("stopped before a base was stored; `konik backups list` shows any earlier restorable times")
 
     # -- the destination --------------------------------------------------------------------------------------------
+
+    async def _require_plain(self) -> None:
+        try:
+            await asyncio.to_thread(require_plain, self._place, is_continuous=True)
+        except NotStored as refusal:
+            report = backup_report(BackupReport.CONTINUOUS, self._destination, problem=str(refusal))
+            await send_report(self._client, report, self._note)
+            raise
 
     def _open(self, folder: Folder) -> _Target:
         """Continues after the last intact segment, so that the next one covers any damaged ones."""

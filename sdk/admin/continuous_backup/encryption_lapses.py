@@ -1,34 +1,42 @@
-"""Notices that a destination with encrypted backups gets plain ones, as after a restart without --encrypt-to."""
+"""Keeps plain backups out of a destination with encrypted ones, as after a restart without --encrypt-to."""
 
-from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Final
 
 from konik.sdk.admin.backup_header import HEADER_BYTES_MAX
 from konik.sdk.admin.backup_locations import NotStored, Place
-from konik.sdk.admin.continuous_backup.catalogue import BASES, Catalogue, base_name
+from konik.sdk.admin.continuous_backup import owners
+from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, base_name
 from konik.sdk.admin.encryption import has_encrypted_start
 
-LAPSING: Final = (
-    "warning: the destination has encrypted backups, and this one is not encrypted. Add --encrypt-to, and "
-    "--require-encryption to refuse this in future"
-)
+ADVICE: Final = "Pass --encrypt-to, or --allow-unencrypted if the backup is meant to be plain"
 
 
-def has_encrypted_base(place: Place) -> bool:
-    return _has_encrypted(place, lambda: place.scan(BASES))
+def require_plain(destination: Place, *, is_continuous: bool) -> None:
+    """Raises NotStored if the destination's newest backup is encrypted, or its newest one of the same kind.
+
+    A destination that cannot be read is refused too, because a brief outage must not let a plain backup in.
+    """
+    try:
+        encrypted = [name for place, name in _newest(destination, is_continuous) if _is_encrypted(place, name)]
+    except (NotStored, OSError) as error:
+        raise NotStored(f"the destination cannot be checked for encrypted backups. {ADVICE}. {error}") from error
+    if encrypted:
+        raise NotStored(f"the destination's backup {encrypted[0]} is encrypted, and this one would not be. {ADVICE}")
 
 
-def has_encrypted_backup(place: Place) -> bool:
-    """Whether any single backup is encrypted."""
-    return _has_encrypted(place, place.names)
+def _newest(destination: Place, is_continuous: bool) -> list[tuple[Place, str]]:
+    """Returns the newest file of that kind, and the newest of all."""
+    folders = [folder.of(destination) for folder in owners.folders(destination)]
+    continuous = [(place, name) for place in folders if (name := max(place.scan(NAMES), key=_time, default=""))]
+    single = [(destination, name) for name in destination.names()[-1:]]
+    groups = (continuous if is_continuous else single, continuous + single)
+    return [max(files, key=lambda file: _time(file[1])) for files in groups if files]
 
 
-def _has_encrypted(place: Place, names: Callable[[], Iterable[str]]) -> bool:
-    """A location that cannot be read still gets its backup."""
-    with suppress(NotStored, OSError):
-        return any(_is_encrypted(place, name) for name in sorted(names(), reverse=True))
-    return False
+def _time(name: str) -> str:
+    """Returns the last time in the name of any backup file, in a form that sorts."""
+    return name.rpartition("-")[2].replace(".", "")[: len("20270101T000000000")]
 
 
 def lapse_in(place: Place, catalogue: Catalogue) -> str | None:

@@ -27,11 +27,12 @@ from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.archiver import Archiver
 from konik.sdk.admin.continuous_backup.calls import failed_verification, forget_continuous_backup
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, shown
-from konik.sdk.admin.continuous_backup.encryption_lapses import LAPSING, has_encrypted_backup, lapse_in
+from konik.sdk.admin.continuous_backup.encryption_lapses import ADVICE, lapse_in, require_plain
 from konik.sdk.admin.continuous_backup.retrieval import missing_parts
+from konik.sdk.admin.encryption import is_encrypted
 from konik.sdk.admin.single_backups import own_backups, refusal_of
 from konik.sdk.cli.arguments import duration
-from konik.sdk.cli.backup_keys import EncryptTo, RequireEncryption, keygen, recipients_of
+from konik.sdk.cli.backup_keys import AllowUnencrypted, EncryptTo, RequireEncryption, keygen, recipients_of
 from konik.sdk.cli.backup_verification import verify
 from konik.sdk.cli.connection import Certificates, Server, ask
 from konik.sdk.cli.errors import UsageError
@@ -87,6 +88,7 @@ def backup(
     ] = None,
     encrypt_to: EncryptTo = None,
     require_encryption: RequireEncryption = False,
+    allow_unencrypted: AllowUnencrypted = False,
 ) -> None:
     """Take a backup of a running cluster, or keep a continuous one.
 
@@ -106,6 +108,7 @@ def backup(
             place=backup_locations.place(destination),
             destination=destination,
             recipients=recipients,
+            allow_unencrypted=allow_unencrypted,
             keep_s=keep or 7 * DAY_S,
             base_every_s=base_every or DAY_S,
             on_stored=typer.echo,
@@ -122,6 +125,8 @@ def backup(
         )
     if file.is_dir():
         raise UsageError(f"{file} is a directory; name a file, add --follow, or run `konik backups take {file}`")
+    if force and not recipients and not allow_unencrypted and file.is_file() and is_encrypted(file):
+        raise backup_locations.NotStored(f"{file} is encrypted, and its replacement would not be. {ADVICE}")
     if destination.endswith(("/", os.sep)):
         typer.echo(f"writing a file named {file}; for a directory, use `konik backups take` or --follow", err=True)
     with Transfers("a checkpoint") as transfers:
@@ -164,18 +169,22 @@ def take(
     certificates: Certificates = None,
     encrypt_to: EncryptTo = None,
     require_encryption: RequireEncryption = False,
+    allow_unencrypted: AllowUnencrypted = False,
 ) -> None:
     """Take a backup of a running cluster. An upload to a bucket is read back and compared."""
     recipients, transfers = recipients_of(encrypt_to, is_required=require_encryption), Transfers("a checkpoint")
     kept, name = backup_locations.place(place, transfers.note), backup_locations.name_at(datetime.now(UTC))
 
     def report(restorable_ms: int = 0, problem: str = "") -> None:
+        was_encrypted = None if problem else bool(recipients)
         result = backup_report(
-            BackupReport.SINGLE, place, restorable_ms=restorable_ms, problem=problem, is_encrypted=bool(recipients)
+            BackupReport.SINGLE, place, restorable_ms=restorable_ms, problem=problem, is_encrypted=was_encrypted
         )
         ask(server, certificates, lambda client: send_report(client, result, transfers.note))
 
     try:
+        if not recipients and not allow_unencrypted:
+            require_plain(kept, is_continuous=False)
         with transfers, kept.new(name, transfers.phase("uploading"), transfers.phase("verifying")) as file:
             taken = ask(server, certificates, _taking(file, recipients, transfers, report=False))
             if (refusal := refusal_of(kept, name, taken)) is not None:
@@ -187,8 +196,6 @@ def take(
         report(problem=str(error))
         raise
     typer.echo(f"{name}: {describe_backup(taken)}, {size}")
-    if not recipients and has_encrypted_backup(kept):
-        print_note(LAPSING)
     report(taken.time_ms)
     # The new backup always stays, even if a wrong clock has given others later names.
     others = [other for other in kept.names() if other != name]

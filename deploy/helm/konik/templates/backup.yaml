@@ -83,6 +83,7 @@ spec:
 {{- $encryption := list }}
 {{- range .Values.backup.encryptTo }}{{ $encryption = append $encryption (printf "--encrypt-to=%s" .) }}{{ end }}
 {{- if .Values.backup.requireEncryption }}{{ $encryption = append $encryption "--require-encryption" }}{{ end }}
+{{- if .Values.backup.allowUnencrypted }}{{ $encryption = append $encryption "--allow-unencrypted" }}{{ end }}
 
 {{- with .Values.backup.schedule }}
 {{- $flags := prepend $encryption (printf "--keep=%d" (int $.Values.backup.keep)) }}

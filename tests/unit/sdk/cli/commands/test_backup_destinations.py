@@ -16,12 +16,13 @@ from konik.api.pb.continuous_backup_pb2 import Cut
 from konik.cluster.recovery import backup_file
 from konik.sdk.admin import backup_locations
 from konik.sdk.admin.continuous_backup import archiver
-from konik.sdk.admin.continuous_backup.catalogue import Span, shown
+from konik.sdk.admin.continuous_backup.catalogue import Span, base_name, shown
 from konik.sdk.cli.commands import backup
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.main import app
 from konik.server.cli.restores import restore_node
 from tests.unit.sdk.admin.test_continuous_backup import log, write
+from tests.unit.sdk.admin.test_encryption import A, encrypted
 
 SERVER = "--server", "127.0.0.1:1"
 """It is never called."""
@@ -48,13 +49,68 @@ def test_keep_counts_and_deletes_only_backups_of_the_same_cluster(url, cluster_b
     place = backup_locations.place(url or str(tmp_path))
     monkeypatch.setattr(backup_locations, "place", lambda *_: place)
     a, b = (backup_file.head(BackupDescription(cluster_id=each)) for each in "ab")
-    for day, content in enumerate([b + bytes(100_000), b, a, b[:-1], b""], 1):
+    for day, content in enumerate([b + bytes(100_000), b, a, b"", b[:-1]], 1):
         with place.new(f"konik-2020010{day}T000000000000Z.backup") as file:
             file.write_bytes(content)
     before = place.names()
     said = konik("backups", "take", "place", "--keep", 2, *SERVER).stderr
     assert place.names()[:-1] == before[1:]
     assert f"{before[2]}: kept, because it belongs to cluster a" in said and said.count(": kept") == 3
+
+
+TAKE, FOLLOW = ("backups", "take"), ("backup", "--follow")
+EARLY, LATE = "konik-19700101T000000005000Z.backup", "konik-19700101T000000050000Z.backup"
+BASE, SEGMENT = base_name(15), Span(10, 20).name
+
+
+@pytest.mark.parametrize(
+    ("encrypted_files", "plain_files", "refused"),
+    [
+        ([], [], []),
+        ([LATE], [EARLY], [TAKE, FOLLOW]),
+        ([EARLY], [LATE], []),
+        ([BASE], [], [TAKE, FOLLOW]),
+        ([SEGMENT], [EARLY, BASE], [TAKE, FOLLOW]),
+        ([BASE], [SEGMENT], []),
+        ([f"foundings/2-ab/{SEGMENT}"], [BASE], [TAKE, FOLLOW]),
+        ([EARLY], [BASE], [TAKE]),
+        ([BASE], [LATE], [FOLLOW]),
+    ],
+)
+@pytest.mark.parametrize("command", [TAKE, FOLLOW])
+def test_a_plain_backup_does_not_follow_an_encrypted_one(
+    command, encrypted_files, plain_files, refused, cluster_b, tmp_path, monkeypatch
+):
+    for name in (*encrypted_files, *plain_files):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(encrypted(b"state", A) if name in encrypted_files else b"state")
+    monkeypatch.setattr(archiver, "reachable_servers", AsyncMock(return_value=[]))
+    monkeypatch.setattr(archiver, "send_report", backup.send_report)
+    for loop in ("_store_segments", "_maintain", "_watch"):
+        monkeypatch.setattr(archiver.Archiver, loop, AsyncMock())
+    if command not in refused:
+        konik(*command, tmp_path, *SERVER)
+        return
+    before = set(tmp_path.rglob("*"))
+    assert "--allow-unencrypted" in konik(*command, tmp_path, *SERVER, code=1).stderr
+    assert set(tmp_path.rglob("*")) == before
+    report = backup.send_report.call_args.args[1]
+    assert "is encrypted" in report.problem and not report.HasField("is_encrypted")
+    konik(*command, tmp_path, *SERVER, "--allow-unencrypted")
+    konik(*command, tmp_path, *SERVER, "--encrypt-to", A)
+
+
+def test_a_destination_that_cannot_be_read_gets_no_plain_backup(cluster_b, tmp_path):
+    (tmp_path / LATE).mkdir()
+    assert "cannot be checked" in konik(*TAKE, tmp_path, *SERVER, code=1).stderr
+
+
+def test_a_plain_backup_does_not_replace_an_encrypted_file(cluster_b, tmp_path):
+    (file := tmp_path / "copy").write_bytes(content := encrypted(b"state", A))
+    assert "--allow-unencrypted" in konik("backup", file, "--force", *SERVER, code=1).stderr
+    assert file.read_bytes() == content
+    konik("backup", file, "--force", "--allow-unencrypted", *SERVER)
+    assert file.read_bytes() != content
 
 
 def test_a_file_with_a_trailing_slash_gets_a_warning(cluster_b, tmp_path):
