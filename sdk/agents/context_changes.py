@@ -1,16 +1,16 @@
 """Finds what an agent changes in its `deps` or `context`, which each attempt and turn gets from the task.
 
-A retry gets a copy of each changed value in dicts, collections, records and the application's objects, or fails.
+With `keep_changes=True`, the changed parts are stored, and a retry gets a copy of each one in dicts, collections,
+records and the application's objects, or fails.
 
-Only the changed parts are stored. A change that cannot be stored has only its path and a hash, whose key never leaves
-the process. The hash shows whether a later attempt has got the same, changed object.
+Without that option a context may have secrets, so a change has only the names of attributes and a hash, whose key never
+leaves the process. The hash shows whether a later attempt has got the same, changed object. Otherwise that one fails.
 
 It looks into dicts, lists, records and the user's classes, but not into a library's objects, such as a client.
-LangGraph's `UntrackedValue` is stored only with `keep_changes=True`. Numbers in one, such as the counters of
-LangChain's call limits, are stored unless the option is False.
+LangGraph's `UntrackedValue` is stored only with `keep_changes=True`. The counters of LangChain's call limits are stored
+unless the option is False.
 """
 
-import json
 import secrets
 from collections import deque
 from collections.abc import Iterable, Mapping
@@ -28,8 +28,6 @@ from konik.sdk.source_files import is_library
 log = logger(__name__)
 
 DEPTH_MAX: Final = 30
-UNASKED_BYTES_MAX: Final = 200_000
-"""Of the values that are stored without `keep_changes`, so that they leave room for the result."""
 
 _HASH_KEY: Final = secrets.token_bytes(32)
 _MISSING: Final = object()
@@ -43,7 +41,7 @@ class Change(TypedDict):
     value: NotRequired[list[Any]]
     """The new value as the only item, or no item if it was removed. It is absent if it is not kept."""
     before: NotRequired[str]
-    """Without `keep_changes`, the digest of the only value that `value` may replace."""
+    """The digest of the only value that `value` may replace. Releases before 0.8.0 have stored it."""
     is_assigned: NotRequired[bool]
     """Whether the path has got another object. Otherwise a container was changed in place."""
 
@@ -139,11 +137,6 @@ def _part_at(snapshot: Snapshot | None, path: Path) -> Snapshot | None:
     return snapshot
 
 
-def is_small(data: object) -> bool:
-    """Whether this JSON may be stored without `keep_changes`."""
-    return len(json.dumps(data)) <= UNASKED_BYTES_MAX
-
-
 def without_values(changes: Iterable[Change]) -> list[Change]:
     return [Change(path=each["path"], hash=each["hash"]) for each in changes]
 
@@ -168,14 +161,14 @@ class Watcher:
         self._objects = {name: each for name, each in objects.items() if each is not None and keep is not False}
         self._start = self.snapshot()
         self._applied: list[Path] = []
-        self._has_warned = self._has_stored = False
+        self._has_warned = False
 
     def snapshot(self) -> Snapshot:
         return snapshot_of(self._objects)
 
-    def since(self, before: Snapshot, *, is_alone: bool) -> list[Change]:
-        """Returns a tool's changes. Unless it ran alone, they may include those of a tool that will run again."""
-        return self._described(_differences(before, self.snapshot()), before, is_alone=is_alone)
+    def since(self, before: Snapshot) -> list[Change]:
+        """Returns a tool's changes. If they are kept, no other tool has run at the same time."""
+        return self._described(_differences(before, self.snapshot()), before)
 
     def total(self) -> list[Change]:
         """Returns all changes, including those of earlier attempts and turns."""
@@ -185,34 +178,30 @@ class Watcher:
         """Returns a part of a turn's state. A new message needs no earlier change, unless that is to be kept."""
         return {"changes": changes} if (is_paused or self.keeps) and (changes := self.total()) else {}
 
-    def _described(self, paths: Iterable[Path], before: Snapshot, *, is_alone: bool = True) -> list[Change]:
-        changes, found = list[Change](), dict.fromkeys(paths)
+    def _described(self, paths: Iterable[Path], before: Snapshot) -> list[Change]:
+        changes, found = list[Change](), dict.fromkeys(paths if self.keeps else map(self._without_keys, paths))
         # A change of an object includes the changes inside it.
         for path in (each for each in found if not any(each[:end] in found for end in range(len(each)))):
-            change, value = Change(path=list(path), hash=self._hash_at(path)), self._at(path)
-            with suppress(Inexact):
-                change["value"] = [] if value is _MISSING else [encode(value, object if self.keeps else ())]
-                old = _part_at(before, path)
-                if old is not None and old.identity not in (0, id(value)):
-                    change["is_assigned"] = True
-                if not self.keeps:
-                    change["before"] = _digest(old)
-            changes.append(change)
-        if not self.keeps and not (is_alone and is_small(changes)):
-            changes = without_values(changes)
+            changes.append(change := Change(path=list(path), hash=self._hash_at(path)))
+            if self.keeps:
+                self._add_value(change, _part_at(before, path))
         if not self._has_warned and (unkept := [each["path"] for each in changes if "value" not in each]):
             self._has_warned = True
             log.warning(
                 "The agent has changed %s. A retry or an approval may fail: %s", ".".join(unkept[0]), self._advice
             )
-        if not (self.keeps or self._has_stored) and (kept := [each["path"] for each in changes if each.get("value")]):
-            self._has_stored = True
-            log.warning(
-                "The agent has changed %s, which the cluster now stores. Pass keep_changes=False if that is a secret, "
-                "or keep_changes=True to confirm it",
-                ".".join(kept[0]),
-            )
         return changes
+
+    def _add_value(self, change: Change, old: Snapshot | None) -> None:
+        value = self._at(tuple(change["path"]))
+        with suppress(Inexact):
+            change["value"] = [] if value is _MISSING else [encode(value, object)]
+            if old is not None and old.identity not in (0, id(value)):
+                change["is_assigned"] = True
+
+    def _without_keys(self, path: Path) -> Path:
+        """Ends the path at the first dict, whose keys are data."""
+        return next((path[:end] for end in range(1, len(path)) if isinstance(self._at(path[:end]), dict)), path)
 
     @property
     def _advice(self) -> str:

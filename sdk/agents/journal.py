@@ -224,9 +224,6 @@ class Journal:
             await self.on_call_failed(call, error)
             raise
         self._running.add(call)
-        if len(tools := [each for each in self._running if each.kind == "tool"]) > 1:
-            for each in tools:
-                each.is_alone = False
         return call
 
     async def _admit_model(self, call: "Call") -> None:
@@ -366,8 +363,6 @@ class Call:
         self._watcher, self._started = current_loop().watcher, 0.0
         self._before: Snapshot | None = None
         self.record: Record | None = None
-        self.is_alone = True
-        """Whether no other tool has run at the same time."""
         self._written = 0
         self._streamed, self._exits = pieces.Recording(), ExitStack()
 
@@ -400,7 +395,7 @@ class Call:
         record["series"], record["ms"] = self.series, round((time.monotonic() - self._started) * 1000)
         if effects := {name: each for name, each in effects.items() if each}:
             record["effects"] = effects
-        if self._before is not None and (changes := self._watcher.since(self._before, is_alone=self.is_alone)):
+        if self._before is not None and (changes := self._watcher.since(self._before)):
             record["changes"] = changes
         cast(pieces.Kept, record).update(self.journal.kept(self._streamed, record))
         await self.journal.save(self.name, record)

@@ -49,8 +49,9 @@ async def run(
     returns. Without it, each call that LangChain's approval middleware asks about is pending by itself.
 
     It continues the `previous` turn. The model's text is written to `stream`.
-    Changes to the data in `context` are restored after a retry or an approval. `keep_changes=True` keeps them for
-    later messages too, and also stores untracked values. False ignores both.
+    Nothing of `context` is stored, so pass it in every turn. If the agent changes it, a retry or an approval that lacks
+    the change fails. `keep_changes=True` stores the changes, also for later messages, and False ignores them.
+    The option applies to untracked values too.
     The other options, such as `context`, go to `graph.astream`.
     """
     state = previous and previous.state

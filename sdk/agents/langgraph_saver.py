@@ -34,6 +34,9 @@ from konik.sdk.errors import WorkerError
 Change = dict[str, Any]
 """A graph checkpoint with its changed `values`, or the `writes` of one node. It is JSON."""
 
+_COUNTERS = ("run_model_call_count", "run_tool_call_count")
+"""The untracked values of LangChain's call limits. They hold no secret, and a retry must continue them."""
+
 
 class Saver(BaseCheckpointSaver[int]):
     """Keeps the latest graph checkpoint of each namespace, starting from those of the previous turn."""
@@ -117,7 +120,7 @@ class Saver(BaseCheckpointSaver[int]):
                     loop.channels[name].update([decode(value[0])])
 
     def on_writes(self, loop: Any, task: str, writes: Sequence[tuple[str, Any]]) -> None:
-        """Notes the untracked writes, which LangGraph keeps from a checkpointer. Counters hold no secret."""
+        """Notes the untracked writes, which LangGraph keeps from a checkpointer."""
         noted: list[list[Any]] = []
         for name, value in writes if self._keep is not False else ():
             if isinstance(value, Send) and isinstance(cast(Any, value).arg, dict):
@@ -125,7 +128,7 @@ class Saver(BaseCheckpointSaver[int]):
             elif isinstance(loop.specs.get(name), UntrackedValue):
                 noted.append([name])
                 with suppress(Inexact):
-                    if self._keep or _is_count(value):
+                    if self._keep or name in _COUNTERS:
                         noted[-1].append(encode(value, object))
         self._untracked[task] = noted
 
@@ -256,11 +259,6 @@ def _is_from_an_earlier_step(loop: Any, ns: str) -> bool:
     return any(
         parents.get(name) != id for name, id in loop.checkpoint_metadata.get("parents", {}).items() if name != ns
     )
-
-
-def _is_count(value: object) -> bool:
-    values = cast("dict[object, object]", value).values() if isinstance(value, dict) else [value]
-    return all(each is None or isinstance(each, int | float) for each in values)
 
 
 def _address(config: RunnableConfig, id: str) -> RunnableConfig:

@@ -8,7 +8,7 @@ import functools
 import sys
 import weakref
 from collections import Counter
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
@@ -25,7 +25,7 @@ from openai.types.responses import Response, ResponseFunctionToolCall
 from pydantic_core import to_jsonable_python
 
 from konik.sdk import versions
-from konik.sdk.agents.context_changes import Watcher, is_small
+from konik.sdk.agents.context_changes import Watcher
 from konik.sdk.agents.exact_values import Inexact, decode, encode, inexact_result
 from konik.sdk.agents.journal import Call, Journal, describe_answer, is_in_call, on_model_in_tool, to_json
 from konik.sdk.agents.supervision import CONTROL_ERRORS, shielded
@@ -74,8 +74,8 @@ async def run(
     """Runs the agent until it answers or needs approval. A retry of the task repeats no call whose result is stored.
 
     It continues the `previous` turn. The model's text is written to `stream`.
-    Changes to the data in `context` are restored after a retry or an approval. `keep_changes=True` keeps them for
-    later messages too, and False ignores them. Without that option, a paused turn also stores a dict `context`.
+    Nothing of `context` is stored, so pass it in every turn. If the agent changes it, a retry or an approval that lacks
+    the change fails. `keep_changes=True` stores the changes, also for later messages, and False ignores them.
     The other options, such as `context`, go to `Runner.run`.
     """
     if options.get("session") is not None:
@@ -88,9 +88,9 @@ async def run(
     saved = state_of(previous, "the OpenAI Agents SDK", "items", "paused")
     context: Any = options.get("context")
     context = cast(Any, context).context if isinstance(context, agents.RunContextWrapper) else context
-    if context is None and "paused" in saved:  # Release 0.3.0 left it in the SDK's own state.
-        context = decode(saved["context"][0]) if "context" in saved else saved["paused"]["context"]["context"] or None
-    initial = _stored_context(context) if keep_changes is None else {}
+    inherited: dict[str, object] = {}
+    if context is None and (context := _stored_context(saved)) is not None:
+        inherited = {"context": [encode(context)]}  # The later turns of its run pass no context either.
     watcher = Watcher({"context": context}, keep_changes)
     watcher.apply(saved.get("changes", []))
     given: Any
@@ -119,9 +119,7 @@ async def run(
         paused = result.to_state()
         pending = _pending(paused.get_interruptions())
         kept |= {"paused": _without_contexts(paused.to_json(context_serializer=lambda _: {})), "at_server": at_server}
-        if initial:
-            journal.warn("The paused turn stores the agent's dict context. If that has a secret, pass keep_changes")
-            kept |= journal.protected(initial)
+        kept |= journal.protected(inherited)
         kept |= {"has_context": context is not None, "tools": await _known_tools(result.interruptions, context)}
     else:
         kept["items"] = [*at_server, *result.to_input_list(mode="normalized")]
@@ -179,12 +177,12 @@ async def _known_tools(waiting: list[agents.ToolApprovalItem], context: object) 
     return [tool.name for name, tools in known for tool in tools if tool.name == name]
 
 
-def _stored_context(context: object) -> dict[str, object]:
-    """Returns a part of a paused turn's state. The SDK keeps a mapping through a pause, so programs rely on that."""
-    with suppress(Inexact):
-        if isinstance(context, Mapping) and is_small(data := encode(dict(cast(Any, context)))):
-            return {"context": [data]}
-    return {}
+def _stored_context(saved: dict[str, Any]) -> Any:
+    """Returns the dict context that a release before 0.8.0 has stored in a paused turn, or None."""
+    if "context" in saved:
+        return decode(saved["context"][0])
+    # Release 0.3.0 left it in the SDK's own state.
+    return saved["paused"]["context"]["context"] or None if "paused" in saved else None
 
 
 def _without_contexts(state: Any) -> Any:

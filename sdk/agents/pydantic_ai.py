@@ -64,8 +64,8 @@ async def run(
     """Runs the agent until it answers or needs approval. A retry of the task repeats no call whose result is stored.
 
     It continues the `previous` turn. The model's text is written to `stream`.
-    Changes to the data in `deps` are restored after a retry or an approval. `keep_changes=True` keeps them for later
-    messages too, and False ignores them.
+    Nothing of `deps` is stored, so pass it in every turn. If the agent changes it, a retry or an approval that lacks
+    the change fails. `keep_changes=True` stores the changes, also for later messages, and False ignores them.
     The other options, such as `deps`, go to `agent.run`.
     """
     state = previous and previous.state

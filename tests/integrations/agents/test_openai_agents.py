@@ -1,6 +1,7 @@
 """Features of the OpenAI Agents SDK that keep working when an attempt replays them."""
 
 import asyncio
+import json
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
@@ -117,7 +118,7 @@ def test_the_context_is_passed_again_after_a_pause_and_is_not_stored(server, mod
 
 
 @pytest.mark.parametrize("kind", [str, Annotated[str, Sealed()]], ids=["plain", "sealed"])
-def test_a_dict_context_and_its_changes_outlast_pauses_and_stay_sealed(server, model, request, kind):
+def test_kept_changes_of_a_dict_context_outlast_pauses_and_stay_sealed(server, model, request, kind):
     from agents import Agent, RunContextWrapper, function_tool
 
     configure_values(keys={"one": KEY})
@@ -134,20 +135,43 @@ def test_a_dict_context_and_its_changes_outlast_pauses_and_stay_sealed(server, m
 
     @task
     async def first(name: kind) -> Turn[str, str]:
-        return await run("refund 1; refund 2", context={"name": name})
+        return await run("refund 1; refund 2", context={"name": name}, keep_changes=True)
 
     @task
-    async def approve(turn: Turn[str, str]) -> Turn[str, str]:
+    async def approve(turn: Turn[str, str], name: kind) -> Turn[str, str]:
         turn.pending[0].approval = ToolApproval(True)
-        return await run(None, turn)
+        return await run(None, turn, context={"name": name}, keep_changes=True)
 
     @workflow
     async def flow(name: kind) -> None:
-        await approve(await approve(await first(name)))
+        await approve(await approve(await first(name), name), name)
 
     assert (cluster := Cluster(flow)).start(flow, "acme inc").result is None
     assert seen == [{"name": "acme inc"}, {"name": "acme inc", "acme inc": "1"}]
     assert (b"acme inc" in state_of(cluster)) == (kind is str)
+
+
+def test_a_dict_context_is_stored_only_in_a_run_that_an_earlier_release_has_paused(server, model):
+    from agents import Agent, RunContextWrapper, function_tool
+
+    seen = []
+
+    @function_tool(needs_approval=True)
+    def refund(wrapper: RunContextWrapper[dict], order: str) -> str:
+        seen.append(dict(wrapper.context))
+        return "done"
+
+    def approved(turn):
+        turn.pending[0].approval = ToolApproval(True)
+        return asyncio.run(run(None, turn))
+
+    run = adapter(Agent(name="support", model=model, tools=[refund]))
+    turn = asyncio.run(run("refund 1; refund 2", context={"key": "sk-1"}))
+    assert "sk-1" not in turn.state
+    with pytest.raises(WorkerError, match="pass it in every turn"):
+        approved(turn)
+    turn.state = json.dumps(json.loads(turn.state) | {"context": [{"key": "sk-1"}]})
+    assert not approved(approved(turn)).pending and seen == [{"key": "sk-1"}] * 2
 
 
 def test_arguments_that_validation_changes_still_need_approval(server, model):

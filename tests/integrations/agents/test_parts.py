@@ -66,40 +66,46 @@ def context():
     return SimpleNamespace(session=Session(), settings={"key": API_KEY, "old": 1}, lock=threading.Lock())
 
 
-def changed(keep, item=(1, 2)):
+def changed(keep):
     watcher = Watcher({"deps": (deps := context())}, keep)
-    deps.session.cart.append(item)
+    deps.session.cart.append((1, 2))
     deps.settings["new"] = deps.settings.pop("old")
     deps.lock.acquire()
     return deps, json.loads(json.dumps(watcher.total()))
 
 
-def test_by_default_a_stored_change_replaces_only_the_value_that_the_agent_had():
-    deps, changes = changed(keep=None)
-    Watcher({"deps": deps}, None).apply(changes)
-    deps.session.cart.append("from another run")
+def test_a_change_from_an_earlier_release_replaces_only_the_value_that_the_agent_had():
+    change = {
+        "path": ["deps", "session", "cart"],
+        "hash": "",
+        "value": [["book"]],
+        "before": "98f877ac0f4348973e0ae4dd65ccf728",
+    }
+    Watcher({"deps": (deps := context())}, None).apply([change])
+    assert deps.session.cart == ["book"]
     with pytest.raises(WorkerError, match="changed deps.session.cart"):
-        Watcher({"deps": deps}, None).apply(changes)
+        Watcher({"deps": deps}, None).apply([change])
 
 
-@pytest.mark.parametrize("keep", [True, None])
-def test_only_the_changed_parts_of_a_context_are_kept(keep):
-    deps, changes = changed(keep)
+def test_only_the_changed_parts_of_a_context_are_kept():
+    deps, changes = changed(keep=True)
     assert API_KEY not in str(changes)
     cart = (other := context()).session.cart
-    Watcher({"deps": other}, keep).apply(changes)
+    Watcher({"deps": other}, True).apply(changes)
     assert (other.session, other.settings, cart) == (deps.session, deps.settings, [(1, 2)])
 
 
-@pytest.mark.parametrize("keep", [True, None])
-def test_a_change_is_not_stored_unasked_without_a_warning(keep, caplog):
-    changed(keep)
-    assert ("which the cluster now stores" in caplog.text) == (keep is None)
+def test_neither_a_value_nor_a_key_is_stored_unasked(caplog):
+    watcher = Watcher({"deps": (deps := context())}, None)
+    deps.session.key = deps.settings["token"] = deps.settings[API_KEY] = API_KEY + "0"
+    changes = watcher.total()
+    assert sorted(each["path"] for each in changes) == [["deps", "session", "key"], ["deps", "settings"]]
+    assert API_KEY not in str(changes) + caplog.text
 
 
 def test_a_change_that_is_not_kept_warns_once_and_fails_a_replay_that_lacks_it(caplog):
     with caplog.at_level(logging.WARNING):
-        deps, changes = changed(keep=None, item="too large" * 30_000)
+        deps, changes = changed(keep=None)
     assert len(caplog.records) == 1 and "deps.session.cart" in caplog.text
     assert all("value" not in each for each in changes)
     Watcher({"deps": deps}, None).apply(changes)
@@ -113,11 +119,10 @@ def with_accounts():
     return SimpleNamespace(accounts=accounts, selected=accounts[0], recent=accounts[:1])
 
 
-@pytest.mark.parametrize("keep", [True, None])
-def test_choosing_another_object_of_the_context_is_a_change(keep):
-    watcher = Watcher({"deps": (deps := with_accounts())}, keep)
+def test_choosing_another_object_of_the_context_is_a_change():
+    watcher = Watcher({"deps": (deps := with_accounts())}, True)
     deps.selected = deps.recent[0] = deps.accounts[1]
-    Watcher({"deps": (retried := with_accounts())}, keep).apply(watcher.total())
+    Watcher({"deps": (retried := with_accounts())}, True).apply(watcher.total())
     assert retried == deps
 
 
@@ -125,7 +130,7 @@ def test_replacing_a_shared_list_leaves_its_other_holder_alone():
     def shared():
         return SimpleNamespace(defaults=(items := [1]), chosen=items)
 
-    watcher = Watcher({"deps": (deps := shared())}, None)
+    watcher = Watcher({"deps": (deps := shared())}, True)
     deps.chosen = [2]
-    Watcher({"deps": (retried := shared())}, None).apply(watcher.total())
+    Watcher({"deps": (retried := shared())}, True).apply(watcher.total())
     assert retried == deps

@@ -240,7 +240,7 @@ def kept_context(world):
 
 
 def changed_context(world):
-    return _session(world, [["verify"], ["refund"], ["balance"]])
+    return _session(world, [["verify"], ["refund"], ["balance"]], refusal="changed context.cart")
 
 
 def context_from_a_node(world):
@@ -256,7 +256,7 @@ def _untracked(value, world, **case):
         note: Annotated[str, UntrackedValue(str)]
 
     return Case(
-        chain(State, lambda state: {"note": value}, lambda state: {"notes": [str(len(state.get("note", "")))]}),
+        chain(State, lambda state: {"note": value}, lambda state: {"notes": [str(len(str(state.get("note", ""))))]}),
         EMPTY,
         **case,
     )
@@ -264,6 +264,10 @@ def _untracked(value, world, **case):
 
 def kept_untracked_value(world):
     return _untracked("a note", world, konik=KEEP)
+
+
+def lost_untracked_number(world):
+    return _untracked(4711, world, refusal="changed note")
 
 
 def lost_untracked_value(world):
@@ -501,6 +505,7 @@ CASES = {
         changed_context,
         context_from_a_node,
         kept_untracked_value,
+        lost_untracked_number,
         lost_untracked_value,
         delta_channel,
         map_and_reduce,

@@ -140,7 +140,7 @@ def failing_tool(world):
 
 def concurrent_tools_and_denial(world):
     script = [["pay", "refund", ("refund", {"amount": "deny"})], [("pay", {"amount": "2"})]]
-    return Case(agent(world, script), options={"context": {"key": API_KEY}}, konik={"keep_changes": False})
+    return Case(agent(world, script), options={"context": {"key": API_KEY}})
 
 
 def _session(world, script, context, **case):
@@ -167,7 +167,7 @@ def kept_dict(world):
 
 
 def changed_context(world):
-    return _session(world, [["verify"], ["refund"], ["balance"]], Session())
+    return _session(world, [["verify"], ["refund"], ["balance"]], Session(), refusal="changed context.is_verified")
 
 
 def context_from_a_handoff(world):
@@ -338,7 +338,7 @@ CASES |= {
 }
 CASES |= {
     "approval_in_a_tool-record": partial(_approval_in_a_tool, Session),
-    "approval_in_a_tool-dict": partial(_approval_in_a_tool, lambda: {"key": API_KEY}, keep_changes=False),
+    "approval_in_a_tool-dict": partial(_approval_in_a_tool, lambda: {"key": API_KEY}),
     "progress": partial(_unfinished, {"end_turn": False}, None),
     "progress-streamed": partial(_unfinished, {"end_turn": False}, tokens),
     "pause": partial(_unfinished, {"checkpoint_reason": "deadline"}, None),

@@ -175,7 +175,8 @@ def lost_deps(world):
 
 
 def changed_deps(world):
-    return _session(world, [["verify"], [("add", {"item": 1})], ["refund"], [("add", {"item": 2})], ["balance"]])
+    script = [["verify"], [("add", {"item": 1})], ["refund"], ["balance"]]
+    return _session(world, script, refusal="changed deps")
 
 
 def retries_and_failures(world):
