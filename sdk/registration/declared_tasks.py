@@ -12,7 +12,6 @@ from typing import Any
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.notes import DeclaredTask, Notes
 from konik.api.programs.tree import Json
-from konik.sdk.errors import PermissionDenied
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.registration import compatibility, specs
@@ -68,8 +67,6 @@ async def refusals(
     for tasks, current in workflows:
         before = in_module(current.module) if current else {}
         for task in filter(is_stub, tasks):
-            if current and task.name not in before:
-                await _warn_of_keys(client, task, current)
             # It was checked with the current version, or when a Python worker registered this signature.
             is_same = task.name in before and before[task.name].signature == _signature(task)
             if is_same or task.name in found or await stored_revision(client, task):
@@ -80,15 +77,3 @@ async def refusals(
                 if reasons := problems(task, spec):
                     found.setdefault(task.name, f"{change_text(task, spec, reasons)}, or force the change")
     return list(found.values())
-
-
-async def _warn_of_keys(client: ApiClient, task: Task[Any], current: WfSpec) -> None:
-    calls = (call for node in specs.nodes_of(current) for call in specs.task_calls(node))
-    if any(each.task_def_id.name == task.name and each.task_def_revision for each in calls):
-        with suppress(PermissionDenied):
-            if await specs.live_runs(client, current.id.name):
-                log.warning(
-                    "live runs of %s call the task %s as a Python function, so a Go worker would get the same "
-                    "idempotency key in each. If the task moves to Go, give it another name",
-                    *(current.id.name, task.name),
-                )

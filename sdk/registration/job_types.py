@@ -1,6 +1,7 @@
 """Describes the types of a job's inputs and result, for `PutStandaloneTaskRequest.types`."""
 
 import json
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -9,11 +10,12 @@ from konik.api.programs.notes import BLANK, NOTES, Note, Notes
 from konik.api.programs.tree import WORKERS_DEFAULT, Json
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language.tasks import Task
+from konik.sdk.names import dashed
 from konik.sdk.registration import declared_tasks
-from konik.sdk.registration.tasks import is_stub
+from konik.sdk.registration.tasks import failures_near, is_stub
 from konik.sdk.values import schema
 from konik.sdk.values.notes import NoteReader, without_blanks
-from konik.sdk.values.records import UnreadableAnnotation, record_of
+from konik.sdk.values.records import UnreadableAnnotation, hints_of, record_of
 
 _CHARACTERS_MAX: Final = 200_000
 
@@ -22,10 +24,11 @@ def types_of(task: Task[Any]) -> str:
     """Returns the empty string for types that are too large. Such a job has only the types of its TaskDef."""
     table, inputs = ClassTable(), {each.name: each.annotation for each in task.parameters if not each.is_context}
     variables, result = {name: table.describe(each) for name, each in inputs.items()}, table.describe(task.returns)
+    failures = table.add_failures(task) if is_stub(task) else {}
     reader = NoteReader(table.class_id)
     values = {
         kind: Note(parts=without_blanks({name: reader.read(each) for name, each in annotations.items()}))
-        for kind, annotations in (("input", inputs), ("result", {"": task.returns}))
+        for kind, annotations in (("input", inputs), ("result", {"": task.returns}), ("failure", failures))
     }
     records = {id: reader.records.get(kind, BLANK) for kind, id in table.ids.items()}
     declared = {task.name: declared_tasks.described(task, result, reader)} if is_stub(task) else {}
@@ -48,6 +51,17 @@ class ClassTable:
             return schema.describe(annotation, self.class_id)
         except (TaskSignatureError, UnreadableAnnotation, RecursionError):
             return "any"
+
+    def add_failures(self, task: Task[Any]) -> dict[str, Any]:
+        """Lists the business errors that a JSON worker may report. Returns their contents' types, by class name."""
+        contents: dict[str, Any] = {}
+        for kind in failures_near(task):
+            with suppress(NameError):
+                content = contents[kind.__name__] = hints_of(kind).get("content", Any)
+                entry = {"kind": "exception", "name": kind.__name__, "mro": [kind.__name__]}
+                failure = {"failure": dashed(kind.__name__), "content": self.describe(content)}
+                self.entries[f"{kind.__name__}-failure"] = entry | failure
+        return contents
 
     def class_id(self, kind: type) -> str:
         if kind not in self.ids:

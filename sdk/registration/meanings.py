@@ -5,7 +5,6 @@ its runs therefore get the values of new code, and new code gets theirs. A chang
 error is a problem even if nothing is in use, because old and new clients overlap during every deploy.
 """
 
-import inspect
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -24,7 +23,6 @@ from konik.api.pb.queries_pb2 import (
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.exchanges import Key
 from konik.sdk.errors import InvalidArgument, NotFound
-from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.registration import specs
@@ -33,7 +31,7 @@ from konik.sdk.registration.contracts import Contract, called_signatures, child_
 from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.specs import InUse, nodes_of, task_calls, version_text
-from konik.sdk.registration.tasks import stored_revision
+from konik.sdk.registration.tasks import failures_near, stored_revision
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.records import hints_of
 from konik.sdk.values.type_tree import Described
@@ -327,15 +325,11 @@ def _silent(found: Sequence[Problem]) -> list[Problem]:
 def _failures_near(tasks: Sequence[Task[Any]]) -> Mapping[Key, Described]:
     """Returns the failures that the tasks could raise. Older versions may catch one that the new version ignores."""
     annotations: dict[Key, Any] = {}
-    for function in filter(inspect.isfunction, (inspect.unwrap(task.function) for task in tasks)):
-        visible = list(function.__globals__.values())
-        with suppress(ValueError):  # A variable of the closure may still be unassigned.
-            visible += [cell.cell_contents for cell in function.__closure__ or ()]
-        for kind in (each for each in visible if type(each) is type and Failure in each.__mro__[1:]):
-            with suppress(NameError):
-                content = hints_of(kind)["content"]
-                DetailedDescriber(with_subclasses=True).annotation(content)
-                annotations["failure", kind.__name__] = content
+    for kind in (kind for task in tasks for kind in failures_near(task)):
+        with suppress(NameError):
+            content = hints_of(kind)["content"]
+            DetailedDescriber(with_subclasses=True).annotation(content)
+            annotations["failure", kind.__name__] = content
     return Contract.declared(annotations).types
 
 

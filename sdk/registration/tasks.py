@@ -20,6 +20,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import source_files
 from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
+from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
@@ -330,6 +331,16 @@ def _takes(receiver: TypeDefinition, sender: TypeDefinition) -> bool:
 def _unserved(task: Task[Any], stored: TaskDef) -> TaskChange:
     problems, new = _misfits(task, _revisions(stored)[-1]), Signature.of(task).source(task.name)
     return TaskChange(task.name, [], new, problems, fits=False, is_silent=False, is_stub=True)
+
+
+def failures_near(task: Task[Any]) -> list[type]:
+    """Returns the business errors that the task's module defines or imports, and those in its closure."""
+    if not inspect.isfunction(function := inspect.unwrap(task.function)):
+        return []
+    visible = list(function.__globals__.values())
+    with suppress(ValueError):  # A variable of the closure may still be unassigned.
+        visible += [cell.cell_contents for cell in function.__closure__ or ()]
+    return [each for each in visible if type(each) is type and Failure in each.__mro__[1:]]
 
 
 def is_stub(task: Task[Any]) -> bool:

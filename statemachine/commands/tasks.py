@@ -33,7 +33,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
-from konik.statemachine.runs import ownership, wf_runs
+from konik.statemachine.runs import entrances, final_values, ownership, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.tasks import (
     attempts,
@@ -261,8 +261,8 @@ def _copy_result(task: Task, request: ReportTaskRun, status: TaskStatus) -> Task
         attempt.log_output.CopyFrom(_storable(context, request.log_output, "log_output"))
     result = request.WhichOneof("result")
     # A search of the request's raw bytes spares most reports the walk through their values.
-    if result is not None and (context.command is None or ownership.may_have_objects(context.command.request)):
-        if problem := ownership.problem_of_report(context, task.task_run, _values(request, result)):
+    if result is not None and (context.command is None or entrances.may_need_check(context.command.request)):
+        if problem := _problem(task, _values(request, result)):
             return _unusable(attempt, VAR_SUB_ERROR, problem)
     if result == "exception":
         attempt.exception.CopyFrom(request.exception)
@@ -300,6 +300,19 @@ def _check_declared(task: Task, status: TaskStatus, sent: VariableValue, what: s
     error.text = wrong_fields(f"{what} does not fit the task's declaration", wrong).message
     error.classes[:] = ["TypeError"]
     return _unusable(task.attempt, VAR_SUB_ERROR, error.text)
+
+
+def _problem(task: Task, values: list[VariableValue]) -> str | None:
+    """A Python function's worker runs the workflow's own classes, so only another program's `$final` is doubted."""
+    context = task.context
+    if problem := ownership.problem_of_report(context, task.task_run, values):
+        return problem
+    if not version.TRUSTED_FINALS.is_active(context.txn) or task.plan is None:
+        return None
+    if task.task_def not in task.plan.declarations:
+        return None
+    refusal = final_values.refusal(context, entrances.of_call(task.task_run, values))
+    return None if refusal is None else refusal.message
 
 
 def _values(report: ReportTaskRun, result: str) -> list[VariableValue]:

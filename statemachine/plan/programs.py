@@ -57,6 +57,7 @@ class Programs:
         self._without_handover: dict[str, Program] = {}
         self._output_types: dict[tuple[str, str], tree.Json] = {}
         self._declared_results: dict[str, DeclaredResult] = {}
+        self._declared_answers: dict[tuple[str, str], DeclaredResult] = {}
         self._declared_contents: dict[tuple[str, bool], DeclaredResult] = {}
 
     @cached_property
@@ -147,6 +148,12 @@ class Programs:
     def form_type(self, thread: str, node: str) -> tree.Json:
         name = self._spec.thread_specs[thread].nodes[node].user_task.user_task_def_name
         return exchanges.form_type(self.output_type(thread, node), name, self.document)
+
+    def declared_answer(self, thread: str, node: str) -> DeclaredResult:
+        """Describes the answer to a form as if it were the result of a strict task."""
+        if (thread, node) not in self._declared_answers:
+            self._declared_answers[thread, node] = self._linked(DeclaredTask(self.form_type(thread, node), "", True))
+        return self._declared_answers[thread, node]
 
     @cached_property
     def event_types(self) -> dict[str, list[tree.Json]]:

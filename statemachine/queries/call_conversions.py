@@ -13,10 +13,12 @@ from konik.api.pb.values_pb2 import TypeDefinition
 from konik.api.programs import exchanges
 from konik.api.programs.exchanges import UNKNOWN
 from konik.api.programs.json_schema import Schemas, has_keyword
-from konik.api.programs.notes import BLANK, Note
+from konik.api.programs.notes import BLANK, DECLARED_SIGNATURE, Note
 from konik.api.programs.tree import Json
+from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.queries import schema_lists
 from konik.statemachine.queries.plain_json import incoming, outgoing
 from konik.statemachine.queries.plain_json.incoming import ANY_TYPE, Conversion
 from konik.statemachine.queries.plain_json.places import Place
@@ -25,6 +27,7 @@ from konik.statemachine.rejection import invalid, not_found
 from konik.statemachine.runs import entrances, final_values, ownership
 from konik.statemachine.runs.tasks import revisions
 from konik.statemachine.storage import tables
+from konik.statemachine.values.errors import shortened
 
 
 @query("ConvertCall", ConvertCallRequest, (ACL_TASK, READ), "task_run_id")
@@ -49,6 +52,7 @@ def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskR
     if request.failure != request.failure.lower():
         raise invalid("the name of a business error is in lower case with hyphens, as in too-heavy")
     if request.failure:
+        _require_listed(reader, plan, name, request.failure)
         declared, (described, note), target = ANY_TYPE, _content_type(plan, request.failure), report.exception.content
         report.exception.name, report.exception.masked = request.failure, _is_masked(plan, described, note)
     else:
@@ -74,6 +78,26 @@ def _require(reader: Reader, id: TaskRunId) -> tuple[TaskRun, Plan | None]:
     return call, reader.plan(tables.wf_spec_key(reader.tenant, call.source.wf_spec_id))
 
 
+def _require_listed(reader: Reader, plan: Plan | None, task: str, failure: str) -> None:
+    """Raises NOT_FOUND for a misspelt name, which no `except` would catch. A builder workflow takes any name.
+
+    A worker cannot tell which workflow has made the call, so each business error that the OpenAPI document lists for
+    the task counts.
+    """
+    if plan is None or not plan.semantics.has_codec:
+        return
+    is_declared_job = plan.is_task and plan.spec.fingerprint.startswith(DECLARED_SIGNATURE)
+    if not (is_declared_job or version.LISTED_FAILURES.is_in(plan.programs.module.definitions.language)):
+        return
+    known = set(exchanges.failures(plan.programs.typed.document))
+    if failure not in known and failure not in (known := known | schema_lists.failures_of(reader, task)):
+        listed = ", ".join(sorted(known)[: limits.WRONG_FIELDS_MAX]) or "none"
+        raise not_found(
+            f"the task {task} has no business error {shortened(failure)}; it has {listed}. Report one of those, or "
+            "define its Failure class in the task's module, and deploy"
+        )
+
+
 def _declared_result(reader: Reader, call: TaskRun) -> TypeDefinition:
     signatures = revisions.signatures(reader, call.task_def_id.name)
     return (signatures and signatures.of(call.task_def_revision).result) or ANY_TYPE
@@ -85,14 +109,14 @@ def _result_type(plan: Plan | None, task: str) -> tuple[Json, Note]:
 
 
 def _content_type(plan: Plan | None, failure: str) -> tuple[Json, Note]:
-    if plan is None or (entry := exchanges.failures(plan.programs.document).get(failure)) is None:
+    if plan is None or (entry := exchanges.failures(plan.programs.typed.document).get(failure)) is None:
         return UNKNOWN, BLANK
-    return entry.get("content") or UNKNOWN, plan.programs.notes.on_value("failure", entry["name"])
+    return entry.get("content") or UNKNOWN, plan.programs.typed.notes.on_value("failure", entry["name"])
 
 
 def _is_masked(plan: Plan | None, described: Json, note: Note) -> bool:
     """A Python worker says so in its report."""
     if plan is None:
         return False
-    schema = Schemas(plan.programs.document, plan.programs.notes).of_value(described, note)
+    schema = Schemas(plan.programs.typed.document, plan.programs.typed.notes).of_value(described, note)
     return has_keyword(schema, schema, "x-masked")

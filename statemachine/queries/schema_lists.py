@@ -8,8 +8,11 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.schemas_pb2 import ListedSchema, ListSchemasRequest, SchemaList
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_TASK, ACL_USER_TASK, ACL_WORKFLOW, ANSWER, READ, RUN
+from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs.exchanges import failures
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
+from konik.statemachine.definitions import latest_key
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.programs import Programs
@@ -46,6 +49,17 @@ def list_schemas(reader: Reader, request: ListSchemasRequest) -> SchemaList:
             page.bookmark = _bookmark(name)
             break
     return page
+
+
+def failures_of(reader: Reader, task: str) -> set[str]:
+    """Returns the business errors that are listed for a declared task: those of each current version that calls it."""
+    found = set[str]()
+    for name in _names(reader, ""):
+        stored = reader.txn.get(latest_key(reader, name, None, None) or b"") or b""
+        if task.encode() in stored:  # This spares the other versions their parsing.
+            typed = Programs(WfSpec.FromString(stored)).typed
+            found.update(failures(typed.document) if task in typed.notes.declarations else ())
+    return found
 
 
 def _bookmark(name: str) -> bytes:

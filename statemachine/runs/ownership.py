@@ -23,8 +23,6 @@ from konik.statemachine.runs import entrances
 from konik.statemachine.runs.entrances import Entrance
 from konik.statemachine.version.released import ownership as released
 
-may_have_objects: Final = entrances.may_need_check
-
 _KEYS: Final = ("$stored", "$stored+sealed")
 _PATH: Final = re.compile(
     rf"(?P<tenant>[-\w=]+)/(?P<files>{FILES}/)?(?P<owner>(?:runs|schedules|events/[-\w=]+)/[-\w=]+)/"

@@ -220,8 +220,8 @@ class Run:
         return guid(self.wf_run, id.thread_run_number, id.position)
 
     def guid_suffix(self, call: TaskNode) -> str:
-        """The keys of a Python function contain the run's id, and keep their released length."""
-        return guid_suffix(self.wf_run, self.prefix) if self.wf_run.machine_version and self.plan.declares(call) else ""
+        started_in = self.wf_run.machine_version
+        return guid_suffix(self.wf_run, self.prefix) if has_guid_suffix(started_in, self.plan.declares(call)) else ""
 
     def end(self, status: LHStatus) -> None:
         """Finishes the WfRun after its entrypoint thread, starts its retention timer, and wakes its parent."""
@@ -317,8 +317,13 @@ def guid(wf_run: WfRun, thread: int, position: int) -> str:
     return f"{thread}-{position}-r{wf_run.generation}" if wf_run.generation else f"{thread}-{position}"
 
 
+def has_guid_suffix(started_in: int, is_declared: bool) -> bool:
+    """Takes a run's `machine_version`. Before version 8, the guid of a Python function's call repeats in each run."""
+    return is_declared or version.UNIQUE_KEYS.is_in(started_in)
+
+
 def guid_suffix(wf_run: WfRun, prefix: bytes) -> str:
-    """Returns what makes the guid of a declared task's call differ from those of all other runs.
+    """Returns what makes the guid of a call differ from those of all other runs.
 
     LittleHorse's Go and Python workers take the guid alone for the idempotency key. An incarnation is unique already.
     Without one the id was generated and never repeats, so its hash serves, which a restored cluster computes alike.

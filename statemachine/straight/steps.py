@@ -100,7 +100,7 @@ class TaskStep:
         thread, position = step.thread_run_number, step.position
         id.wf_run_id.CopyFrom(run)
         guid = wf_runs.guid(wf_run, thread, position)
-        if self._is_declared:
+        if wf_runs.has_guid_suffix(wf_run.machine_version, self._is_declared):
             guid += wf_runs.guid_suffix(wf_run, prefix)
         id.task_guid = guid
         source.task_node.node_run_id.CopyFrom(step)

@@ -498,6 +498,12 @@ CHECKED_ASSIGNMENTS: Final = Change(8)
 """In a run of a strict workflow that has started in this version, a value that is set gets the strict check."""
 CHECKED_SCHEDULES: Final = Change(8)
 """The inputs of a schedule for a `@workflow` or a job are checked even if it has no options."""
+RECOGNISED_ANSWERS: Final = Change(8)
+"""A strict check spends no fuel on an answer that has the pattern of its type."""
+UNIQUE_KEYS: Final = Change(8)
+"""In a run that has started in this version, the guid of a Python function's call is unique without the run's id."""
+LISTED_FAILURES: Final = Change(8)
+"""For a call in this language version, the JSON route refuses a business error that no version knows."""
 SPELT_KEYS: Final = Change(8)
 """In this language version, a strict check refuses a record that has a field's key only in another spelling."""
 CHECKED_JOBS: Final = Change(8)

@@ -50,6 +50,30 @@ def test_a_claim_waits_for_its_queue_and_its_limit_and_any_node_takes_the_report
         assert [each.result(timeout=60) for each in runs] == [2, 4]
 
 
+def test_a_claim_gets_the_calls_of_every_signature(tmp_path):
+    @task(name="quote")
+    def old_quote(grams: int) -> int: ...
+
+    @task(name="quote")
+    def new_quote(grams: int, is_express: bool = False) -> int: ...
+
+    @workflow(name="ship")
+    def old_ship() -> int:
+        return old_quote(1)
+
+    @workflow(name="ship")
+    def new_ship() -> int:
+        return new_quote(2, True)
+
+    with Cluster(tmp_path, 1) as cluster, SyncClient(cluster.bootstrap().addresses) as client:
+        (node,) = cluster.http.values()
+        for version in old_ship, new_ship:
+            client.deploy(version, force=True)
+            client.start(version)
+        claimed = [post(node, "/v1/tasks/quote/claim", b"").json["inputs"] for _ in range(2)]
+        assert claimed == [{"grams": 1}, {"grams": 2, "is_express": True}]
+
+
 def test_the_typescript_worker_loses_no_call_while_its_node_the_leader_and_itself_are_killed(example, tmp_path):  # noqa: F811
     make(example, "storefront/build/storefront.js")
     shop, now, output = runpy.run_path(str(EXAMPLE / "shop.py")), datetime.now(UTC), tmp_path / "output"

@@ -172,8 +172,24 @@ def test_the_next_run_with_an_id_has_other_keys(flow, removal):
     assert len(set(bank.keys)) == bank.parcels == 3
 
 
-def test_the_keys_of_a_generated_id_stay_short():
-    assert len(Cluster(pay).start(pay).result) == len("/0-1") + 32
+@pytest.mark.parametrize("flow", [pay, pay_in_a_child])
+def test_the_guid_alone_tells_the_calls_of_generated_ids_apart(flow):
+    """LittleHorse's Go client gives a task only the guid."""
+    cluster = Cluster(flow)
+    for _ in range(3):
+        cluster.start(flow)
+    assert len({key.rpartition("/")[2] for key in bank.keys}) == 3
+
+
+@pytest.mark.usefixtures("any_version")
+def test_a_run_of_version_7_keeps_its_short_guids():
+    cluster = Cluster()
+    activate(cluster, 7)
+    cluster.deploy(pay)
+    run = cluster.start(pay.options(delay=SECOND))
+    activate(cluster, 8)
+    cluster.skip(2 * SECOND)
+    assert run.result == f"{run.id.id}/0-1"
 
 
 def test_the_next_run_with_an_id_has_other_random_values():

@@ -234,7 +234,8 @@ def test_the_ids_of_web_services_work(cluster, id):
     assert cluster.run(buy, wf_run_id_text(child.id)).status == "HALTED"
     cluster.resume(str(id))
     cluster.send(paid, "tea", 1)
-    assert cluster.run(basket, id).result == [f"tea {wf_run_id_text(child.id)}/0-1"]
+    (result,) = cluster.run(basket, id).result
+    assert result.startswith(f"tea {wf_run_id_text(child.id)}/0-1-")
     cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=wf_run_id(id)))
     assert cluster.runs(basket) == []
 

@@ -19,6 +19,7 @@ from konik.api.pb.enums_pb2 import TASK_ERROR, TASK_FAILED, TASK_PENDING
 from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId, WfRunId
 from konik.api.pb.runs_pb2 import RenewLeaseRequest, RenewLeaseResponse
 from konik.api.pb.schemas_pb2 import ConvertCallRequest, ConvertedCall, ConvertReportRequest
+from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_requests_pb2 import (
     PollTaskRequest,
     PollTaskResponse,
@@ -39,6 +40,7 @@ from konik.statemachine.entry import ClientId
 from konik.statemachine.indexing.call_lists import DEFAULT_QUEUE
 from konik.statemachine.queries.plain_json import outgoing
 from konik.statemachine.rejection import Code
+from konik.statemachine.runs.tasks import revisions
 from konik.statemachine.storage import keys
 from konik.statemachine.values.text import json_text
 
@@ -60,6 +62,7 @@ async def claim(exchange: HttpExchange) -> Response:
     if refusal := await exchange.serving.admit(_call(exchange, "PollTask"), poll.SerializeToString()):
         raise Problem(refusal)
     await exchange.require_version(version.LEASES, "a worker over JSON")
+    poll.task_def_revision = await _latest_revision(exchange, name)
     await _record_presence(exchange)
     ready = asyncio.Event()
     polls = exchange.serving.tasks.open(exchange.by.tenant, ready.set)
@@ -74,6 +77,19 @@ async def claim(exchange: HttpExchange) -> Response:
         return no_content()
     finally:
         polls.close()
+
+
+async def _latest_revision(exchange: HttpExchange, task: TaskDefId) -> int:
+    """A JSON worker reads its arguments by name, so it serves every signature. Raises NOT_FOUND for a misspelt task.
+
+    The first read does not ask the leader. If it misses a deploy, the next claim gets the new calls.
+    """
+    try:
+        found = await exchange.ask("GetTaskDef", task, stale=True)
+    except Problem:
+        found = await exchange.ask("GetTaskDef", task)
+    count = len(TaskDef.FromString(found).revisions)
+    return count if count > revisions.FIRST else 0
 
 
 async def _woken(ready: asyncio.Event) -> bytes:
@@ -113,7 +129,7 @@ async def _inputs(exchange: HttpExchange, task: ScheduledTask) -> object:
 
 
 async def _record_presence(exchange: HttpExchange) -> None:
-    """Keeps calls that wait for busy workers from becoming an incident. Raises NOT_FOUND for a misspelt task."""
+    """Keeps calls that wait for busy workers from becoming an incident."""
     seen, key = _SEEN.setdefault(exchange.serving, {}), (exchange.by.tenant, exchange.path["name"])
     if monotonic() < seen.get(key, 0):
         return

@@ -9,11 +9,15 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
+from konik.api.pb.enums_pb2 import TASK_EXCEPTION
 from konik.api.pb.schemas_pb2 import ConvertCallRequest, ConvertedCall
+from konik.api.pb.task_run_pb2 import LHTaskException
 from konik.sdk import Failure, RunFailed, Var, task, workflow
 from konik.statemachine import limits
 from konik.testing import Cluster
 from konik.testing.signatures import withdraw_tickets
+from tests.workflows.json_routes.harness import Gateway
+from tests.workflows.test_calls import activate
 
 LEASE_S = limits.LEASE_MS / 1000
 TIMEOUT = timedelta(seconds=100)
@@ -174,3 +178,68 @@ def test_an_outage_of_the_cluster_loses_no_worker(kit, worker):
     call = worker.claim()
     kit.engine.wait(2 * LEASE_S)
     assert not worker.is_cancelled(call)
+
+
+class NoRoute(Failure):
+    pass
+
+
+def test_a_misspelt_business_error_leaves_the_attempt_open(kit, http, worker):
+    run, call = kit.start(ship, PARCEL, 0), worker.claim()
+    answer = http.post(f"{call}/failures/to-heavy", 30)
+    assert answer.status == 404 and "it has bad-card, no-route, too-heavy" in answer.json["detail"]
+    assert http.post(f"{call}/failures/too-heavy", 30).status == 204
+    assert run.result == "at most 30"
+
+
+def test_each_business_error_that_openapi_lists_for_the_task_is_taken(kit, http, worker):
+    class TooWide(Failure):
+        pass
+
+    @workflow
+    def ship_narrow(parcel: Parcel) -> str:
+        try:
+            return str(quote(parcel))
+        except TooWide:
+            return "too wide"
+
+    kit.deploy(ship_narrow)
+    withdraw_tickets(kit.engine, "quote")
+    kit._worker._work = lambda: True  # The test itself is the worker.
+    paths = [path for path in http.get("/openapi.json").json["paths"] if "/failures/" in path]
+    contents = {"bad-card": "4111", "no-route": None, "too-heavy": 30, "too-wide": None}
+    assert sorted(path.rpartition("/")[2] for path in paths) == list(contents)
+    for name, content in contents.items():
+        run = kit.start(ship_plainly, PARCEL)
+        assert http.post(f"{worker.claim()}/failures/{name}", content).status == 204
+        assert run.failure == name
+
+
+def test_the_business_errors_of_a_job_are_those_of_its_module():
+    kit = Cluster(retries=True)
+    http, client = Gateway(kit.engine), kit.sync_client()
+    kit._worker._work = lambda: True  # The test itself is the worker.
+    job = client.start(quote, PARCEL)
+    id = kit.engine.poll("quote").task_run_id
+    call = f"/v1/tasks/quote/{id.wf_run_id.id}~{id.task_guid}~0"
+    assert "/v1/tasks/quote/{id}/failures/no-route" in http.get("/openapi.json").json["paths"]
+    assert http.post(f"{call}/failures/to-heavy", 30).status == 404
+    assert list(http.post(f"{call}/failures/too-heavy", "much").wrong) == [""]
+    assert http.post(f"{call}/failures/too-heavy", 30).status == 204
+    assert pytest.raises(RunFailed, job.result).value.content == 30
+
+
+def test_a_report_over_grpc_can_have_any_business_error(kit, worker):
+    run, _ = kit.start(ship, PARCEL, 0), worker.claim()
+    kit.engine.report(worker.task, status=TASK_EXCEPTION, exception=LHTaskException(name="to-heavy"))
+    assert run.failure == "to-heavy"
+
+
+@pytest.mark.usefixtures("any_version")
+def test_a_run_of_version_7_takes_any_business_error(kit, http):
+    activate(kit, 7)
+    worker = Worker(kit, http)
+    run = kit.start(ship, PARCEL, 0)
+    activate(kit, 8)
+    assert http.post(f"{worker.claim()}/failures/to-heavy", 30).status == 204
+    assert run.failure == "to-heavy"

@@ -422,18 +422,6 @@ def test_each_notification_has_a_guid_of_its_own():
     assert shop.work() != shop.work()
 
 
-@slow
-def test_a_task_that_loses_its_body_gets_unique_guids_in_new_runs(caplog):
-    @task
-    def charge(order: int) -> None:
-        print(order)
-
-    (shop := Shop()).cluster._worker._work = lambda: True
-    shop.start(calling(charge)), shop.start(calling(declared(None)))
-    assert "live runs of buy call the task charge as a Python function" in caplog.text
-    assert [len(shop.work()) for _ in range(2)] == [3, 20]
-
-
 def billing(*fields, name="buy"):
     return calling(declared(int, make_dataclass("Bill", fields)), name)
 

@@ -56,6 +56,7 @@ class Filing:
 
 
 filed, poked, asked = Event("filed", Claim), Event("poked", Claim), Request("asked", Claim)
+read_by_jobs = []
 
 
 @task(strict=True)
@@ -63,8 +64,9 @@ def fetch() -> Claim: ...
 
 
 @task
-def by_job(claim: Claim) -> int:
-    return claim.cents
+def by_job(claim: Claim) -> None:
+    """Its result would be masked like its input."""
+    read_by_jobs.append(claim.cents)
 
 
 @workflow(strict=True)
@@ -178,8 +180,9 @@ class Office:
         if refusal is None:
             is_scheduled = self.entrance == "schedule"
             run = self.kit.schedule(by_start, self.id).trigger() if is_scheduled else self.kit.run(self.taker, self.id)
+            self.kit.skip(timedelta(seconds=1))
             try:
-                return run.result
+                return run.result or read_by_jobs.pop()
             except RunFailed as failure:
                 assert (self.entrance, route != "json") == ("result", True), "only a gRPC worker cannot be told"
                 refusal = str(failure)
@@ -246,7 +249,7 @@ def escaped(claim):
 SPELLINGS = {"grpc": json.dumps, "grpc with escapes": escaped}
 
 
-@pytest.mark.parametrize("entrance", [name for name in ENTRANCES if name not in ("job", "result")])
+@pytest.mark.parametrize("entrance", ENTRANCES)
 def test_a_value_has_one_verdict_on_every_route(entrance):
     office, draw = Office(entrance), random.Random(entrance)
     outcomes, expected = {}, {}

@@ -41,8 +41,9 @@ def resolve(to: Translator) -> None:
     # A value of one of these types, or of an unknown one, can be any business error.
     reads_any = any(use.name == "content" and class_of(use.owner) in (None, Failure, Exception) for use in to.members)
     # The cluster also checks the errors of a declared task that the workflow does not catch.
-    if reads_any or any(map(is_stub, to.definitions.tasks.values())):
-        _add_failures(to)
+    has_declarations = any(map(is_stub, to.definitions.tasks.values()))
+    if reads_any or has_declarations:
+        _add_failures(to, without_content=has_declarations)
     options, done = Options(to, list(to.uses)), set[tuple[type, str | None]]()
     _add_members(done, _add_used, to)
     for use in (each for each in to.members if not each.is_optional):
@@ -105,11 +106,14 @@ def add_text_methods(kind: type, node: ast.AST, to: Translator) -> str | None:
     return None
 
 
-def _add_failures(to: Translator) -> None:
-    """`except Failure` does not name the class whose annotation decodes `content`."""
+def _add_failures(to: Translator, *, without_content: bool) -> None:
+    """`except Failure` does not name the class whose annotation decodes `content`.
+
+    A JSON worker can report only the module's business errors, so it also needs those without a content.
+    """
     for kind in visible_failures(to):
         with suppress(NameError, TaskSignatureError):
-            if content_type(kind) is not None:
+            if content_type(kind) is not None or (without_content and kind is not Failure):
                 to.module.class_id(kind)
 
 

@@ -1,7 +1,7 @@
 """Joins the fields of a completed form into the one value that a program reads, and checks it beforehand."""
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
 from itertools import islice
 
@@ -21,7 +21,7 @@ from konik.statemachine.values.errors import EvaluationError, InvalidValue
 from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
-from konik.statemachine.values.value import is_null, kind
+from konik.statemachine.values.value import is_null, kind, of_json_obj
 
 
 def answer(at: At) -> VariableValue:
@@ -52,11 +52,23 @@ def wrong_parts(at: At, form: UserTaskRun, sent: Mapping[str, VariableValue], is
     except EvaluationError:
         return wrong or {"": "a smaller answer"}
     type_of = plan.programs.form_type if is_strict else plan.programs.output_type
-    if (described := type_of(at.thread.thread_spec_name, at.plan.name)) != UNKNOWN:
+    described = type_of(at.thread.thread_spec_name, at.plan.name)
+    if described != UNKNOWN and not (is_strict and _is_usual(at, types, results)):
         originals = [sent[name] for name in results if name in sent]
         wrong = checks.of_answer(context, plan, described, joined, originals, is_strict) | wrong
     wrong = answer_parts.wrong(at, form, results) | wrong
     return dict(islice(wrong.items(), limits.WRONG_FIELDS_MAX))
+
+
+def _is_usual(at: At, fields: Iterable[str], results: Mapping[str, VariableValue]) -> bool:
+    """Recognises an answer that fits by its pattern, as a start does. A pattern has the fields in their order."""
+    if not version.RECOGNISED_ANSWERS.is_active(at.run.context.txn) or any(x.tags for x in results.values()):
+        return False
+    ordered = {name: _as_json(results[name], is_exact=True) for name in fields if name in results}
+    if len(ordered) < len(results):
+        return False
+    declared = at.run.plan_of(at.thread).programs.declared_answer(at.thread.thread_spec_name, at.plan.name)
+    return not declared.needs_check(VariableValue(json_obj=json_text.write_tree(ordered)))
 
 
 def _well_formed(at: At, sent: VariableValue) -> VariableValue | None:
@@ -71,7 +83,7 @@ def _well_formed(at: At, sent: VariableValue) -> VariableValue | None:
 
 def _joined(results: Mapping[str, VariableValue], is_exact: bool) -> VariableValue:
     fields = {name: _as_json(results[name], is_exact) for name in sorted(results)}
-    value = json_text.to_value(fields)
+    value = of_json_obj(json_text.write_tree(fields))
     if is_exact and any(results[name].tags for name in fields):
         tags, start = list[Json](), 1
         for name, document in fields.items():
