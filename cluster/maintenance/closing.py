@@ -5,7 +5,7 @@ entry, and every version of the state machine can apply it.
 """
 
 from itertools import islice
-from typing import Final
+from typing import Final, cast
 
 from konik.api.pb.credentials_pb2 import ANY_CREDENTIAL, CredentialKind
 from konik.api.pb.security_pb2 import ACL_ALL_RESOURCES, ALL_ACTIONS, Principal, PutPrincipalRequest
@@ -48,7 +48,7 @@ def closing_requests(config: Config) -> list[PutPrincipalRequest]:
 
 
 def _credential(config: Config) -> CredentialKind:
-    return CredentialKind.Value(config.administrator_credential.upper())
+    return cast(CredentialKind, CredentialKind.Value(config.administrator_credential.upper()))
 
 
 def is_open_by_mistake(config: Config, state: View) -> bool:

@@ -1,7 +1,7 @@
 """Chooses the kind of credential to which a command binds the principal that it creates."""
 
 from enum import StrEnum
-from typing import Final
+from typing import Final, cast
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -25,7 +25,7 @@ class Credential(StrEnum):
 
     @property
     def kind(self) -> CredentialKind:
-        return CredentialKind.Value(self.name)
+        return cast(CredentialKind, CredentialKind.Value(self.name))
 
 
 def name_of(kind: CredentialKind) -> str:

@@ -69,6 +69,8 @@ class CallRunner:
         caller = identity.unpack(principal)
         if not version.PEOPLE.is_active(view):
             return caller.name
+        if not caller.groups:
+            return principal
         return narrowing.narrowed(view, tenant, caller, registered, self._read(registered, request, view)).pack()
 
     def query(self, method: str, request: bytes, reader: Reader, *, share: bool) -> Result:
