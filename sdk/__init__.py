@@ -94,6 +94,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.language.primitives import reassign as reassign
     from konik.sdk.language.primitives import reminder as reminder
     from konik.sdk.language.primitives import restart as restart
+    from konik.sdk.language.primitives import reveal as reveal
     from konik.sdk.language.primitives import run_id as run_id
     from konik.sdk.language.primitives import sleep as sleep
     from konik.sdk.language.primitives import spawn as spawn
@@ -192,7 +193,7 @@ _NAMES_BY_MODULE = {
     "language.limits": "Limit Permit Rate",
     "language.primitives": (
         "Aborted Event Failure Reminder Request WorkflowEvent ask first interrupt parallel "
-        "reassign reminder restart run_id sleep spawn stage started_by timeout undo wait_until"
+        "reassign reminder restart reveal run_id sleep spawn stage started_by timeout undo wait_until"
     ),
     "language.rehearsal": "ChildNotStarted InvalidChildId",
     "language.retries": "RetryAfter",

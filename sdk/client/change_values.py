@@ -6,7 +6,7 @@ from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, TASK_SUCCESS
 from konik.api.pb.output_topic_pb2 import OutputTopicRecord
 from konik.api.pb.user_task_pb2 import DONE
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk.errors import RunFailed, ValueConversionError, WorkflowError, abridged
+from konik.sdk.errors import RunFailed, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.forms import form_name
 from konik.sdk.language.primitives import Callee, Event, WorkflowEvent
@@ -14,11 +14,7 @@ from konik.sdk.language.tasks import Task
 from konik.sdk.resources import masked_values
 from konik.sdk.resources.failures import run_failed
 from konik.sdk.resources.runs import TypedWorkflow, namespace_of
-from konik.sdk.values import schema
-from konik.sdk.values.conversion import from_value
 from konik.sdk.values.records import is_record
-
-_MASK = VariableValue(str="*****")
 
 
 def declared(of: Any) -> tuple[tuple[str, ...], str, Any]:
@@ -41,12 +37,7 @@ def read(record: OutputTopicRecord, of: Any, type: Any, subject: str) -> Any:
     value, is_masked = _stored(record, of)
     if value is None:
         raise WorkflowError(f"{subject} has no value; check the change's status first")
-    # Nobody watches a reader of the feed, so asterisks must not pass for the value.
-    if (value == _MASK and (is_masked or schema.is_masked(type))) or masked_values.has_masked_field(value):
-        raise ValueConversionError(
-            f"{subject} has a masked value, which clients cannot read; use `record` for the rest"
-        )
-    return from_value(value, type)
+    return masked_values.read(value, type, f"the value of {subject}", "Use `record` for the rest", is_masked)
 
 
 def _stored(record: OutputTopicRecord, of: Any) -> tuple[VariableValue | None, bool]:
@@ -69,7 +60,9 @@ def _stored(record: OutputTopicRecord, of: Any) -> tuple[VariableValue | None, b
             answer = VariableValue()
             answer.struct.SetInParent()
             for name, value in record.user_task_run.results.items():
-                answer.struct.struct.fields[name].value.CopyFrom(value)
+                field = answer.struct.struct.fields[name]
+                field.value.CopyFrom(value)
+                field.masked = name in record.user_task_run.secret_fields and value == masked_values.MASK
             return answer if record.user_task_run.status == DONE else None, False
         case kind:  # An event is masked if its type is.
             return getattr(record, str(kind)).content, False

@@ -22,11 +22,11 @@ from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_spec_pb2 import WorkflowRetentionPolicy
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
-from konik.sdk.compiler.checks import doubtful_operations, sent_values
+from konik.sdk.compiler.checks import doubtful_operations, masks, sent_values
 from konik.sdk.compiler.checks.identity import Identities
 from konik.sdk.compiler.checks.shared_state.write_guards import add_guards
 from konik.sdk.compiler.codegen.assembler import Assembler
-from konik.sdk.compiler.codegen.constant_listing import constant_lines
+from konik.sdk.compiler.codegen.constant_listing import constant_lines, constants_read
 from konik.sdk.compiler.codegen.factory_digests import factory_digests
 from konik.sdk.compiler.codegen.mask_table import mask_table
 from konik.sdk.compiler.codegen.notes import with_notes
@@ -57,7 +57,7 @@ from konik.sdk.resources.modules import EXCEPTIONS, LOCALS, MASKS, RESTARTS, wit
 from konik.sdk.source_files import declares_workflow
 from konik.sdk.values import schema
 from konik.sdk.values.records import ADDED_SUBCLASSES
-from konik.sdk.values.typedefs import masks_result, masks_whole_value, structs_in
+from konik.sdk.values.typedefs import masks_whole_value, structs_in
 
 ENTRYPOINT = "entrypoint"
 
@@ -152,7 +152,7 @@ def compile_source(
     inputs = to.inputs
     add_guards(to)
     errors = [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)]
-    has_masked_content = any(map(holds_mask, errors))
+    masked_errors = list(filter(holds_mask, errors))
 
     def fails_masked(step: ir.Step) -> bool:
         task = to.definitions.tasks.get(step.node.task.task_def_id.name)
@@ -161,9 +161,10 @@ def compile_source(
         child = to.definitions.children.get(step.node.run_child_wf.wf_spec_name)
         below = descendants([child] if child else [])
         # The code of a declaration's owner is not known.
-        return has_masked_content or any(x.can_fail_masked or x.is_declaration for x in below)
+        return any(x.can_fail_masked or x.is_declaration for x in below)
 
-    to.masking.solve(to.threads, to.module, fails_masked)
+    to.masking.solve(to.threads, to.module, fails_masked, masked_errors)
+    masks.check((value for each in (source, *to.definitions.sources) for _, value in constants_read(each)), to)
     sent_values.check(source, to)
     doubtful_operations.check(to)
     assembler = Assembler(to)
@@ -175,8 +176,8 @@ def compile_source(
     # Last, so that the number and the paths disclose no constant.
     module = _with(request.module, {EXCEPTIONS: _exceptions(to), LOCALS: _locals(to)})
     module = zones.with_zones(module, assembler.zones)
-    masks = mask_table(to, assembler.programs) if assembler.has_masks or to.masking.declared else None
-    module = _with(module, {MASKS: masks, **factory_digests(to.module)})
+    origins = mask_table(to, assembler.programs) if assembler.has_masks or to.masking.declared else None
+    module = _with(module, {MASKS: origins, **factory_digests(to.module)})
     exchanged = _exchanged(_annotations(source, omissions), to)
     module = with_notes(name, module, exchanged, to)
     request.module = with_language(_with(module, {RESTARTS: to.restarts and restart_digests(to, request)}))
@@ -192,7 +193,7 @@ def compile_source(
         children=list(found.children.values()),
         exchanged=exchanged,
         places=assembler.places,
-        traits=Traits(frozenset(to.module.exception_names), has_masked_content or assembler.has_masks, is_declaration),
+        traits=Traits(frozenset(to.module.exception_names), bool(masked_errors) or assembler.has_masks, is_declaration),
         variables={each.name: each.type for each in to.threads[0].variables if each.type is not None},
         is_declaration=is_declaration,
         warnings=sorted(to.warnings),
@@ -286,13 +287,9 @@ def _translate_workflow(source: Source, deadline: timedelta | None, hints: Mappi
     if result is not None:
         to.check_round_trip(returns, getattr(syntax, "returns", syntax))
         described = to.describe(returns, getattr(syntax, "returns", syntax))
-        is_masked = returns is not None and masks_result(returns)  # Any other result is meant to be read.
+        is_masked = returns is not None and masks_whole_value(returns)
         if returns is not None and not is_masked and schema.is_masked(returns):
-            if masks_whole_value(returns):
-                advice = "Make its class a @struct, or declare the result as Annotated[…, Var(masked=True)]"
-                to.warn(syntax, f"every reader of the run sees the masked fields of its result. {advice}")
-            else:
-                to.definitions.annotations.append(returns)  # Its StructDef says which fields are masked.
+            to.definitions.annotations.append(returns)  # Its StructDef says which fields are masked.
         code = ir.Sensitivity(result, True) if is_masked else result
         to.argument(exit, exit.node.exit.return_content, code, described, maskable=is_masked)
     exit = restarts.add_exits(thread, exit, {each.name: each for each in to.inputs}, to)

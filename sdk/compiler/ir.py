@@ -28,6 +28,7 @@ class Thread:
     is_handler: bool = False
     result: "tuple[Variable, Any] | None" = None
     """The variable that a request's handler replies with, and the description of its type."""
+    is_result_masked: bool = False
     has_steps: bool = False
     deadline: "Variable | None" = None
     """The variable with the workflow's `deadline=`."""
@@ -97,6 +98,13 @@ class Sensitivity(Wrapper):
 
 
 @dataclass
+class Revealed(Sensitivity):
+    """The result of `reveal`. Its code is a variable, so that a failure to compute the value stays masked."""
+
+    is_masked: bool = False
+
+
+@dataclass
 class Constant(Wrapper):
     """An expression that gives a collection or record of the user's module. `identity.py` decides if as a copy."""
 
@@ -109,6 +117,8 @@ class Output(tree.StepOutput):
 
     given: Sequence[tree.Expression]
     annotation: Any
+    keeps_secrets: bool = False
+    """Whether it may have what it was given, whatever its type says. A task's type is trusted."""
 
     def parts(self) -> Sequence[object]:
         return (self.described,)

@@ -369,11 +369,19 @@ vars(ask)["several"] = _several
 def stage(text: str) -> None:
     """Says in plain words where the run is, until the next `stage`: `stage("Waiting for documents")`.
 
-    Lists show the text, searches find it, and the console gives the time at each. It is cut at 200 characters, and
-    cannot have masked data. It is no step, so adding or renaming one never keeps a run from migrating.
+    Lists show the text, searches find it, and the console gives the time at each. It is cut at 200 characters. It is
+    no step, so adding or renaming one never keeps a run from migrating.
     """
     rehearsal.refuse_in_task("stage()", _MOVE, is_local=True)
     del text
+
+
+def reveal(value: T) -> T:
+    """Lets readers see masked data, or what a workflow computes from it: `return reveal(card[-4:])`.
+
+    It returns its argument. The masked fields of a record stay masked, so reveal those one by one.
+    """
+    return value
 
 
 def sleep(until: timedelta | datetime) -> None:

@@ -6,13 +6,14 @@ from typing import Any, Final, Generic, TypeVar, cast, overload
 
 from konik.sdk.errors import ValueConversionError, WorkflowError
 from konik.sdk.language.pieces import current_sink
-from konik.sdk.language.task_context import has_attempts, has_masked_input
+from konik.sdk.language.task_context import has_attempts
 from konik.sdk.logs import logger
 from konik.sdk.names import is_a_name
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.codec.tags import join, split
-from konik.sdk.values.schema import holds_envelope
+from konik.sdk.values.schema import has_mask_outside_envelopes
+from konik.sdk.values.shown_values import hidden
 
 log = logger(__name__)
 
@@ -21,10 +22,6 @@ T = TypeVar("T")
 NAME_CHARACTERS_MAX: Final = 128
 PIECE_BYTES_MAX: Final = 64 << 10
 
-_UNMASKED: Final = (
-    "The pieces of the stream %s are not masked, although their task has a masked input. Every reader of the run can "
-    "see them, so keep that input out of them, or make them Sealed"
-)
 _DROPPED: Final = (
     "A piece of the stream %s is dropped, because it was written outside a task's context. Run the function of a "
     "thread through contextvars.copy_context().run"
@@ -49,7 +46,7 @@ class Stream(Generic[T]):
                 f"{name!r} is not a valid stream name; use at most {NAME_CHARACTERS_MAX} letters, digits and hyphens"
             )
         self.name, self.content = name, content
-        self._warned: set[str] = set()
+        self._has_warned = False
 
     def __repr__(self) -> str:
         return f"Stream({self.name!r})"
@@ -62,15 +59,9 @@ class Stream(Generic[T]):
         text = _encode(self, piece)
         if (sink := current_sink()) is not None:
             sink(self.name, text)
-            if has_masked_input() and not holds_envelope(self.content):
-                self._warn_once(_UNMASKED)
-        elif has_attempts():
-            self._warn_once(_DROPPED)
-
-    def _warn_once(self, message: str) -> None:
-        if message not in self._warned:
-            self._warned.add(message)
-            log.warning(message, self.name)
+        elif has_attempts() and not self._has_warned:
+            self._has_warned = True
+            log.warning(_DROPPED, self.name)
 
 
 def _encode(stream: Stream[T], piece: T) -> str:
@@ -78,6 +69,8 @@ def _encode(stream: Stream[T], piece: T) -> str:
     try:
         document, tags = split(written := shape.write(piece))
         shape.read(written, exact=False)  # Otherwise every reader would fail, and the writer would not know.
+        if has_mask_outside_envelopes(shape):  # Only readers get a piece, so its masked parts never leave the worker.
+            document, tags = hidden(document, stream.content), []
         text = json.dumps(document, ensure_ascii=False, separators=(",", ":"))
         size = len(text.encode())
     except (ValueConversionError, RecursionError, UnicodeEncodeError) as error:
@@ -97,8 +90,10 @@ def _encode(stream: Stream[T], piece: T) -> str:
 
 def decode(stream: Stream[T], text: str, tags: str = "") -> T:
     """Returns the piece that `write` has sent as this JSON. Raises ValueConversionError."""
+    if has_mask_outside_envelopes(shape := shape_of(stream.content, Dialect.JSON)):
+        raise ValueConversionError(f"the stream {stream.name} is masked, so clients cannot read it. Make it Sealed")
     try:
         document = join(json.loads(text), json.loads(tags)) if tags else json.loads(text)
-        return cast(T, shape_of(stream.content, Dialect.JSON).read(document, exact=False))
+        return cast(T, shape.read(document, exact=False))
     except (ValueConversionError, ValueError) as error:
         raise ValueConversionError(f"a piece of the stream {stream.name}: {error}") from None

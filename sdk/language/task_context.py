@@ -280,11 +280,6 @@ def has_attempts() -> bool:
     return any(sink is not None for _, sink in _running.copy().values())
 
 
-def has_masked_input() -> bool:
-    """Returns whether the current attempt has a masked input."""
-    return any(each.masked for each in task_context()._scheduled.variables)  # pyright: ignore[reportPrivateUsage]
-
-
 def task_context() -> TaskContext:
     """Returns the context of the current task attempt: `task_context().log("sent")`.
 

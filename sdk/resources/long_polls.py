@@ -16,6 +16,7 @@ from google.protobuf.message import Message
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId, WorkflowEventDefId
 from konik.api.pb.runs_pb2 import AwaitWorkflowEventsRequest, PutRequestRequest, WorkflowEventBatch
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.sdk.errors import ClientClosed, DeadlineExceeded, Unavailable, ValueConversionError, WorkflowError
 from konik.sdk.ids import id_text, wf_run_id_text
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
 log = logger(__name__)
 
 Response = TypeVar("Response", bound=Message)
+
+_REVEAL = "Give it a type without a mask, and write reveal(…) in the workflow"
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -112,15 +115,8 @@ def reply_of(handler: ThreadRun, request: Request[Any, R], namespace: Namespace)
     """Returns what a finished handler has returned, or raises its exception as HandlerFailed."""
     if handler.HasField("failure"):
         raise handler_failed(request.name, handler.failure, cause_of(handler.failure), namespace)
-    try:
-        subject = f"The reply to {request.name}"
-        return cast(R, masked_values.read(handler.output, request.reply, subject, handler.output_masked))
-    except ValueConversionError:
-        if not handler.output_masked:
-            raise
-        raise ValueConversionError(
-            f"the reply to {request.name} derives from masked data, so clients cannot read it"
-        ) from None
+    subject = f"the reply to {request.name}"
+    return cast(R, masked_values.read(handler.output, request.reply, subject, _REVEAL, handler.output_masked))
 
 
 @dataclass(frozen=True)
@@ -138,8 +134,11 @@ def events_request(run: WfRunId, name: str, after: str | None) -> AwaitWorkflowE
 
 
 def published(item: WorkflowEventBatch.Item, event: "WorkflowEvent[T]") -> Published[T]:
-    content: T = masked_values.read(item.event.content, event.content, f"The event {event.name}")
-    return Published(content, item.cursor, item.event.created_at.ToDatetime(UTC))
+    return Published(content_of(item.event.content, event), item.cursor, item.event.created_at.ToDatetime(UTC))
+
+
+def content_of(content: VariableValue, event: "WorkflowEvent[T]") -> T:
+    return cast(T, masked_values.read(content, event.content, f"the content of the event {event.name}", _REVEAL))
 
 
 async def stream(

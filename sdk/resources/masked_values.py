@@ -1,24 +1,23 @@
-"""Warns a client that gets asterisks in place of a value. It is no error, because the caller may not use that value."""
+"""Reads a value that the cluster may have masked. Its asterisks never pass for the value."""
 
-from typing import Any
+from typing import Any, Final
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk.logs import logger
+from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import schema
 from konik.sdk.values.conversion import from_value
 
-log = logger(__name__)
+MASK: Final = VariableValue(str="*****")
 
 
-def read(value: VariableValue, declared: Any, subject: str, is_masked: bool = False) -> Any:
+def read(value: VariableValue, declared: Any, subject: str, advice: str, is_masked: bool = False) -> Any:
     """Like `from_value`. `is_masked` is set if the cluster says so, which it does not for an event."""
-    result = from_value(value, declared)
-    if (value.str == "*****" and (is_masked or schema.is_masked(declared))) or has_masked_field(value):
-        log.warning("%s has asterisks in place of a masked value. Only tasks and workflows can read that", subject)
-    return result
+    if (value == MASK and (is_masked or schema.is_masked(declared))) or _has_masked_field(value):
+        raise ValueConversionError(f"{subject} is masked, so clients cannot read it. {advice}")
+    return from_value(value, declared)
 
 
-def has_masked_field(value: VariableValue) -> bool:
+def _has_masked_field(value: VariableValue) -> bool:
     fields = value.struct.struct.fields.values()
     parts = [*(each.value for each in fields), *(each.value for each in value.map.entries), *value.array.items]
-    return any(each.masked for each in fields) or any(map(has_masked_field, parts))
+    return any(each.masked for each in fields) or any(map(_has_masked_field, parts))

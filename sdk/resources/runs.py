@@ -20,7 +20,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.arguments import NO_CONTENT, content_for
-from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, ValueConversionError, WorkflowError
+from konik.sdk.errors import NotFound, PermissionDenied, RunFailed, Unimplemented, WorkflowError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.primitives import Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
@@ -30,6 +30,7 @@ from konik.sdk.resources.inspection import main_variables, values_of
 from konik.sdk.resources.long_polls import (
     Published,
     as_timedelta,
+    content_of,
     deadline_of,
     long_poll,
     put_request,
@@ -122,15 +123,9 @@ class Run(Generic[R]):
         if run.status != COMPLETED:
             raise await self._failed(run)
         output, is_masked = run.thread_runs[0].output, run.thread_runs[0].output_masked
-        read = partial(masked_values.read, output, self._returns, f"The result of {run.wf_spec_id.name}", is_masked)
-        try:
-            return cast(R, await self._converted(read))
-        except ValueConversionError:
-            if not (is_masked or masked_values.has_masked_field(output)):
-                raise
-            raise ValueConversionError(
-                f"the result of run {self.id} is masked, so clients cannot read it. Wait with ended() instead"
-            ) from None
+        subject, advice = f"the result of run {self.id}", "Wait with ended() instead"
+        read = partial(masked_values.read, output, self._returns, subject, advice, is_masked)
+        return cast(R, await self._converted(read))
 
     async def _converted(self, convert: Callable[[], V]) -> V:
         return await owners.converted(self._client, convert)
@@ -290,8 +285,8 @@ class Run(Generic[R]):
         deadline = deadline_of(self._client, timeout)
         await self._check(deadline)
         if thrown := await long_poll(self._client, "AwaitWorkflowEvent", request, ThrownEvent, self._id, deadline):
-            read = partial(masked_values.read, thrown.content, event.content, f"The event {event.name}")
-            return cast(T, await self._converted(read))
+            read = partial(content_of, thrown.content, event)
+            return await self._converted(read)
         raise TimeoutError(f"{self.id} has not thrown {event.name} within {timeout}")
 
     async def events(

@@ -24,19 +24,12 @@ class Var:
     masked: bool = False
 
 
-@dataclass(frozen=True)
-class FieldMask(Var):
-    """The marker of `Masked`."""
-
-    masked: bool = True
-
-
 _T = TypeVar("_T")
 
-Masked = Annotated[_T, FieldMask()]
-"""Masks one field of a record, and leaves the other fields of a workflow's input readable: `iban: Masked[str]`.
+Masked = Annotated[_T, Var(masked=True)]
+"""Hides a value from readers, wherever its type appears: `iban: Masked[str]`. Workflows and tasks get the value.
 
-In a form's answer, only the run and the person who has entered the value can read it.
+`Var(masked=True)` and pydantic's secrets are the same mask. A workflow shows such data only with `reveal`.
 """
 
 
@@ -117,9 +110,36 @@ def _declared_bases(kind: type) -> tuple[Any, ...]:
 
 
 def remarks(annotation: Any) -> Var:
-    """The outermost `Var` of an annotation, or an empty one."""
+    """What the outermost `Var`s of an annotation say together."""
     notes = getattr(resolved(annotation), "__metadata__", ())
-    return next((note for note in notes if isinstance(note, Var)), Var())
+    found = [note for note in notes if isinstance(note, Var)]
+    return Var(next((each.name for each in found if each.name is not None), None), any(each.masked for each in found))
+
+
+def declares_mask(annotation: Any) -> bool:
+    """Whether the outermost part of an annotation is a mask, in any of its spellings."""
+    annotation = resolved(annotation)
+    kind = annotation.__origin__ if typing.get_origin(annotation) is Annotated else annotation
+    return remarks(annotation).masked or is_secret_class(typing.get_origin(kind) or kind)
+
+
+def is_secret_class(kind: object) -> bool:
+    """Whether this is one of pydantic's secrets, such as SecretStr."""
+    pydantic = sys.modules.get("pydantic")
+    secrets = tuple(filter(None, (getattr(pydantic, name, None) for name in ("SecretStr", "SecretBytes", "Secret"))))
+    return isinstance(kind, type) and issubclass(kind, secrets)
+
+
+def without_masks(annotation: Any) -> Any:
+    """The annotation without the masks that it spells itself. Those of its classes remain."""
+    origin: Any = typing.get_origin(annotation)
+    arguments = typing.get_args(annotation)
+    if origin is Annotated:
+        notes = [note for note in arguments[1:] if not isinstance(note, Var)]
+        return Annotated[without_masks(arguments[0]), *notes] if notes else without_masks(arguments[0])
+    if origin is Literal or (new := tuple(map(without_masks, arguments))) == arguments:
+        return annotation
+    return _subscripted(Union if is_union(annotation) else origin, new)
 
 
 def bare(kind: Any) -> Any:

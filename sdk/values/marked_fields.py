@@ -1,4 +1,4 @@
-"""Finds the fields of a record that are `Fixed()` or `Masked`, as the paths of their keys in JSON."""
+"""Finds the fields of a record that are `Fixed()` or masked, as the paths of their keys in JSON."""
 
 import json
 import typing
@@ -7,7 +7,7 @@ from types import NoneType
 from typing import Annotated, Any
 
 from konik.sdk.values import schema
-from konik.sdk.values.annotations import FieldMask, bare, is_union, resolved
+from konik.sdk.values.annotations import Var, bare, is_union, resolved
 from konik.sdk.values.markers import Fixed
 from konik.sdk.values.records import is_record, record_of
 
@@ -23,38 +23,28 @@ def fixed_paths(form: type) -> list[str]:
 
 
 def secret_fields(form: type) -> list[str]:
-    return sorted({str(keys[0]) for keys, markers in _parts(form, (), ()) if _has(markers, FieldMask)})
+    """Returns `UserTaskNode.secret_fields`: the fields that are masked, or have a masked part."""
+    return sorted(each.written for each in record_of(form).fields.values() if schema.is_masked(each.type))
 
 
 def readable_paths(annotation: Any) -> list[str]:
-    """Returns `ThreadVarDef.readable` for an input. It is empty unless the type is a record with only `Masked` masks.
-
-    Any other mask hides its whole input in earlier releases, and so continues to.
-    """
-    found = list[str]()
-    return found if _add_readable(annotation, (), found) else []
+    """Returns `ThreadVarDef.readable` for an input. Any part but a record, such as a list, is masked as a whole."""
+    return [json.dumps(keys) for keys in _readable(annotation, ()) if keys]
 
 
-def _add_readable(annotation: Any, keys: tuple[str, ...], found: list[str]) -> bool:
+def _readable(annotation: Any, keys: _Keys) -> Iterator[_Keys]:
     if not schema.is_masked(annotation):
-        found.append(json.dumps(keys))
-        return bool(keys)
-    markers, members = _opened(annotation)
-    if _has(markers, FieldMask):
-        return True
-    if any(getattr(each, "masked", False) for each in markers):
-        return False
-    kind: Any = bare(members[0]) if len(members) == 1 else None
+        yield keys
+        return
+    members = _opened(annotation)[1]
+    kind: Any = bare(members[0]) if len(members) == 1 and not _is_masked(annotation) else None
     if is_record(kind) and not type.__subclasses__(kind) and len(keys) < _DEPTH_MAX:
-        fields = record_of(kind).fields.values()
-        return all(_add_readable(each.type, (*keys, each.written), found) for each in fields)
-    return _has_only_field_masks(annotation)
+        for field in record_of(kind).fields.values():
+            yield from _readable(field.type, (*keys, field.written))
 
 
-def _has_only_field_masks(annotation: Any) -> bool:
-    """Such a part, as a list of records, is masked as a whole."""
-    masks = [each for _, markers in _parts(annotation, (), ()) for each in markers if getattr(each, "masked", False)]
-    return bool(masks) and all(isinstance(each, FieldMask) for each in masks)
+def _is_masked(annotation: Any) -> bool:
+    return any(isinstance(each, Var) and each.masked for each in _opened(annotation)[0])
 
 
 def _has(markers: list[object], kind: type) -> bool:

@@ -136,17 +136,22 @@ def has_mask(root: Shape) -> bool:
     return any(shape.is_masked for shape in walk(root, _parts_and_subclasses))
 
 
-def has_mask_outside_envelopes(annotation: Any) -> bool:
+def has_mask_outside_records(annotation: Any) -> bool:
+    """Whether the type has a mask that is not on the field of a record."""
+    with _reading(annotation):
+        root = shape_of(annotation, Dialect.VARIABLE)
+        return any(each.is_masked for each in walk(root, lambda it: () if isinstance(it, RecordShape) else it.parts()))
+
+
+def has_mask_outside_envelopes(root: Shape) -> bool:
     """Whether the value itself has masked data. Of a `Stored` or `Sealed` part, it has only the envelope."""
 
     def is_enveloped(shape: Shape) -> bool:
         outermost = walk(shape, lambda each: each.parts() if isinstance(each, Wrapper) or each.form == "union" else ())
         return any(isinstance(each, Enveloped) for each in outermost)
 
-    with _reading(annotation):
-        root = shape_of(annotation, Dialect.VARIABLE)
-        shapes = walk(root, lambda each: () if isinstance(each, Enveloped) else _parts_and_subclasses(each))
-        return any(each.is_masked and not is_enveloped(each) for each in shapes)
+    shapes = walk(root, lambda each: () if isinstance(each, Enveloped) else _parts_and_subclasses(each))
+    return any(each.is_masked and not is_enveloped(each) for each in shapes)
 
 
 def _parts_and_subclasses(shape: Shape) -> Iterator[Shape]:

@@ -81,18 +81,6 @@ def masks_whole_value(annotation: Any) -> bool:
     )
 
 
-def masks_result(annotation: Any) -> bool:
-    """Whether a workflow's result or reply of this type is masked as a whole.
-
-    A result is meant to be read, so a class does not mask it only because it has a masked field.
-    """
-    kind = bare(annotation)
-    if isinstance(kind := typing.get_origin(kind) or kind, type) and kind in STRUCTS:
-        return masks_whole_value(annotation)
-    shapes = walk(shape_of(annotation, Dialect.VARIABLE), _parts_outside_records) if is_masked(annotation) else ()
-    return any(shape.is_masked for shape in shapes)
-
-
 def _parts_outside_records(shape: Shape) -> Iterable[Shape]:
     return () if isinstance(shape, RecordShape) else shape.parts()
 

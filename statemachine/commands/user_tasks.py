@@ -26,6 +26,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.steps.forms import folded
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
+from konik.statemachine.queries import form_masks
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found, wrong_fields
 from konik.statemachine.runs import form_secrets, form_successors, four_eyes, people, siblings, user_tasks, wf_runs
@@ -179,6 +180,7 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
         _require_eligible(context, task, names)
     elif not must_count:
         return Empty()
+    form_masks.list_secrets(context, task)
     if form_secrets.masks_among(task, request.results):
         request = deepcopy(request)
         for field, value in form_secrets.restored(task, request.results).items():
@@ -302,6 +304,7 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
     _require_eligible(context, task, people.bound_names(context, user))  # A saved result can become part of the answer.
     if siblings.is_seat(task) and not task.HasField("user_id"):  # A colleague must not get the draft of a vote.
         _assign(_thread_position(context, task), task, user, _group_of(task), "")
+    form_masks.list_secrets(context, task)
     results = _ingest_results(context, deepcopy(form_secrets.restored(task, request.results)))
     task.results.clear()
     saved = _add_event(context, task).saved
@@ -314,6 +317,7 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
 
 def _save_with_reserve(context: Context, task: UserTaskRun) -> UserTaskRun:
     """Saves the task, if that leaves enough space to record its end later."""
+    form_masks.list_secrets(context, task)
     context.require_capacity(USER_TASK_RUNS, task.ByteSize() + limits.RESERVE_BYTES)
     save(context, task)
     shown = deepcopy(task) if task.secret_fields else task

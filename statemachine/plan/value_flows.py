@@ -16,9 +16,11 @@ from konik.api.programs.serialization import parse_argument, parse_block, parse_
 from konik.api.programs.steps.kinds import Kind
 from konik.api.programs.steps.traits import traits_of
 from konik.api.programs.walker import Code, children
+from konik.statemachine import version
 from konik.statemachine.plan import mask_tables
 from konik.statemachine.plan.dataflow import OUTCOME, branches_of, local_name
 from konik.statemachine.plan.labels import label
+from konik.statemachine.programs import language
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.values.walk import walk
 
@@ -58,6 +60,7 @@ class ValueFlows:
         """The expressions that give readers a value, each after its step or variable, if it has one."""
         self._spec, self._visits, threads = spec, 0, sorted(spec.thread_specs.items())
         self.is_masked = {v.var_def.name: v.var_def.type_def.masked for _, each in threads for v in each.variable_defs}
+        self._shows_replies = version.SHOWN_REPLIES.is_in(language.split(module, version.KNOWN)[0])
         self._drawing, self._programs = set[str](), dict[str, Code]()
         self._find_drawing(parse_functions(module))
         self._contents = dict.fromkeys(self.is_masked, _NOTHING)
@@ -113,7 +116,8 @@ class ValueFlows:
         self._read(tree.Exit(0), contents)
 
     def _read_arguments(self, at: tuple[str, str], kind: str, step: str, contents: dict[str, _Parts]) -> None:
-        is_result = self._thread == self._spec.entrypoint_thread_name and self._node.exit.HasField("return_content")
+        is_read = self._shows_replies or self._thread == self._spec.entrypoint_thread_name
+        is_result = is_read and self._node.exit.HasField("return_content")
         for path, argument in walk(getattr(self._node, kind), ""):
             if isinstance(argument, VariableAssignment) and argument.program:
                 parts = self._read(code := self._parsed(argument.program, parse_argument), contents)

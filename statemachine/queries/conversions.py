@@ -32,6 +32,7 @@ from konik.statemachine.limits.names import TASK_OPTIONS, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec.checks import pointer
 from konik.statemachine.queries import forms, outcomes, schemas
+from konik.statemachine.queries.form_masks import list_secrets
 from konik.statemachine.queries.plain_json import incoming, outgoing
 from konik.statemachine.queries.plain_json.incoming import Conversion
 from konik.statemachine.queries.plain_json.places import Place
@@ -145,6 +146,7 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
     answer = CompleteUserTaskRunRequest(user_task_run_id=form.id, scheduled_time=form.scheduled_time)
     answer.check_constraints = True
     types = schemas.types_of_form(reader, form)
+    list_secrets(reader, form)
     with reader.as_context() as context:
         conversion, described = Conversion(context, types.plan), types.fields
         required = [x for x, each in fields.items() if each.required and x not in form.results]

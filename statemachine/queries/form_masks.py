@@ -7,6 +7,7 @@ from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.programs.exchanges import UNKNOWN
 from konik.api.programs.json_schema import has_keyword
 from konik.api.programs.notes import NOTES, Notes
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.plan import mask_tables
 from konik.statemachine.queries import schemas
@@ -25,18 +26,29 @@ class FormMasks:
     def __init__(self, reader: Reader) -> None:
         self._reader = reader
         self._unmasked: dict[tuple[bytes, str, str], set[str] | None] = {}
+        self._unlisted: dict[tuple[bytes, str, str], list[str]] = {}
 
     def hide_from_viewer(self, *tasks: UserTaskRun) -> None:
         for task in tasks:
-            form_secrets.hide(self._reader, task)
+            step = step_of(self._reader, task)
             if people.is_viewer(self._reader, task):
-                self.hide(task, step_of(self._reader, task))
+                self.hide(task, step)
+            else:
+                self.list_secrets(task, step)
+                form_secrets.hide(self._reader, task)
+
+    def list_secrets(self, task: UserTaskRun, step: NodeRun) -> None:
+        """Completes `secret_fields` with the masked fields that an earlier compiler has left out."""
+        if not version.SECRET_FIELDS.is_active(self._reader.txn):
+            return  # A command would store the asterisks that a caller sends back.
+        if (place := _place(step)) not in self._unlisted:
+            self._unlisted[place] = _unlisted_secrets(self._reader, task) if step.node_name else []
+        task.secret_fields.extend(name for name in self._unlisted[place] if name not in task.secret_fields)
 
     def hide(self, task: UserTaskRun, step: NodeRun) -> None:
+        self.list_secrets(task, step)
         form_secrets.hide(self._reader, task)
-        if (
-            place := (step.wf_spec_id.SerializeToString(), step.thread_spec_name, step.node_name)
-        ) not in self._unmasked:
+        if (place := _place(step)) not in self._unmasked:
             self._unmasked[place] = _unmasked_fields(self._reader, task, step) if step.node_name else set()
         if (unmasked := self._unmasked[place]) is not None:
             for values in (task.initial, task.results, *(x.saved.results for x in task.events if x.HasField("saved"))):
@@ -50,6 +62,32 @@ def step_of(reader: Reader, task: UserTaskRun) -> NodeRun:
     return step if step is not None and step.user_task.user_task_run_id == task.id else NodeRun()
 
 
+def list_secrets(reader: Reader, task: UserTaskRun) -> None:
+    FormMasks(reader).list_secrets(task, step_of(reader, task))
+
+
+def _place(step: NodeRun) -> tuple[bytes, str, str]:
+    return step.wf_spec_id.SerializeToString(), step.thread_spec_name, step.node_name
+
+
+def _unlisted_secrets(reader: Reader, task: UserTaskRun) -> list[str]:
+    plan = schemas.types_of_form(reader, task).plan
+    if plan is None or not plan.semantics.has_codec:
+        return []
+    if version.SECRET_FIELDS.is_in(plan.programs.module.definitions.language):
+        return []
+    try:
+        return sorted(name for name, is_masked in _noted_masks(reader, task).items() if is_masked)
+    except Rejection:
+        return []
+
+
+def _noted_masks(reader: Reader, task: UserTaskRun) -> dict[str, bool]:
+    """Returns whether each field has a masked part. Raises FAILED_PRECONDITION if the form's type is too large."""
+    schema = json.loads(schemas.of_form(reader, task, None)[0])
+    return {name: has_keyword(schema, each, "x-masked") for name, each in schema.get("properties", {}).items()}
+
+
 def _unmasked_fields(reader: Reader, task: UserTaskRun, step: NodeRun) -> set[str] | None:
     """Returns the fields that the workflow's version records as having no masked part. None stands for all."""
     types = schemas.types_of_form(reader, task)
@@ -61,11 +99,10 @@ def _unmasked_fields(reader: Reader, task: UserTaskRun, step: NodeRun) -> set[st
     if not types.fields or language < _MASK_TABLES_SINCE:
         return set()
     try:
-        schema = json.loads(schemas.of_form(reader, task, None)[0])
+        fields = {name for name, is_masked in _noted_masks(reader, task).items() if not is_masked}
         table = mask_tables.read(plan.programs.document)
     except Rejection:
         return set()
-    fields = {name for name, each in schema["properties"].items() if not has_keyword(schema, each, "x-masked")}
     # Notes that were too large to store or to read are present, but empty.
     is_noted = plan.programs.notes != Notes() if NOTES in plan.programs.document else language >= _NOTES_SINCE
     if table is None:  # No value that the code reads is masked.

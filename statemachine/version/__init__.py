@@ -514,6 +514,10 @@ STRICT_COMPLETIONS: Final = Change(8)
 """A result that `CompleteTask` sends to a job or a strict workflow gets the strict check."""
 BOUND_PRINCIPALS: Final = Change(8)
 """A principal can be bound to one kind of credential."""
+SECRET_FIELDS: Final = Change(8)
+"""Every masked field of a form is secret. The compiler of an earlier language version lists only `Masked` ones."""
+SHOWN_REPLIES: Final = Change(8)
+"""In this language version, a reply is meant to be read, like a result. The compiler refuses a secret in it."""
 
 
 class UnknownVersion(Exception):

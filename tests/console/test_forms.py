@@ -14,7 +14,7 @@ from zoneinfo import ZoneInfo
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk import Event, File, Masked, SyncClient, Total, Var, ask, workflow
+from konik.sdk import Event, File, Masked, SyncClient, Total, Var, ask, reveal, workflow
 from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
 from tests.console.browsing import answer
 from tests.console.documents import SEEN
@@ -121,8 +121,8 @@ class Payout:
 
 @workflow
 def pay_out() -> list[str]:
-    payout = ask(Payout, user="ada", initial=Payout([Extra(Decimal(2)), Extra(Decimal(5))], "DE00", "1"))
-    return [payout.iban, payout.pin, payout.tan]
+    payout = ask(Payout, user="ada", initial=reveal(Payout([Extra(Decimal(2)), Extra(Decimal(5))], "DE00", "1")))
+    return reveal([payout.iban, payout.pin, payout.tan])
 
 
 @pytest.fixture(scope="module")

@@ -85,5 +85,5 @@ def test_the_functions_of_the_compiler_hide_no_mask():
         "    nonlocal total\n    total += compute(1)\n"
         for each in ("poked", "nudged")
     )
-    body = f"token: Annotated[str, Var(masked=True)] = key\n{handlers}total = 1\ntotal += len(paid.wait(key))"
+    body = f"token: Annotated[str, Var(masked=True)] = key + '!'\n{handlers}total = 1\ntotal += len(paid.wait(key))"
     assert moves((body, f"{body}\nfor each in rows:\n    note(str(each))"), (30, "upgrade", 3), (60, MOVE))

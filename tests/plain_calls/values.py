@@ -288,7 +288,7 @@ is the argument of a call that needs one of several optional ones.
 """
 
 IN_WORKFLOW = """sleep timeout parallel first spawn undo restart run_id stage started_by interrupt wait_until validate
-ask ask.* reminder reassign Event.* WorkflowEvent.* Sealed Stored Buttons Fixed Labels Multiline Total Var"""
+reveal ask ask.* reminder reassign Event.* WorkflowEvent.* Sealed Stored Buttons Fixed Labels Multiline Total Var"""
 IN_TASK = "task_context TaskContext.* Stream.write *Outbox.once pydantic_ai.run openai_agents.run langgraph.run"
 IN_BUILDER = """ThreadBuilder.* Workflow.current_thread Expression.* FormatString* *Output.* WfRunVariable.*
 IfStatement.* SpawnedThreads.*"""

@@ -11,6 +11,7 @@ import pytest
 import pytest_asyncio
 from littlehorse.workflow import Workflow, WorkflowThread
 
+from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.api.pb.user_task_pb2 import UserTaskDef
@@ -140,7 +141,6 @@ def renews(login: Login) -> Login:
     return renew(login)
 
 
-@pytest.mark.filterwarnings("ignore:.*sees the masked fields of its result")
 async def test_a_task_that_was_registered_without_masks_gets_them(client):
     def as_registered_before(login: dict) -> dict: ...
 
@@ -148,6 +148,6 @@ async def test_a_task_that_was_registered_without_masks_gets_them(client):
     await renews.register(client)
     async with Worker(client, [renew]):
         run = await client.start(renews, Login("hunter2"))
-        assert await run.result() is not None
+        assert (await run.ended()).status == COMPLETED
     tasks = await client.call("ListTaskRuns", ListTaskRunsRequest(wf_run_id=wf_run_id(run.id)), TaskRunList)
     assert len(tasks.results) == 1 and "hunter2" not in str(tasks)

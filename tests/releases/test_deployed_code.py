@@ -50,7 +50,11 @@ def batch(row: dict, is_spawned: bool = False) -> str:
 
 @workflow
 def masking(id: Annotated[str, Var(masked=True)]) -> str:
-    return batch({"id": id})
+    outcome = batch({"id": id})
+    for word in ("failed", "skipped"):
+        if outcome == word:
+            return word
+    return "done"
 
 @dataclass
 class Box:

@@ -24,6 +24,7 @@ CHANGED = {
         "docs/reference/upgrades.md",
     )
 }
+CHANGED["workflows/test_document.py", "test_the_program_on_a_page_passes_its_tests[choosing]"] = "add `reveal(…)`"
 """The tests that must fail, by their driver and name. Each has words of its upgrade step in the changelog."""
 
 DRIVERS = {

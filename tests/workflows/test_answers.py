@@ -56,12 +56,6 @@ def ignores() -> None:
     ask(Login, group="credit")
 
 
-@workflow
-def hides() -> bool:
-    given: Annotated[Vote, Var(masked=True)] = ask(Vote, group="credit")
-    return given is not None
-
-
 def runs(cluster, **filters):
     pages = [cluster.answers(limit=2, **filters)]
     while pages[-1].next:
@@ -135,7 +129,6 @@ def listed(flow, answer, language, **replaced):
     return found
 
 
-@pytest.mark.filterwarnings("ignore:.*can read the masked data")
 @pytest.mark.parametrize(("language", "is_valid"), [(6, True), (4, True), (3, "*****")])
 def test_masked_fields_stay_masked_also_in_the_modules_of_earlier_releases(language, is_valid):
     found = listed(verify, Login(True, "3333"), language)
@@ -143,16 +136,9 @@ def test_masked_fields_stay_masked_also_in_the_modules_of_earlier_releases(langu
     assert found.values["is_valid"] == is_valid
 
 
-@pytest.mark.filterwarnings("ignore:.*can read the masked data")
 @pytest.mark.parametrize(("language", "replaced"), [(6, {}), (4, {}), (4, {"classes": {}}), (3, {})])
 def test_an_answer_that_no_code_reads_stays_masked(language, replaced):
     assert listed(ignores, Login(True, "3333"), language, **replaced).values["pin"] == "*****"
-
-
-@pytest.mark.filterwarnings("ignore:.*given is masked")
-@pytest.mark.parametrize("language", [6, 4])
-def test_an_answer_that_is_assigned_to_a_masked_variable_is_masked(language):
-    assert set(listed(hides, Vote(True), language).values.values()) == {"*****"}
 
 
 @pytest.mark.usefixtures("any_version")

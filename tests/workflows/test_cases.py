@@ -26,6 +26,7 @@ from konik.sdk import (
     configure_values,
     parallel,
     reassign,
+    reveal,
     sleep,
     stage,
     task,
@@ -179,7 +180,7 @@ class Login:
 
 @workflow
 def connected() -> int:
-    return len(ask(Login, group="board").password)
+    return reveal(len(ask(Login, group="board").password))
 
 
 def test_only_its_author_reads_a_secret():
@@ -218,7 +219,7 @@ def test_nobody_reads_a_proposed_secret_and_its_mask_keeps_it(is_saved):
     @workflow
     def corrected(login: Login) -> str:
         answer = ask(Accounts, group="board", initial=Accounts(login, "4711"))
-        return answer.login.password + answer.pin
+        return reveal(answer.login.password + answer.pin)
 
     kit = Cluster(corrected)
     run, (form,) = kit.start(corrected, Login("b", "secret")), kit.forms()
@@ -262,14 +263,13 @@ def test_masked_hides_one_field_unless_masked_data_can_reach_another(is_changed)
     assert (len(kit.find("okafor").runs), kit.find("DE00").runs) == (not is_changed, [])
 
 
-def test_an_earlier_mask_still_hides_the_whole_input_and_the_deploy_says_so(caplog):
+def test_every_spelling_of_the_mask_leaves_the_other_fields_readable():
     @workflow
     def kept(person: Hidden) -> None:
         sleep(HOUR)
 
-    (kit := Cluster()).deploy(kept)
-    run = kit.start(kept, Hidden("Ada", "DE00", "1"))
-    assert run.variables["person"] == "*****" and "Masked[…]" in caplog.text
+    run = Cluster(kept).start(kept, Hidden("Ada", "DE00", "1"))
+    assert run.variables["person"] == {"name": "Ada", "iban": "*****", "pin": "*****"}
 
 
 class Rejected(Failure):

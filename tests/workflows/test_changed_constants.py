@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from konik.sdk import WorkflowSyntaxError
 from konik.sdk.cli.differences import workflow_difference
 from tests.workflows.shop import release
 
@@ -16,7 +17,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
 from typing import Annotated, NamedTuple
-from konik.sdk import Limit, Var, sleep, task, workflow
+from konik.sdk import Limit, Var, reveal, sleep, task, workflow
 
 Secret = Annotated[str, Var(masked=True)]
 
@@ -68,8 +69,12 @@ def versions(tmp_path):
         ("RATES = {str(n): n for n in range(60)} | {'a': 71}", "charge(RATES[key])", "RATES['a'] = 71"),
         ("RATES = {71, 1}", "charge(max(RATES))", "RATES = {1, 71}"),
         ("PRO = Tariff(71)", "charge(PRO.cents)", "PRO.cents = 71"),
-        ("PRO = Tariff(71, 'secret')", "charge([PRO][len(key)].cents)", "PRO.cents = 71"),
-        ("ALL = {7: Tariff(71, 'secret')}", "charge(ALL[len(key)].cents)", "ALL = {7: Tariff(cents=71, token=*****)}"),
+        ("PRO = Tariff(71, 'secret')", "charge([reveal(PRO)][len(key)].cents)", "PRO.cents = 71"),
+        (
+            "ALL = {7: Tariff(71, 'secret')}",
+            "charge(reveal(ALL)[len(key)].cents)",
+            "ALL = {7: Tariff(cents=71, token=*****)}",
+        ),
         ("class Row(NamedTuple):\n    n: int\nROW = Row(71)", "charge(ROW.n)", "ROW.n = 71"),
         (
             "Size = enum.Enum('Size', ['S71', 'S0'])\nSIZE = Size.S71",
@@ -81,7 +86,6 @@ def versions(tmp_path):
         ("QUEUE = 'q71'", "charge.options(queue=QUEUE)(1)", "QUEUE = 'q71'"),
     ],
 )
-@pytest.mark.filterwarnings("ignore:.*in the compiled code")
 def test_a_changed_constant_is_shown_with_the_line_that_reads_it(versions, constant, use, shown):
     old, new = versions(constant, use)
     before, after = (f"{each.sources[0].file}:{each.sources[0].first_line + 2}" for each in (old, new))
@@ -117,13 +121,19 @@ def test_literals_defaults_and_options_are_shown_with_both_values(versions, part
         ("TOKEN = 'hunter71'", "token: Secret = TOKEN; log_in(token)"),
         ("TOKEN = 'hunter71'", "log_in(token)", ", token: Secret = TOKEN"),
         ("TOKEN = 'hunter71'", "session(TOKEN)"),
+        ("PIN = 71", "pin: Annotated[int, Var(masked=True)] = PIN; charge(1)"),
         ("PRO = Tariff(1, 'hunter71')", "book(PRO)"),
         ("PRO = Tariff(1, 'hunter71')", "log_in(PRO.token)"),
     ],
 )
-@pytest.mark.filterwarnings("ignore:.*in the compiled code")
-def test_a_masked_constant_is_not_shown_but_its_change_is(versions, parts):
-    old, new = versions(*parts)
+def test_a_constant_for_a_masked_place_is_refused(versions, parts):
+    with pytest.raises(WorkflowSyntaxError, match="is masked, but .* Read a secret inside a @task") as refusal:
+        versions(*parts)
+    assert "hunter" not in str(refusal.value)
+
+
+def test_a_revealed_constant_for_a_masked_place_is_not_shown_but_its_change_is(versions):
+    old, new = versions("TOKEN = 'hunter71'", "log_in(reveal(TOKEN))")
     shown = "\n".join(workflow_difference(old, new))
     assert "has changed" in shown and "hunter" not in shown + str(new.sources)
 
@@ -136,14 +146,9 @@ def test_another_language_version_is_no_changed_value(versions):
     assert workflow_difference(old, new) == []
 
 
-def test_a_number_in_a_masked_variable_is_not_shown(versions):
-    _, new = versions("PIN = 71", "pin: Annotated[int, Var(masked=True)] = PIN; charge(1)")
-    assert "PIN = *****" in str(new.sources)
-
-
-@pytest.mark.filterwarnings("ignore:.*in the compiled code")
 def test_the_listing_of_an_earlier_release_is_compared_without_its_secrets(versions):
-    old, new = versions("TOKEN, PRICE, FEE = 'hunter71', 71, 5", "log_in(TOKEN); charge(PRICE + FEE)")
+    use = "charge(PRICE + FEE); is_right = token == TOKEN"
+    old, new = versions("TOKEN, PRICE, FEE = 'hunter71', 71, 5", use, ", token: Secret = ''")
     old.sources[-1].text = "FEE = 5\nPRICE = 71\nTOKEN = 'hunter71'"
     shown = [line.partition("  # ")[0] for line in workflow_difference(old, new)]
     assert shown == ["-PRICE = 71", "+PRICE = 83", "+TOKEN = *****"]

@@ -476,9 +476,10 @@ def test_unrelated_forms_may_have_one_name(load):
 # Schedules
 
 REPORT = """
+from konik.sdk import reveal
 @workflow
 def report(scope: Scope, token: str = "") -> str:
-    return scope.region
+    return reveal(scope.region)
 """
 MASKED_TOKEN = "token: str", "token: Annotated[str, Var(masked=True)]"
 MASKED_SCOPE = "scope: Scope", "scope: Annotated[Scope, Var(masked=True)]"

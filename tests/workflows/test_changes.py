@@ -27,7 +27,7 @@ def pays(card: Annotated[str, Var(masked=True)]) -> None:
 
 
 @workflow(retention=timedelta(hours=1))
-def order(card: str) -> None:
+def order(card: Annotated[str, Var(masked=True)]) -> None:
     pays(card)
 
 

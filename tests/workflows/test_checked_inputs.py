@@ -12,7 +12,7 @@ from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.api.pb.schedules_pb2 import ScheduleOptions
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import CompleteLater, InvalidArgument, Var, task, task_context, to_value, workflow
+from konik.sdk import CompleteLater, InvalidArgument, Var, reveal, task, task_context, to_value, workflow
 from konik.sdk.client.standalone import name_of
 from konik.statemachine import version
 from konik.testing import Cluster
@@ -38,7 +38,7 @@ def reads(
     secret: Annotated[Stock | None, Var(masked=True)] = None,
     days: list[date] | None = None,
 ) -> bool:
-    return bool(day or line or stock or secret or days)
+    return reveal(bool(day or line or stock or secret or days))
 
 
 @pytest.fixture(scope="module")

@@ -306,7 +306,7 @@ def test_a_deploy_refuses_one_that_does_not_fit(declaration, reason):
 def test_a_masked_result_must_be_declared():
     @workflow(name="ship")
     def secretive(parcel: Parcel, carrier: str = "") -> Masked:
-        return parcel.address
+        return "token"
 
     with pytest.raises(DeployError, match="the result is masked in the workflow, but not in the declaration"):
         Cluster(secretive).sync_client().register(buy)

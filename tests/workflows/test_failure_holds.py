@@ -19,6 +19,7 @@ from konik.sdk import (
     first,
     interrupt,
     parallel,
+    reveal,
     sleep,
     task,
     task_context,
@@ -620,7 +621,7 @@ def test_the_runs_of_an_incident_fail_together_and_other_holds_stay():
 
 @workflow(hold_failures=HOLD)
 def secretive(card: Annotated[str, Var(masked=True)]) -> int:
-    return int(card)
+    return reveal(int(card))
 
 
 def test_the_incident_of_a_held_run_shows_no_masked_value():

@@ -13,14 +13,12 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, SaveUserTaskRunProgressRequest
 from konik.api.programs.notes import Notes
-from konik.sdk import Var, ask, workflow
+from konik.sdk import Var, ask, reveal, workflow
 from konik.sdk.admin.roles import ROLES
 from konik.sdk.compiler.codegen import notes
 from konik.statemachine.rejection import Code
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster
-
-pytestmark = pytest.mark.filterwarnings("ignore:.*can read the masked data")
 
 RUN = {"id": "a"}
 WITH_FORMS = {"GetForm", "GetUserTaskRun", "ListUserTaskRuns", "AwaitChanges"}
@@ -61,7 +59,7 @@ def read(cluster, groups, method, request):
     return result.body
 
 
-def test_a_caller_that_only_views_a_form_gets_no_masked_value():
+def test_no_other_caller_gets_a_masked_value_of_a_form():
     cluster, id = answered()
     requests = {
         "GetForm": GetFormRequest(user_task_run_id=id, with_json=True),
@@ -77,7 +75,7 @@ def test_a_caller_that_only_views_a_form_gets_no_masked_value():
     for groups in ("support", "auditor", "support reviewer", "support credit", *readers):
         for method, request in requests.items():
             body = read(cluster, groups, method, request)
-            assert (b"secret" in body) == (groups in readers and method in WITH_FORMS), (groups, method)
+            assert b"secret" not in body, (groups, method)
             assert b"public" in body or method not in WITH_FORMS
     cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=RUN))
     assert b"secret" not in read(cluster, "support", "AwaitChanges", requests["AwaitChanges"])
@@ -122,7 +120,7 @@ class Unlock:
 def test_a_masked_default_is_not_registered_so_an_answer_needs_the_field():
     @workflow
     def unlock() -> int:
-        return ask(Unlock, group="credit").tries
+        return reveal(ask(Unlock, group="credit").tries)
 
     run = (cluster := Cluster(unlock)).start(unlock.options(**RUN))
     assert cluster.forms(run)

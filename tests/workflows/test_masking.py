@@ -12,13 +12,13 @@ from konik.api.pb.ids_pb2 import CheckpointId
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.sdk import (
-    Event,
     Request,
-    Sealed,
     ValueConversionError,
     Var,
+    from_value,
     interrupt,
     parallel,
+    reveal,
     struct,
     task,
     task_context,
@@ -111,32 +111,25 @@ class Lock:
         (Annotated[int, Var(masked=True)], 5),
         (list[Secret], [VALUE]),
         (Annotated[Login, Var(masked=True)], Login("ada", VALUE)),
+        (Login, Login("ada", VALUE)),
+        (list[Login], [Login("ada", VALUE)]),
+        (Secret, VALUE),
         (Lock, Lock(5)),
     ],
 )
-@pytest.mark.filterwarnings("ignore:.*in the compiled code")
 def test_a_masked_result_reaches_a_parent_but_no_client(annotation, value):
     @workflow
     def issues() -> annotation:
-        return value
+        return reveal(value)
 
     @workflow
     def compares() -> bool:
-        return issues() == value
+        return reveal(issues() == value)
 
     cluster = Cluster(compares)
     assert cluster.start(compares).result is True
     with pytest.raises(ValueConversionError, match="is masked, so clients cannot read it"):
         _ = cluster.start(issues).result
-
-
-@pytest.mark.filterwarnings("ignore:.*sees the masked fields of its result")
-def test_a_result_is_readable_if_only_a_field_of_its_class_is_masked():
-    @workflow
-    def issues() -> Login:
-        return Login("ada", VALUE)
-
-    assert Cluster(issues).start(issues).result == Login("ada", VALUE)
 
 
 @struct
@@ -158,11 +151,16 @@ def test_a_struct_in_a_result_hides_only_its_masked_fields():
     def issues() -> Keyring:
         return Keyring([Key("spare", issue())], Key("main", issue()))
 
-    assert Cluster(issues).start(issues).result == Keyring([Key("spare", "*****")], Key("main", "*****"))
+    run = Cluster(issues).start(issues)
+    assert from_value(run.read().thread_runs[0].output, Keyring) == Keyring(
+        [Key("spare", "*****")], Key("main", "*****")
+    )
+    with pytest.raises(ValueConversionError, match="is masked"):
+        _ = run.result
 
 
 def test_a_reply_with_a_masked_annotation_is_masked():
-    asked = Request("asked", str, reply=Secret)
+    asked = Request("asked", Secret, reply=Secret)
 
     @workflow
     def answers() -> None:
@@ -173,7 +171,8 @@ def test_a_reply_with_a_masked_annotation_is_masked():
         wait_until(lambda: False)
 
     cluster = Cluster(answers)
-    assert cluster.request(cluster.start(answers), asked, VALUE) == "*****"
+    with pytest.raises(ValueConversionError, match="the reply to asked is masked"):
+        cluster.request(cluster.start(answers), asked, VALUE)
 
 
 def test_a_masked_checkpoint_is_shown_only_to_a_worker_of_the_running_attempt():
@@ -217,14 +216,6 @@ def test_workers_get_the_value_and_unmasked_fields_stay_visible(finished):
     assert [each.value.str for each in variables.results if each.id.name == "user"] == ["ada"]
 
 
-plain_event, masked_event = Event("plain", str), Event("masked", Secret)
-
-
-@task
-def fetch() -> str:
-    return VALUE
-
-
 def test_the_annotations_of_a_nested_function_mask():
     @workflow
     def flow(given: str) -> None:
@@ -247,62 +238,13 @@ def test_the_annotations_of_a_nested_function_mask():
 
         _a = expression(given)
         _b = statements(given)
-        _c = takes(given)
-        _d = passes(given)
-        _sorted = sorted([given], key=takes)
+        _c = takes(reveal(given))
+        _d = passes(reveal(given))
+        _sorted = sorted([reveal(given)], key=takes)
         _shown = unreadable(given)
 
     variables = Cluster(flow).start(flow, VALUE).variables
     assert [variables[name] for name in ("_a", "_b", "_c", "_d", "_shown")] == [*["*****"] * 4, f"{VALUE}!"]
-
-
-@pytest.mark.parametrize("event", [plain_event, masked_event], ids=["plain", "masked"])
-def test_a_handlers_mask_hides_its_parameter_and_warns_of_an_unmasked_event(event, recwarn):
-    @workflow
-    def flow() -> None:
-        kept = ""
-
-        @interrupt(event)
-        def on_event(token: Secret) -> None:
-            nonlocal kept
-            kept = token
-
-        wait_until(lambda: kept != "")
-
-    cluster = Cluster(flow)
-    cluster.interrupt(run := cluster.start(flow), event, VALUE)
-    assert run.variables["kept"] == "*****"
-    assert any("token is masked, but" in str(each.message) for each in recwarn) == (event is plain_event)
-
-
-def test_a_handlers_other_markers_warn_that_only_the_event_decides():
-    request = Request("sealed", str, reply=str)
-
-    @workflow
-    def flow() -> None:
-        @interrupt(request)
-        def on_request(token: Annotated[str, Sealed()]) -> Secret:
-            return token
-
-    with pytest.warns(UserWarning) as caught:
-        flow.compile()
-    assert [str(each.message).split(" of on_request ")[0] for each in caught] == [
-        "flow: the marker on the parameter",
-        "flow: the mask on the result",
-    ]
-
-
-def test_a_masked_variable_warns_of_the_step_that_shows_its_value():
-    @workflow
-    def flow() -> None:
-        _result: Secret = fetch()
-        _content: Secret = plain_event.wait("key")
-        _issued: Secret = issue()
-        _sent: Secret = masked_event.wait("key")
-
-    with pytest.warns(UserWarning) as caught:
-        flow.compile()
-    assert [str(each.message).split()[1] for each in caught] == ["_content", "_result"]
 
 
 def listed(value: str) -> list[Secret]:
@@ -318,46 +260,6 @@ def listed_after_a_step(value: str) -> list[Secret]:
 def test_a_mask_on_the_items_of_a_helpers_result_masks(helper):
     @workflow
     def flow(given: str) -> None:
-        _tokens = helper(given)
+        _tokens = helper(reveal(given))
 
     assert Cluster(flow).start(flow, VALUE).variables["_tokens"] == "*****"
-
-
-@task
-def hide(token: Secret) -> None:
-    pass
-
-
-@workflow
-def hiding(token: Secret) -> None:
-    pass
-
-
-@pytest.mark.parametrize("called", [hide, hiding])
-def test_a_masked_parameter_warns_of_each_source_that_shows_its_value(called):
-    @workflow
-    def flow(given: str, table: dict[str, str], masked: Secret) -> None:
-        renamed = given
-        called(renamed)
-        called(table["token"])
-        called(fetch())
-        called(masked)
-        called(issue())
-
-    with pytest.warns(UserWarning) as caught:
-        flow.compile()
-    start = f"flow: 'token' of {called.name} is masked, but every reader sees its value in the "
-    assert [str(each.message).removeprefix(start).split(".")[0] for each in caught] == [
-        "input 'given'",
-        "input 'table'",
-        "step or the event that it comes from",
-    ]
-
-
-def test_a_masked_variable_warns_of_the_input_that_shows_its_value():
-    @workflow
-    def flow(given: str) -> None:
-        _token: Secret = given
-
-    with pytest.warns(UserWarning, match="_token is masked, but every reader sees its value in the input 'given'"):
-        flow.compile()

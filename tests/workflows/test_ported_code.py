@@ -137,9 +137,8 @@ def test_what_could_differ_is_refused(body, reason):
 
 
 def test_print_writes_a_line_and_keeps_masks():
-    body = (
-        "print(); print('a', *xs, row, sep='|', end='', file=sys.stderr); pin: Annotated[str, Var(masked=True)] = 'p'"
-    )
+    body = "print(); print('a', *xs, row, sep='|', end='', file=sys.stderr)"
+    body += "; pin: Annotated[str, Var(masked=True)] = 'p' * len(xs)"
     flow = module_of(source_of(f"{body}; add(1); print(pin * 3)")).flow
     texts = [text for _, text in Cluster(flow).start(flow, [1, 2], {}).logs]
     assert len(texts) == 3 and "ppp" not in texts[2]

@@ -181,7 +181,7 @@ def test_a_request_without_a_handler_is_refused(cluster):
         cluster.request(run, done, "")
 
 
-pin_digits = Request("pin-digits", str, reply=int)
+pin_digits = Request("pin-digits", str, reply=Annotated[int, Var(masked=True)])
 
 
 @workflow
@@ -198,7 +198,7 @@ def guarded(pin: Annotated[str, Var(masked=True)]) -> None:
 def test_masked_data_stays_masked_in_a_reply():
     cluster = Cluster(guarded)
     run = cluster.start(guarded, "4711")
-    with pytest.raises(ValueConversionError, match="derives from masked data"):
+    with pytest.raises(ValueConversionError, match="the reply to pin-digits is masked"):
         cluster.request(run, pin_digits, "return", id="return")
     with pytest.raises(ValueError, match=r"^\*{5}$"):
         cluster.request(run, pin_digits, "raise", id="raise")

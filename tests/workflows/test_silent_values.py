@@ -1,4 +1,4 @@
-"""A value that loses its mask, or a change that others do not see, causes a warning."""
+"""A change that others do not see causes a warning, and a masked value stays masked."""
 
 import warnings
 
@@ -86,9 +86,6 @@ def compiler_warnings(module):
 @pytest.mark.parametrize(
     ("body", "warning"),
     [
-        ("child(Login(secret, secret))", "Login.user may hold masked data"),
-        ("login.user = secret.upper(); child(login)", "Login.user"),
-        ("child(replace(login, user=secret))", "Login.user"),
         ("made = Login('ada', secret); child(made); child(login)", None),
         ("(given or SEEN).append(1)", "a global object"),
         ("for each in [given, SEEN]: each.append(1)", "a global object"),
@@ -101,19 +98,11 @@ def test_the_compiler_warns_at_the_line(program, body, warning):
     assert all(warning in str(each.message) for each in found)
 
 
-@pytest.mark.parametrize(
-    ("returns", "count"), [("Login", 1), ("list[Account]", 1), ("Annotated[Login, Var(masked=True)]", 0)]
-)
-def test_a_result_that_shows_masked_fields_causes_a_warning(program, returns, count):
-    found = compiler_warnings(program("return load()['a']", returns))
-    assert ["masked fields of its result" in str(each.message) for each in found] == [True] * count
-
-
-@pytest.mark.parametrize("returns", ["Secret", "str"])
-def test_a_client_is_told_that_asterisks_are_not_the_result(program, returns, caplog):
-    flow = program("return '*****'", returns).flow
-    assert Cluster(flow).sync_client().start(flow).result() == "*****"
-    assert ("asterisks" in caplog.text) == (returns == "Secret")
+def test_asterisks_are_a_result_unless_its_type_is_masked(program):
+    plain, masked = (program("return '*****'", returns) for returns in ("str", "Secret"))
+    assert Cluster(plain.flow).sync_client().start(plain.flow).result() == "*****"
+    with pytest.raises(masked.ValueConversionError, match="is masked"):
+        Cluster(masked.flow).sync_client().start(masked.flow).result()
 
 
 def readable(cluster, run):

@@ -4,7 +4,6 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
-from typing import Annotated
 
 import pytest
 
@@ -13,7 +12,6 @@ from konik.sdk import (
     InvalidArgument,
     Stream,
     ValueConversionError,
-    Var,
     WorkflowError,
     WorkflowSyntaxError,
     parallel,
@@ -147,16 +145,3 @@ def test_a_piece_from_a_thread_without_the_context_is_reported(caplog):
     cluster.replace(say, write_in_thread)
     cluster.start(talk, "a", "b")
     assert "copy_context" in caplog.text
-
-
-@workflow
-def whisper(secret: Annotated[str, Var(masked=True)]) -> None:
-    say(secret)
-
-
-def test_the_pieces_of_a_task_with_a_masked_input_are_reported(caplog):
-    cluster = Cluster(talk, whisper)
-    cluster.start(talk, "a", "b")
-    assert not caplog.text
-    cluster.start(whisper, "a b")
-    assert caplog.text.count("stream tokens are not masked") == 1

@@ -185,7 +185,7 @@ def test_asterisks_do_not_pass_for_a_masked_value():
     client = Cluster(secretive).sync_client()
     client.subscribe("feed", ["task_run"])
     client.start(secretive, "4111")
-    with pytest.raises(ValueConversionError, match="has a masked value"):
+    with pytest.raises(ValueConversionError, match="is masked, so clients cannot read it"):
         unread(client)[-1].value(echo)
 
 
@@ -196,7 +196,7 @@ def test_asterisks_are_an_events_value_unless_its_type_is_masked():
         client.send(event, "key", "*****")
     rating, secret = unread(client)
     assert rating.value(stars) == "*****"
-    with pytest.raises(ValueConversionError, match="has a masked value"):
+    with pytest.raises(ValueConversionError, match="is masked, so clients cannot read it"):
         secret.value(pin)
 
 

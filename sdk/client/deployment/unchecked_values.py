@@ -6,11 +6,9 @@ from typing import Any, Final
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import Validation
 from konik.sdk.logs import logger
-from konik.sdk.values.annotations import bare, remarks
-from konik.sdk.values.marked_fields import readable_paths, secret_fields
 from konik.sdk.values.notes import NoteReader
-from konik.sdk.values.records import is_record, library_of, record_of
-from konik.sdk.values.schema import has_constant_default, has_mask_outside_envelopes, is_masked
+from konik.sdk.values.records import library_of, record_of
+from konik.sdk.values.schema import has_constant_default
 
 log = logger(__name__)
 
@@ -31,12 +29,6 @@ def warn_of_workflow(name: str, exchanged: Mapping[tuple[str, str], Any], tasks:
             "Write `value = validate(value)` in the workflow",
             *(", ".join(dict.fromkeys(places)), name),
         )
-    for (kind, parameter), annotation in exchanged.items():
-        if kind == "input" and _hides_other_fields(annotation):
-            log.warning(
-                "a masked field hides the whole input %s of %s, also from searches. Write Masked[…] to hide only it",
-                *(parameter, name),
-            )
     if aliased := list(_aliased_fields(incoming)):
         log.warning("%s does not read the validation alias of %s. Write alias= instead", name, ", ".join(aliased))
     every = _read(each for (kind, _), each in exchanged.items() if kind in (*_INCOMING, *_OUTGOING, "form"))
@@ -65,12 +57,6 @@ def warn_of_job(task: Task[Any]) -> None:
     _warn_of_unions(task.name, _read(task.types))
 
 
-def _hides_other_fields(annotation: Any) -> bool:
-    if not is_record(kind := bare(annotation)) or remarks(annotation).masked or readable_paths(annotation):
-        return False
-    return {is_masked(each.type) for each in record_of(kind).fields.values()} == {True, False}
-
-
 def _read(annotations: Iterable[Any]) -> NoteReader:
     reader = NoteReader(str)
     for each in annotations:
@@ -82,13 +68,6 @@ def _warn_of_form(name: str, form: Any, *, is_validated: bool) -> None:
     listed = ", ".join(f"{field} ({reason})" for field, reason in _read([form]).unchecked.items())
     if listed and not is_validated:
         log.warning("the cluster accepts answers to the form %s without checking %s", name, listed)
-    secret = secret_fields(form)
-    fields = (each for each in record_of(form).fields.values() if each.written not in secret)
-    if masked := [each.name for each in fields if has_mask_outside_envelopes(each.type)]:
-        log.warning(
-            "everybody who can see the form %s can read the masked data in %s. Use Masked[…] or Sealed() for a secret",
-            *(name, ", ".join(masked)),
-        )
 
 
 def _aliased_fields(reader: NoteReader) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Refuses values that lose their class when they leave a workflow. Warns of a mask that is lost or comes too late.
+"""Refuses values that lose their class when they leave a workflow.
 
 It reads the expression that is sent, with its parts. A variable stands for an expression only if that is its one value.
 """
@@ -12,19 +12,16 @@ from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.source import Source
-from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.translator import Translator
-from konik.sdk.compiler.types import Annotation, class_of, element_of, hints_of, item_of
+from konik.sdk.compiler.types import Annotation, class_of, element_of, item_of
 from konik.sdk.registration.tasks import is_stub
-from konik.sdk.values import narrowing, schema
+from konik.sdk.values import narrowing
 from konik.sdk.values.losses import KEPT, losses_in, lost_class
-from konik.sdk.values.records import is_record, record_of
 from konik.sdk.values.type_json import ModuleTypes
 from konik.sdk.values.type_tree import UNKNOWN, ArrayOf, DictOf, RecordRef, Type, without_none
 
 
 def check(source: Source, to: Translator) -> None:
-    """The masks must be solved."""
     values = Values(to)
     for step in values.steps:
         for argument in step.arguments:
@@ -33,25 +30,6 @@ def check(source: Source, to: Translator) -> None:
                     if isinstance(refusal := step.refuse(loss), SyntaxError):
                         raise refusal
                     raise source.error(source.tree, f"in a result, {loss}")
-        messages = list[str]()
-        if child := to.definitions.children.get(step.node.run_child_wf.wf_spec_name):
-            hints = hints_of(child.function)
-            messages += [
-                f"{field} may hold masked data, which {child.name} would show. Mask that field, or all of {name!r}"
-                for name, assignment in step.node.run_child_wf.inputs.items()
-                for each in step.arguments
-                if each.field is assignment and schema.is_masked(hints.get(name, object))
-                for field in values.exposed_fields(each.code, hints[name], set())
-            ]
-        for message in messages:
-            if isinstance(place := step.refuse(message), SyntaxError):
-                to.warnings.add((place.filename or "", place.lineno or 1, message))
-            else:
-                to.warn(source.tree, f"in a result, {message}", source)
-    assigned = [(name, code) for each, name in to.masking.names.items() for code in to.masking.values_of(each)]
-    for name, code in assigned + to.masking.arguments:
-        for origin in values.readable_sources(code, set()):
-            to.warn(source.tree, f"{name} is masked, but every reader sees its value in {origin}", source)
 
 
 def needs_classes(node: Node, argument: ir.Argument, to: Translator) -> bool:
@@ -72,7 +50,6 @@ class Values:
         self.types = ModuleTypes(to.module.classes)
         self.steps: list[ir.Step] = []
         self._assigned = defaultdict[ir.Variable, list[tree.Expression]](list)
-        self._assigned_fields = defaultdict[ir.Variable, dict[str, tree.Expression]](dict)
         self._assigned_items = defaultdict[ir.Variable, list[tree.Pair]](list)
         for node in reversed([node for thread in to.threads for node in walker.walk_values(thread.body)]):
             match node:
@@ -80,8 +57,6 @@ class Values:
                     self.steps.append(node)
                 case tree.Assign(ir.Variable() as variable, value) | tree.Let(ir.Variable() as variable, value):
                     self._assigned[variable].append(value)
-                case tree.Assign(tree.Attribute(ir.Variable() as variable, field), value):
-                    self._assigned_fields[variable].setdefault(field, value)
                 case tree.Assign(tree.Item(owner, key), value):  # `+=` has saved the owner in a temporary.
                     for variable in (x for x in self.origins(owner, None, set()) if isinstance(x, ir.Variable)):
                         self._assigned_items[variable].append(tree.Pair(key, value))
@@ -140,7 +115,7 @@ class Values:
                 case tree.Comprehension(_, element), _:
                     parts = [(element, item)]
                 case _, RecordRef(id) if wanted == RecordRef(id):  # It has no type arguments and no subclasses.
-                    given, fields = _fields_set_by(each), self.types.classes[id].fields
+                    given, fields = fields_set_by(each), self.types.classes[id].fields
                     parts = [(given[field.python_name], field.type) for field in fields if field.python_name in given]
                 case _:
                     pass
@@ -149,38 +124,8 @@ class Values:
             for part, declared in parts:
                 yield from self.losses(part, declared, seen)
 
-    def readable_sources(self, code: walker.Code, seen: set[tuple[int, str]]) -> Iterator[str]:
-        """Describes where the value has entered the run without a mask, and how to add one."""
-        for each in () if self._to.masking.is_masked(code) else self.origins(code, None, seen):
-            match each:
-                case ir.Variable() if each in self._inputs:
-                    yield f"the input {each.name!r}. Mask that parameter or its field"
-                case str() if each:
-                    yield "the compiled code. Read a secret in a @task"
-                case ir.Output():
-                    yield "the step or the event that it comes from. Mask that task's result or that event's type"
-                case tree.Attribute(owner) | tree.Item(owner):
-                    yield from self.readable_sources(owner, seen)
-                case _:
-                    pass
 
-    def exposed_fields(self, code: walker.Code, annotation: Annotation, seen: set[tuple[int, str]]) -> Iterator[str]:
-        """A child workflow trusts the unmasked fields of a record that has masked ones."""
-        if is_masked_whole(annotation) or not is_record(kind := class_of(annotation)):
-            return
-        fields = record_of(kind).fields
-        for each in self.origins(code, kind, seen):
-            given = dict.fromkeys(fields, each.given) if isinstance(each, ir.Output) else _fields_set_by(each)
-            if isinstance(each, ir.Variable):
-                given = self._assigned_fields[each]
-            for name in given.keys() & fields.keys():
-                if schema.is_masked(fields[name].type):
-                    yield from self.exposed_fields(given[name], fields[name].type, seen)
-                elif self._to.masking.is_masked(given[name]):
-                    yield f"{kind.__name__}.{name}"
-
-
-def _fields_set_by(code: walker.Code) -> Mapping[str, tree.Expression]:
+def fields_set_by(code: walker.Code) -> Mapping[str, tree.Expression]:
     match ir.built(code):
         case tree.New(_, fields) | tree.Restore(_, fields) | tree.Validate(_, fields):
             return dict(fields)

@@ -1,5 +1,6 @@
 """Writes the threads, variables and module of a translated workflow into the request that registers it."""
 
+import ast
 import decimal
 from collections import defaultdict
 from contextlib import suppress
@@ -13,7 +14,7 @@ from konik.sdk.compiler import catalog, ir
 from konik.sdk.compiler.checks.sent_values import needs_classes
 from konik.sdk.compiler.codegen import decimals, graph
 from konik.sdk.compiler.source import parameter_at
-from konik.sdk.compiler.translation import zones
+from konik.sdk.compiler.translation import secret_constants, zones
 from konik.sdk.compiler.translation.module import unique
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import unwrapped
@@ -90,6 +91,7 @@ class Assembler:
                 definition.type_def.CopyFrom(type_definition(variable.type))
                 if not declared.required:
                     definition.default_value.CopyFrom(self._to.module.message(parameter.default, variable.type))
+                    self._refuse_secret_default(variable, parameter.default)
             except (TaskSignatureError, ValueConversionError) as error:
                 raise self._to.refuse(
                     parameter_at(self._tree, variable.name), f"{variable.name!r} cannot be an input: {error}"
@@ -98,6 +100,14 @@ class Assembler:
         if parameter is not None and definition.type_def.masked and self._to.masking.is_only_declared(variable):
             declared.readable.extend(marked_fields.readable_paths(variable.type))
         return declared
+
+    def _refuse_secret_default(self, variable: ir.Variable, default: object) -> None:
+        """A literal in the signature is a placeholder."""
+        written = (*self._tree.args.defaults, *self._tree.args.kw_defaults)
+        is_literal = any(isinstance(each, ast.Constant) and each.value == default for each in written)
+        if not is_literal and secret_constants.holds_secret(default, variable.type):
+            problem = f"{variable.name!r} is masked, but its default would be stored with the workflow"
+            raise self._to.refuse(parameter_at(self._tree, variable.name), f"{problem}. {secret_constants.ADVICE}")
 
     def _write_nodes(self, thread: ir.Thread, spec: ThreadSpec) -> None:
         is_masked = self._to.masking.is_masked

@@ -45,9 +45,7 @@ _PUBLIC: Final = (Decimal, timedelta, date, time, datetime, ZoneInfo, range, typ
 def constant_lines(sources: Iterable[Source], request: PutWfSpecRequest, used: Definitions) -> list[str]:
     listing, places = _Listing(request, used), dict[str, str]()
     for source in sources:
-        local = {*bindings_of(body_of(source.tree)), *parameters_of(source.tree)}
-        outside = {name: value for name, value in source.outside.items() if name not in local}
-        for node, value in sorted(_reads(source.tree, outside), key=lambda read: read[0].lineno):
+        for node, value in sorted(constants_read(source), key=lambda read: read[0].lineno):
             for line in listing.lines(ast.unparse(node), value):
                 places.setdefault(line, f"{source.stored_file}:{node.lineno}")
     lines = [f"{line}  # {place}" for line, place in places.items()]
@@ -63,9 +61,11 @@ def _limit_lines(limit: PutLimitRequest) -> Iterator[str]:
     yield from (f"{name}.rate.{field.name} = {value}" for field, value in settings.rate.ListFields())
 
 
-def _reads(syntax: ast.AST, outside: Mapping[str, object]) -> Iterator[tuple[ast.expr, object]]:
+def constants_read(source: Source) -> Iterator[tuple[ast.expr, object]]:
     """Yields the longest expressions that name a value, so `RATES["pen"]` does not list the other rates."""
-    pending = [syntax]
+    local = {*bindings_of(body_of(source.tree)), *parameters_of(source.tree)}
+    outside = {name: value for name, value in source.outside.items() if name not in local}
+    pending: list[ast.AST] = [source.tree]
     while pending:
         node = pending.pop()
         value = _value_of(node, outside)

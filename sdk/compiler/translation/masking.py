@@ -8,7 +8,7 @@ through calls, callbacks and exceptions.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from typing import NamedTuple, get_args
@@ -18,22 +18,61 @@ from konik.sdk.compiler import effects, ir
 from konik.sdk.compiler.ir import Block, Output, Sensitivity, Thread, Variable, root_of
 from konik.sdk.compiler.translation.module import Module, content_type
 from konik.sdk.compiler.types import Annotation, class_of, is_immutable
-from konik.sdk.errors import TaskSignatureError
+from konik.sdk.errors import TaskSignatureError, WorkflowSyntaxError
+from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.values import schema
-from konik.sdk.values.annotations import remarks
+from konik.sdk.values.annotations import declares_mask
 from konik.sdk.values.records import is_record
 
-_SECRET = Sensitivity(None, True)
+SECRET = Sensitivity(None, True)
+"""Stands for masked data that is no value of the workflow, such as the text of a step's failure."""
+_UNCAUGHT = Sensitivity(None, True)
+"""Like `SECRET`, for a business error with masked content that the `except` clause does not name."""
+
+Refuse = Callable[[str], WorkflowSyntaxError]
+"""Makes an error with this message at a line of the user's."""
 
 
-class _Flow(NamedTuple):
+class Flow(NamedTuple):
     """The variable, or the object that it refers to, may keep something of the value."""
 
     variable: Variable
     value: walker.Code
     is_deep: bool = False
     """Whether a mutation may change an object inside the variable's object."""
+    receiver: tree.Expression = None
+    """The expression whose object a mutation changes."""
+    field: str = ""
+    """The field of that object which it assigns, if any."""
+    is_quoted: bool = False
+    """Whether the variable is an exception, whose text may quote the value."""
+    is_rough: bool = False
+    """Whether the variable gets only a part of the value, which other flows describe."""
+
+
+class Shown(NamedTuple):
+    """A value that readers see, except for what its annotation masks."""
+
+    code: tree.Expression
+    annotation: Annotation
+    subject: str
+    advice: str
+    refuse: Refuse
+    is_in_part: bool = False
+    """Whether they see the unmasked items of a tuple or a TypedDict that has masked ones."""
+
+
+class Hidden(NamedTuple):
+    """A value for a parameter, field, variable or result that is declared as masked."""
+
+    code: walker.Code
+    subject: str
+    refuse: Refuse
+    variable: Variable | None = None
+    """The variable that gets the value. If it has others, a literal is only a placeholder."""
+    is_outgoing: bool = False
+    """Whether it is a result, a reply or an event's content, where a literal stands for "no secret this time"."""
 
 
 @dataclass
@@ -42,62 +81,63 @@ class Masking:
     """Variables whose annotation is masked, or has a masked field."""
     names: dict[Variable, str] = field(default_factory=dict)
     """The declared variables whose mask is not a record field's, each with its name in a migration's report."""
-    arguments: list[tuple[str, tree.Expression]] = field(default_factory=list)
-    """What the masked parameters of tasks and child workflows are given, each with its parameter's description."""
-    unmasked: list[tuple[tree.Expression, Exception]] = field(default_factory=list)
-    """Expressions that must have no masked data, each with its refusal."""
-    _assignments: list[_Flow] = field(default_factory=list)
-    _mutations: list[_Flow] = field(default_factory=list)
+    shown: list[Shown] = field(default_factory=list)
+    hidden: list[Hidden] = field(default_factory=list)
+    is_revealing: bool = False
+    """Whether the argument of `reveal` is being translated."""
+    assignments: list[Flow] = field(default_factory=list)
+    mutations: list[Flow] = field(default_factory=list)
     _derived: set[Variable] = field(default_factory=set)
-    _classes: set[str] = field(default_factory=set)
+    classes: set[str] = field(default_factory=set)
     """The ids of the classes that have a masked field or masked content."""
+    of_awaitables: set[str] = field(default_factory=set)
+    """The methods of the compiler's coroutines and tasks. The constructs report what such an object gets."""
+    _functions: Mapping[str, tree.FunctionDefinition] = field(default_factory=dict)
     _results: dict[str, Variable] = field(default_factory=dict)
     _members: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
     """The functions of the methods and properties with each name."""
 
-    def on_assignment(self, variable: Variable, value: walker.Code) -> None:
-        self._assignments.append(_Flow(variable, value))
+    def on_assignment(self, variable: Variable, value: walker.Code, *, is_rough: bool = False) -> None:
+        self.assignments.append(Flow(variable, value, is_rough=is_rough))
 
-    def on_mutation(self, receiver: tree.Expression, value: walker.Code) -> None:
-        """The object of `receiver` may keep something of `value`."""
+    def on_mutation(self, receiver: tree.Expression, value: walker.Code, field: str = "") -> None:
+        """The object of `receiver` may keep something of `value`, in this field if that is known."""
         root, is_deep = root_of(receiver), not isinstance(receiver, Variable)
-        self._mutations += [_Flow(each, value, is_deep) for each in ([root] if root else _mutable_in(receiver))]
-
-    def on_argument(self, parameter: str, annotation: Annotation, value: tree.Expression) -> None:
-        if is_masked_whole(annotation):
-            self.arguments.append((parameter, value))
+        variables = [root] if root else _mutable_in(receiver)
+        self.mutations += [Flow(each, value, is_deep, receiver, field) for each in variables]
 
     def values_of(self, variable: Variable) -> list[walker.Code]:
         """The expressions that are assigned to the variable, or stored in its object."""
-        return [each.value for each in chain(self._assignments, self._mutations) if each.variable is variable]
+        flows = chain(self.assignments, self.mutations)
+        return [each.value for each in flows if each.variable is variable and not each.is_quoted]
 
     def result_of(self, function: str) -> Variable:
         """A stand-in for the masked data that a function of the module makes without being given any."""
         return self._results.setdefault(function, Variable(function, None, str))  # Immutable, so it has no aliases.
 
-    def solve(self, threads: Sequence[Thread], module: Module, fails_masked: Callable[[ir.Step], bool]) -> None:
+    def solve(
+        self, threads: Sequence[Thread], module: Module, fails_masked: Callable[[ir.Step], bool], errors: Sequence[type]
+    ) -> None:
         """Propagates masks until nothing changes. Call it once, after the whole workflow is translated.
 
-        `fails_masked` says whether a step can fail with masked data although it was given none.
+        `fails_masked` says whether a step can fail with masked data although it was given none. Any step can
+        raise one of the `errors`, whose content is masked.
         """
         self._read_module(module)
         blocks = [*(each.body for each in threads), *(each.body for each in module.functions.values())]
         parts = walker.find(blocks, tree.Form)
         self._add_callbacks(parts)
         self._add_missing_keys(parts)
-        self._add_calls(parts, module)
-        caught = self._add_exceptions(blocks, threads, fails_masked)
+        self._add_calls(parts)
+        caught = self._add_exceptions(blocks, threads, fails_masked, errors)
         size = -1
         while size != (size := len(self._derived)):
-            self._derived.update(self._changed(each for each in self._mutations if self.is_masked(each.value)))
-            for variable, value, _ in self._assignments:
+            self._derived.update(self.changed(each for each in self.mutations if self.is_masked(each.value)))
+            for variable, value, *_ in self.assignments:
                 if variable not in self._derived and self.is_masked(value):
                     self._derived.add(variable)
         # A failure that is raised again keeps its own mask. Only a name for it can reveal its text.
         self._derived -= caught
-        for code, refusal in self.unmasked:
-            if self.is_masked(code):
-                raise refusal
 
     def is_only_declared(self, variable: Variable) -> bool:
         """Whether the variable's masked data is only where its type says."""
@@ -113,6 +153,8 @@ class Masking:
                 return node in self.declared or node in self._derived
             case ir.Constant():
                 return node.may_change and ir.MODULE in self._derived
+            case ir.Revealed():
+                return False
             case Sensitivity(is_masked=True):
                 return True
             case Sensitivity():  # An unmasked field is trusted only if its record has arrived as declared.
@@ -120,7 +162,7 @@ class Masking:
                     return ir.MODULE in self._derived and self.is_masked(owner)
                 return owner in self._derived if isinstance(owner, Variable) else self._was_given_mask(owner)
             case tree.New(id) | tree.NewModel(id) | tree.Restore(id) | tree.Validate(id) | tree.NewException(id):
-                return id in self._classes
+                return id in self.classes
             case _:
                 return self._was_given_mask(node) or any(self.is_masked(self.result_of(x)) for x in self.called(node))
 
@@ -137,11 +179,19 @@ class Masking:
             case _:
                 return []
 
+    def bound_calls(self, code: tree.Node) -> Iterator[tuple[str, dict[str, tree.Expression]]]:
+        """Like `called`, with the arguments that each function gets, by the names of its parameters."""
+        if (call := _as_call(code)) is None:
+            return
+        positional = [call.receiver, *call.arguments] if isinstance(call, tree.MethodCall) else call.arguments
+        for id in filter(self._functions.__contains__, self.called(call)):
+            yield id, dict(zip(self._functions[id].parameters, positional, strict=False)) | dict(call.keywords)
+
     def changed_by(self, receiver: tree.Expression) -> Iterable[Variable]:
         """The variables through which a change of the object of `receiver` may be seen, or their origins."""
-        return self._changed(_Flow(each, None, receiver is not each) for each in _mutable_in(receiver))
+        return self.changed(Flow(each, None, receiver is not each) for each in _mutable_in(receiver))
 
-    def _changed(self, mutations: Iterable[_Flow]) -> dict[Variable, bool]:
+    def changed(self, mutations: Iterable[Flow]) -> dict[Variable, bool]:
         """The variables whose objects these mutations may change, each with whether that reaches inner objects."""
         changed, holders = dict[Variable, bool](), set[Variable]()
 
@@ -154,13 +204,13 @@ class Masking:
             mark([each.variable], each.is_deep)
         size = 0
         while size != (size := len(changed) + sum(changed.values()) + len(holders)):
-            for variable, value, _ in self._assignments:
+            for variable, value, *_ in self.assignments:
                 if variable in changed:  # The object may be a part of what it was assigned from.
                     mark(_mutable_in(value), True)
-            for variable, value, _ in chain(self._assignments, self._mutations) if holders else ():
+            for variable, value, *_ in chain(self.assignments, self.mutations) if holders else ():
                 if not is_immutable(variable.type) and not holders.isdisjoint(_mutable_in(value)):
                     holders.add(variable)
-            for variable, value, _ in self._mutations:
+            for variable, value, *_ in self.mutations:
                 if variable in holders:  # The changed inner object may be one that was stored here.
                     mark(_mutable_in(value), True)
         return changed
@@ -168,9 +218,12 @@ class Masking:
     # Flows that are read from the IR
 
     def _read_module(self, module: Module) -> None:
-        self._classes = {id for kind, id in module.class_ids.items() if holds_mask(kind)}
+        self._functions = module.functions
+        self.classes = {id for kind, id in module.class_ids.items() if holds_mask(kind)}
         for id, function in module.functions.items():
             self.on_assignment(self.result_of(id), list(_codes(function.body)))
+        for kind in (each for each in module.class_ids if each.__module__ == f"{__package__}.asyncio_objects"):
+            self.of_awaitables.update(module.entry(kind).get("methods", {}).values())
         for entry in module.classes.values():
             for name, id in (entry.get("methods", {}) | entry.get("properties", {})).items():
                 self._members[name].append(id)
@@ -195,27 +248,30 @@ class Masking:
                 if kind is defaultdict or (makes_one and may_be_one):
                     self.on_mutation(each.owner, each.index)
 
-    def _add_calls(self, parts: list[tree.Form], module: Module) -> None:
+    def _add_calls(self, parts: list[tree.Form]) -> None:
         """A function that changes the object of a parameter may store any of its arguments there."""
-        pending: list[tuple[Variable, tree.Expression, list[tree.Expression]]] = []
+        pending: list[tuple[Variable, tree.Expression, list[tree.Expression], bool]] = []
         for call in filter(None, map(_as_call, parts)):
-            for function in (module.functions[id] for id in self.called(call) if id in module.functions):
-                positional = [call.receiver, *call.arguments] if isinstance(call, tree.MethodCall) else call.arguments
-                given = dict(zip(function.parameters, positional, strict=False)) | dict(call.keywords)
-                for parameter in _named(given, function.body):
-                    pending.append((parameter, given[parameter.name], _arguments(call)))
+            for id, given in self.bound_calls(call):
+                for parameter in _named(given, self._functions[id].body):
+                    pending.append((parameter, given[parameter.name], _arguments(call), id in self.of_awaitables))
         found: set[tuple[int, bool]] = set()
         size = -1
         while pending and size != (size := len(found)):
-            changed = self._changed(self._mutations)
-            for index, (parameter, argument, arguments) in enumerate(pending):
+            changed = self.changed(self.mutations)
+            for index, (parameter, argument, arguments, is_rough) in enumerate(pending):
                 if parameter in changed and (index, changed[parameter]) not in found:
                     found.add((index, changed[parameter]))
                     is_deep = changed[parameter] or not isinstance(argument, Variable)
-                    self._mutations += [_Flow(each, arguments, is_deep) for each in _mutable_in(argument)]
+                    for each in _mutable_in(argument):
+                        self.mutations.append(Flow(each, arguments, is_deep, argument, is_rough=is_rough))
 
     def _add_exceptions(
-        self, blocks: list[tree.Block], threads: Sequence[Thread], fails_masked: Callable[[ir.Step], bool]
+        self,
+        blocks: list[tree.Block],
+        threads: Sequence[Thread],
+        fails_masked: Callable[[ir.Step], bool],
+        errors: Sequence[type],
     ) -> set[Variable]:
         """A caught exception may quote anything that its `try` has touched. Returns the variables that catch."""
 
@@ -224,21 +280,29 @@ class Masking:
             for step in walker.find(block, ir.Step):
                 for branch in effects.branches_of(step, threads):
                     yield from touched(branch.body)
-                yield from [_SECRET] if fails_masked(step) else ()
+                yield from [SECRET] if fails_masked(step) else ()
 
         found = set[Variable]()
+        masked_names = {name for kind in errors for base in kind.__mro__ for name in (base.__name__, class_path(base))}
         for each in (each for each in ir.statements_in(blocks) if isinstance(each, ir.Try)):
-            if targets := [handler.target for handler in each.handlers if handler.target is not None]:
-                # The exception of an interrupt handler is raised at any step.
-                handlers = [it.body for it in threads if it.is_handler and walker.contains(each.body, ir.Step)]
-                sources = [code for block in (each.body, *handlers) for code in touched(block)]
-                self._assignments += [_Flow(target, sources) for target in targets]
-                found.update(targets)
+            if not any(clause.target for clause in each.handlers):
+                continue
+            # The exception of an interrupt handler is raised at any step.
+            has_step = walker.contains(each.body, ir.Step)
+            handlers = [it.body for it in threads if it.is_handler and has_step]
+            sources = [code for block in (each.body, *handlers) for code in touched(block)]
+            for clause in each.handlers:
+                if clause.target is not None:
+                    may_catch = not clause.classes or not masked_names.isdisjoint(clause.classes)
+                    content = [SECRET if may_catch else _UNCAUGHT] if errors and has_step else []
+                    self.assignments.append(Flow(clause.target, [*sources, *content], is_quoted=True))
+                    found.add(clause.target)
         return found
 
 
 def is_masked_whole(annotation: Annotation) -> bool:
-    return remarks(annotation).masked or any(map(is_masked_whole, get_args(annotation)))
+    """Whether the annotation itself spells a mask, and not only a class in it."""
+    return declares_mask(annotation) or any(map(is_masked_whole, get_args(annotation)))
 
 
 def holds_mask(kind: type) -> bool:

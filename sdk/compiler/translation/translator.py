@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial, singledispatch
 from inspect import Parameter
 from itertools import count
-from typing import Any, NamedTuple, TypeGuard
+from typing import Any, NamedTuple, TypeGuard, cast
 
 from google.protobuf.internal.containers import RepeatedCompositeFieldContainer
 
@@ -30,7 +30,7 @@ from konik.sdk.compiler import catalog, effects, ir
 from konik.sdk.compiler.source import Source, heading_of
 from konik.sdk.compiler.translation.call_flows import CallFlows, Region, Regions
 from konik.sdk.compiler.translation.envelopes import Envelopes, check_use, mismatch
-from konik.sdk.compiler.translation.masking import Masking
+from konik.sdk.compiler.translation.masking import Hidden, Masking, Refuse, Shown, is_masked_whole
 from konik.sdk.compiler.translation.module import Module, NotData, has_private_class
 from konik.sdk.compiler.translation.omissions import Omissions
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, Scope, type_of
@@ -233,6 +233,8 @@ class Translator:
     """Each with its file and line. They are issued once the workflow is accepted."""
     types: dict[int, tuple[Expression, Annotation]] = field(default_factory=dict)
     """Each expression with its type, by its `id`."""
+    sites: dict[int, tuple[Expression, Annotation, Refuse]] = field(default_factory=dict)
+    """Each expression outside `reveal` with its type and its line, by its `id`."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
 
@@ -272,6 +274,10 @@ class Translator:
         """An error at the user's line, for the caller to raise."""
         self.omissions.on_refusal(node, self.context.scope)
         return self.context.scope.source.error(node, message)
+
+    def refusal_at(self, node: ast.AST) -> Refuse:
+        """Like `refuse`, for a check that follows the translation."""
+        return partial(self.context.scope.source.error, node)
 
     def warn(self, node: ast.AST, message: str, source: Source | None = None) -> None:
         """Reports code that is probably wrong, where a refusal would also hit correct programs."""
@@ -363,7 +369,12 @@ class Translator:
             message = f"a run cannot store {error}. Use it directly, choose between such objects with `if`, or move "
             raise self.refuse(node, message + "this code into a @task") from None
         self.types[id(code)] = code, type_of(operand)
+        self.locate(code, type_of(operand), node)
         return code
+
+    def locate(self, code: Expression, type: Annotation, node: ast.AST) -> None:
+        if not self.masking.is_revealing and isinstance(code, tree.Form | ir.Constant):
+            self.sites.setdefault(id(code), (code, type, self.refusal_at(node)))
 
     def is_static(self, operand: Operand) -> TypeGuard[Known]:
         """Whether it is an object that exists only at compile time, such as a task or a class."""
@@ -539,16 +550,24 @@ class Translator:
         if self.has_awaitables:
             self.call_flows.on_assignment(variable, code, self.context.regions, replaces=replaces)
         self.masking.on_assignment(variable, code)
+        self._store_masked(variable, code)
         self.omissions.on_store(variable, code)
         variable.origin = ir.root_of(code) if not is_immutable(variable.type) else None
         return variable
 
+    def _store_masked(self, variable: ir.Variable | None, code: walker.Code) -> None:
+        if variable in self.masking.names and (place := self.context.place) is not None:
+            location = place.file, place.line, 1, place.text, place.line, len(place.text) + 1
+            name = self.masking.names[variable]
+            self.masking.hidden.append(Hidden(code, name, lambda text: WorkflowSyntaxError(text, location), variable))
+
     def access(self, variable: ir.Variable, node: ast.AST, is_change: bool = False) -> None:
         self.accesses.append(Access(variable, node, self.context.scope.source, is_change))
 
-    def mutate(self, receiver: Expression, given: walker.Code, node: ast.AST) -> None:
+    def mutate(self, receiver: Expression, given: walker.Code, node: ast.AST, field: str = "") -> None:
         """Records that the object of `receiver` is changed in place, and may keep something of `given`."""
-        self.masking.on_mutation(receiver, given)
+        self.masking.on_mutation(receiver, given, field)
+        self._store_masked(ir.root_of(receiver), given)
         self.call_flows.on_mutation(receiver, given, self.context.regions)
         self.omissions.on_store(ir.root_of(receiver), given)
         variable, seen = ir.root_of(receiver), set[ir.Variable]()
@@ -559,6 +578,21 @@ class Translator:
             self.accesses.append(Access(variable, node, self.context.scope.source, True, True))
             seen.add(variable)
             variable = variable.origin
+
+    # Masks
+
+    def show(
+        self, code: Expression, annotation: Annotation, node: ast.AST, subject: str, advice: str = "Leave it out"
+    ) -> None:
+        """Records that readers see the value, except for what the annotation masks."""
+        self.masking.shown.append(Shown(code, annotation, subject, advice, self.refusal_at(node)))
+        if is_masked_whole(annotation):
+            self.masking.hidden.append(Hidden(code, subject, self.refusal_at(node), is_outgoing=True))
+
+    def hide(self, code: Expression, annotation: Annotation, node: ast.AST, subject: str) -> None:
+        """Records that the value gets this annotation. If that is a mask, the value must be hidden at its source."""
+        if is_masked_whole(annotation):
+            self.masking.hidden.append(Hidden(code, subject, self.refusal_at(node)))
 
     # Types
 
@@ -603,7 +637,7 @@ class Translator:
             self.omissions.is_final = True
             raise self.refuse(at, f"a workflow has {STEPS_MAX} steps at most. Use a loop or child workflows")
         name = f"{self.steps}-{label}-{str(node.WhichOneof('node')).upper()}"
-        step = ir.Step(name, node, partial(self.context.scope.source.error, at))
+        step = ir.Step(name, node, self.refusal_at(at))
         node.shielded = self.context.is_shielded
         if self.context.cancellations and not node.shielded:
             step.shielded_if = ir.is_cancellation(*self.context.cancellations)
@@ -620,6 +654,9 @@ class Translator:
         for permit in permits:
             request = requests.add(limit=permit.limit)
             for name, code in permit.options:
+                if name not in ("key", "share") and not ir.is_literal(code):
+                    subject, refuse = f"the {name} for the limit {permit.limit}", cast(Refuse, step.refuse)
+                    self.masking.shown.append(Shown(code, None, subject, "Leave it out", refuse))
                 self.option(step, getattr(request, name), code, "str" if name in ("key", "share") else "int")
 
     def option(self, step: ir.Step, field: VariableAssignment, code: Expression, type: str) -> None:
@@ -651,7 +688,7 @@ def _has_certain_type(operand: Operand) -> bool:
     if isinstance(operand, Known):
         return True
     match ir.built(operand.code):
-        case ir.Variable(is_annotated=is_annotated):
+        case ir.Variable(is_annotated=is_annotated) | ir.Revealed(ir.Variable(is_annotated=is_annotated)):
             return is_annotated
         case ir.Sensitivity() | tree.StepOutput() | tree.FString() | tree.ListDisplay() | tree.DictDisplay():
             return True
@@ -706,6 +743,8 @@ class _Expressions:
         found = _expression.dispatch(type(translated))(translated, to)
         if isinstance(found, Computed) and to.omissions.is_unknown(found.code):
             to.omissions.on_use(node, to.context.scope.source)
+        if isinstance(found, Computed):
+            to.locate(found.code, found.type, node)
         to.envelopes.on_expression(translated, found, to.context.scope)
         return found
 

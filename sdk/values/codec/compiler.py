@@ -6,7 +6,18 @@ import typing
 from pathlib import PurePath
 from typing import Annotated, Any, Literal, cast
 
-from konik.sdk.values.annotations import PORTABLE, Var, constraints_of, is_alias, is_union, may_be_none, resolved
+from konik.sdk.errors import TaskSignatureError
+from konik.sdk.values.annotations import (
+    PORTABLE,
+    Masked,
+    Var,
+    constraints_of,
+    is_alias,
+    is_secret_class,
+    is_union,
+    may_be_none,
+    resolved,
+)
 from konik.sdk.values.codec import libraries
 from konik.sdk.values.codec.choices import Choice, Enumeration, has_plain_values
 from konik.sdk.values.codec.classes import NamedTupleShape, RecordShape
@@ -75,6 +86,8 @@ def _compile(annotation: Any, dialect: Dialect) -> Shape:
 
 def _annotated(annotation: Any, dialect: Dialect) -> Shape:
     inner, notes = shape_of(annotation.__origin__, dialect), annotation.__metadata__
+    if any(note is Masked or is_secret_class(note) for note in notes):
+        raise TaskSignatureError(f"the mask in {annotation!r} has no effect there. Write Masked[{inner.name}]")
     constraints, check = {}, None
     if marking := marking_in(notes):  # Programs cannot check the constraints of its content.
         inner = Enveloped(marking, shape_of(annotation.__origin__, Dialect.VARIABLE), dialect)

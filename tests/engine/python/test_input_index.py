@@ -232,12 +232,12 @@ def secretive(login: Login, pin: Secret, payment: Payment, name: str) -> None:
 
 def test_masked_values_are_never_indexed_and_a_child_that_is_given_one_is_not_either():
     cluster = Cluster(secretive)
-    cluster.start(secretive, Login("hidden-1", "hidden-2"), "hidden-3", Payment("Ada", "hidden-4"), "Bob")
-    assert paths(secretive) == ["name"]
+    cluster.start(secretive, Login("ada", "hidden-2"), "hidden-3", Payment("Ada", "hidden-4"), "Bob")
+    assert paths(secretive) == ["name", "login.user", "payment.payer_name"]
     assert b"hidden" not in indexed_bytes(cluster)
     assert len(cluster.runs(plain_child, where={"text": "Bob"})) == 1
-    with pytest.raises(RequestError, match="login is masked, or has a masked field.*parameter of its own"):
-        cluster.runs(secretive, where={"login.user": "hidden-1"})
+    with pytest.raises(RequestError, match="masked"):
+        cluster.runs(secretive, where={"login.password": "hidden-2"})
     invariants.check_indexes(cluster.engine.view)
 
 
@@ -249,7 +249,6 @@ def test_the_cluster_protects_masked_values_whatever_the_wf_spec_lists():
     variables = request.thread_specs["entrypoint"].variable_defs
     next(each for each in variables if each.var_def.name == "payment").var_def.type_def.masked = False
     request.input_index.fields.add(path="payment.card", keys=["card"])
-    request.input_index.fields.add(path="payment.payer_name", keys=["payerName"])
     cluster.engine.call("PutWfSpec", request)
     start = secretive.request(Login("a", "b"), "c", Payment("Ada", "hidden"), "Bob")
     start.wf_spec_name = "careless"
@@ -284,7 +283,7 @@ def test_a_malformed_index_is_refused(field, message):
         (["order"], "it is a Order. Name a string"),
         (["total"], "it is a Decimal"),
         (["at"], "it is a datetime"),
-        (["login.user"], "it is masked"),
+        (["login.password"], "it is masked"),
         (["payment.card"], "it is masked"),
         ([f"extra.k{number}" for number in range(17)], "lists 17 searchable inputs"),
     ],

@@ -138,7 +138,7 @@ def test_a_run_that_a_client_has_started_is_never_replaced():
 
 
 def test_a_run_that_is_masked_as_a_whole_computes_no_id():
-    flow = flow_of("return inner(card)", "card: Secret")
+    flow = flow_of("inner(card)", "card: Secret")
     namespace = flow.function.__globals__
     namespace["inner"] = workflow(name="inner")(flow_of("named.options(id=text)()", "text: str").function)
     cluster = Cluster(flow)

@@ -34,6 +34,7 @@ from konik.sdk import (
     collect_objects,
     interrupt,
     restart,
+    reveal,
     spawn,
     task,
     to_value,
@@ -101,7 +102,7 @@ def keepers(*, sends):
         if verb == "send":
             passed.send(target, items)
         elif verb == "hide":
-            hidden.send(target, items)
+            hidden.send(target, reveal(items))
         elif verb == "poke":
             poked.interrupt(target, items)
 

@@ -10,7 +10,7 @@ import pytest
 
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
-from konik.sdk import KonikError, Var, interrupt, parallel, sleep, task, wait_until, workflow
+from konik.sdk import KonikError, Var, interrupt, parallel, reveal, sleep, task, wait_until, workflow
 from konik.statemachine import version
 from konik.statemachine.entry import Accepted, Command
 from konik.statemachine.security import audit
@@ -114,7 +114,7 @@ def test_the_audit_record_has_the_names_and_not_the_values():
 def test_the_cluster_refuses_the_mask_as_the_value_of_a_masked_variable():
     def flow(card: Annotated[str, Var(masked=True)], title: str) -> str:
         paid.wait("key")
-        return title + card[:2]
+        return title + reveal(card[:2])
 
     def assign(name):
         action = {"assign": {"variables": {name: {"str": "*****"}}}}

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import pytest
 
-from konik.sdk import Var, parallel, task, workflow
+from konik.sdk import Var, parallel, reveal, task, workflow
 from tests.workflows.retracing.library import check, deploy, findings, note, paid, started
 
 pytestmark = pytest.mark.slow
@@ -46,13 +46,13 @@ def flows(kind):
     def named(pin: Secret) -> str:
         token = log_in()
         wait()
-        return token
+        return reveal(token)
 
     def renamed(pin: Secret) -> str:
         key = log_in()[1:]
         pin += "!"
         wait()
-        return key
+        return reveal(key)
 
     def contained(pin: Secret) -> None:
         found = {"keys": []}
@@ -130,16 +130,16 @@ def test_a_field_keeps_its_mask_while_another_one_masks_the_record():
 
 def declaring(kind):
     def as_token(user: str) -> str:
-        token: kind = user[::-1]
+        token: kind = "".join(reversed(user))
         note("")
         paid.wait("key")
-        return token
+        return reveal(token)
 
     def as_key(user: str) -> str:
-        key: kind = user[::-1]
+        key: kind = "".join(reversed(user))
         note("")
         paid.wait("key")
-        return key
+        return reveal(key)
 
     return as_token, as_key
 
@@ -210,15 +210,15 @@ def with_helper(kind, name):
         box.append(value)
 
     def derive(user) -> kind:
-        return user[::-1]
+        return "".join(reversed(user))
 
     def declared(user, pin):
-        token: kind = user[::-1]
+        token: kind = "".join(reversed(user))
         paid.wait(pin[1:])
         note(token)
 
     def renamed(user, pin):
-        key: kind = user[::-1]
+        key: kind = "".join(reversed(user))
         paid.wait(pin[1:])
         note(key)
 

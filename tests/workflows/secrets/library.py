@@ -5,7 +5,20 @@ from typing import Annotated
 
 import pydantic
 
-from konik.sdk import Event, Failure, Request, TaskException, Var, WorkflowEvent, struct, task, task_context, workflow
+from konik.sdk import (
+    Event,
+    Failure,
+    Masked,
+    Request,
+    Stream,
+    TaskException,
+    Var,
+    WorkflowEvent,
+    struct,
+    task,
+    task_context,
+    workflow,
+)
 
 CANARY = "canary"
 VALUE = f"made-up-{CANARY}"
@@ -16,7 +29,9 @@ told = Event("told", Secret)
 whispered = Event("whispered", Secret)
 poked = Event("poked", str)
 never = Event("never", str)
-asked = Request("asked", str, reply=str)
+asked = Request("asked", str, reply=Secret)
+inquired = Request("inquired", str, reply=str)
+published = WorkflowEvent("published", str)
 hidden = WorkflowEvent("hidden", Secret)
 
 
@@ -38,6 +53,18 @@ class Card:
 
 class Settings(pydantic.BaseModel):
     key: pydantic.SecretStr
+
+
+@dataclass
+class Signup:
+    name: str
+    pin: Masked[str] = ""
+    tan: Secret = ""
+
+
+registered = Event("registered", Login)
+announced = WorkflowEvent("announced", Login)
+progress = Stream("progress", Login)
 
 
 @dataclass
@@ -214,3 +241,13 @@ def issues_card() -> Card:
 @workflow
 def issues() -> Secret:
     return issue()
+
+
+@workflow
+def greets(login: Login) -> str:
+    return login.user
+
+
+@workflow
+def relays(login: Login) -> Login:
+    return login

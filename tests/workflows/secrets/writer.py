@@ -17,6 +17,9 @@ SOURCES = {
     "field of a result": "OUT = issue_login().password",
     "event": "OUT = told.wait('key')",
     "interrupt": "wait_until(lambda: heard != '')\nOUT = heard",
+    "form": "OUT = ask(Signup, group='staff').pin",
+    "form with Var": "OUT = ask.answer(Signup, group='staff').value.tan",
+    "form with SecretStr": "OUT = unwrap(ask(Settings, group='staff'))",
     "child": "OUT = issues()",
     "struct of a child": "OUT = issues_card().number",
     "masked content": "try: refuse()\nexcept Refusal as e: OUT = e.content",
@@ -83,6 +86,12 @@ LINKS = {
     "content": "try: decline(IN)\nexcept Declined as e: OUT = e.content",
     "message of a task": "try: decline_by_name(IN)\nexcept TaskException as e: OUT = e.message",
     "child": "OUT = echoes(IN)",
+    "field of a child's result": "OUT = relays(Login('ada', IN)).password",
+    "assigned field": "a_N = Login('ada', '')\na_N.password = IN\nOUT = a_N.password",
+    "replaced field": "OUT = replace(login, user=IN).user",
+    "record in a list": "a_N = []\na_N.append(Login('ada', IN))\nOUT = [x.password for x in a_N][0]",
+    "text of a record": "OUT = str(Login('ada', IN))",
+    "pattern of a record": "match Login('ada', IN):\n    case Login(password=OUT): pass",
     "guarded child": "OUT = guards(IN)",
     "error of a child": "try: crashes(IN)\nexcept ValueError as e: OUT = str(e)",
     "error of a guarded child": "try: crashes_guarded(IN)\nexcept ValueError as e: OUT = str(e)",
@@ -93,6 +102,7 @@ LINKS = {
     ),
     "gathered argument": "async def f_N(x):\n    return x\nOUT = (await asyncio.gather(f_N(IN + '')))[0]",
     "gathered item": "async def f_N(x):\n    return x\nOUT, = await asyncio.gather(*(f_N(x + '') for x in [IN] if x))",
+    "asyncio task": "async def f_N(x):\n    pause()\n    return x\na_N = asyncio.create_task(f_N(IN))\nOUT = await a_N",
     "gather": "async def f_N():\n    int(IN)\nOUT = str((await asyncio.gather(f_N(), return_exceptions=True))[0])",
     "error of a handler": "given = IN\ntry: never.wait('poke me')\nexcept ValueError as e: OUT = str(e)",
 }
@@ -118,15 +128,36 @@ ENDINGS = {
     "limit of a task": "keep_crashing.options(limit=lock(IN, share=IN), queue=IN)('')",
     "masked event": "hidden.throw(IN)",
     "masked result": "return IN",
+    "record that is published": "announced.throw(Login('ada', IN))",
+    "record that is sent": "registered.send('key', Login('ada', IN))",
+    "record for a child": "greets(Login('ada', IN))",
+    "record in a form": "ask(Signup, group='board', show=Login('ada', IN), initial=Signup('ada', IN, IN))",
     "reply": "given = IN\nnever.wait('ask me')",
     "handler": "given = IN\nnever.wait('poke me')",
 }
 
+SHOWING = {
+    "result": "return SHOWN",
+    "published event": "published.throw(SHOWN)",
+    "stage": "stage(SHOWN)",
+    "title": "ask(Signup, group='board', title=SHOWN)",
+    "notes": "ask(Signup, group='board', notes=f'for {SHOWN}')",
+    "user": "ask(Signup, user=SHOWN)",
+    "excluded": "ask(Signup, group='board', exclude=[SHOWN])",
+    "shown field": "ask(Signup, group='board', show=Login(SHOWN, ''))",
+    "shown item": "ask(Signup, group='board', show=(pin, str(SHOWN)))",
+    "initial field": "ask(Signup, group='board', initial=Signup(SHOWN))",
+    "field for a child": "greets(Login(SHOWN, ''))",
+    "plain reply": "given = SHOWN\nnever.wait('inquire')",
+}
+"""The endings that put a value where readers see it. `SHOWN` is `IN`, or `reveal(IN)` if the story reveals it."""
+
 _WORKFLOW = """
 import asyncio, logging
 from collections import defaultdict, deque
+from dataclasses import replace
 from zoneinfo import ZoneInfo
-from konik.sdk import Limit, first, interrupt, parallel, spawn, undo, wait_until
+from konik.sdk import Limit, ask, first, interrupt, parallel, reveal, spawn, stage, undo, wait_until
 from tests.workflows.secrets.library import *
 
 KEPT, BOX = [], Box()
@@ -136,7 +167,7 @@ lock = Limit("lock", concurrent=1)
 def arrived(text: str) -> None: ...
 
 @workflow
-async def flow(public: str, pin: Secret, login: Login, card: Card, settings: Settings) -> Secret:
+async def flow(public: str, pin: Secret, login: Login, card: Card, settings: Settings) -> {returns}:
     heard = given = ""
     shown = public.upper()
 {handlers}
@@ -147,6 +178,7 @@ _HANDLERS = {
     "heard": "@interrupt(whispered)\ndef on_whispered(text):\n    nonlocal heard\n    heard = text",
     "poke me": "@interrupt(poked)\ndef on_poked(text):\n    int(given)",
     "ask me": "@interrupt(asked)\ndef on_asked(text):\n    return given if text else str(int(given))",
+    "inquire": "@interrupt(inquired)\ndef on_inquired(text):\n    return given",
 }
 
 
@@ -154,22 +186,24 @@ class Story(NamedTuple):
     source: str
     links: tuple[str, ...]
     ending: str
+    reveals: bool = False
 
     @classmethod
     def drawn(cls, seed: int) -> "Story":
         draw = random.Random(seed)
         links = draw.choices(list(LINKS), k=draw.randint(1, 4))
-        return cls(draw.choice(list(SOURCES)), tuple(links), draw.choice(list(ENDINGS)))
+        return cls(draw.choice(list(SOURCES)), tuple(links), draw.choice([*ENDINGS, *SHOWING]))
 
     def text(self) -> str:
         templates = [
             SOURCES[self.source],
             *(LINKS[each] for each in self.links),
-            "arrived(IN)\n" + ENDINGS[self.ending],
+            "arrived(IN)\n" + (ENDINGS | SHOWING)[self.ending].replace("SHOWN", "reveal(IN)" if self.reveals else "IN"),
         ]
         body = "\n".join(
             each.replace("IN", f"v{n - 1}").replace("OUT", f"v{n}").replace("_N", f"_{n}")
             for n, each in enumerate(templates)
         )
         handlers = "\n".join(handler for needed, handler in _HANDLERS.items() if needed in body)
-        return _WORKFLOW.format(handlers=textwrap.indent(handlers, "    "), body=textwrap.indent(body, "    "))
+        handlers, body = (textwrap.indent(each, "    ") for each in (handlers, body))
+        return _WORKFLOW.format(handlers=handlers, body=body, returns="str" if self.ending == "result" else "Secret")

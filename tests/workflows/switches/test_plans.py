@@ -11,7 +11,7 @@ from konik.api.pb.bulk_migration_pb2 import SwitchRule
 from konik.api.pb.internal_pb2 import PutSwitchPlan
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Var, sleep, workflow
+from konik.sdk import Var, reveal, sleep, workflow
 from konik.statemachine import version
 from konik.statemachine.commands import switch_plans as planning
 from konik.statemachine.moves.analysis.rounds.carry import Setup
@@ -158,7 +158,7 @@ def test_a_first_value_that_can_have_read_a_set_variable_is_kept_too(started):
 
 
 def secret():
-    pin: Annotated[str, Var(masked=True)] = "1234"
+    pin: Annotated[str, Var(masked=True)] = reveal("1234")
     count = 0
     while pin:
         count += charge(1)

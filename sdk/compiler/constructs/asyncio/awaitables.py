@@ -84,6 +84,8 @@ class TaskSite(CallSite):
     listing: tree.Do = field(init=False)
     """The statement that adds a task to the queue."""
     returns: Annotation = None
+    result: Variable = field(default_factory=lambda: Variable("%result", None))
+    """Stands for what its tasks return, in the analysis of masks."""
     waits: list["TaskWait"] = field(default_factory=list)
     borrowed: list[Variable] = field(default_factory=list)
     """The variables outside its thread that it uses."""
@@ -233,6 +235,7 @@ def _translate_task(site: TaskSite, created: Variable, to: Translator) -> None:
         to.emit(_update(task, "_tallies", None, method(task, "_on_finished", site.node, to), to))
     site.returns = type_of(found)
     to.masking.on_assignment(created, tree.TupleDisplay([result, error]))
+    to.masking.on_assignment(site.result, result)
     branch = sharing.Branch(site.thread, sharing.accesses_since(start, site.thread, to), is_repeated=True)
     sharing.check([branch], to, is_asyncio=True)
     site.thread.assigned = {each.variable for each in branch.accesses if each.is_change and not each.is_mutation}
@@ -365,7 +368,8 @@ def _await_task(task: Expression, sites: list[TaskSite], result: Variable, node:
         begin = ir.If(_is_from(task, *completions), [tree.Do(method(task, "_claim_outcome", node, to))], [begin])
     to.emit(begin)
     step = wait_unless(outcome := tree.Attribute(task, "_outcome"), "await", node, to, also=latest_waiter(to))
-    to.masking.on_assignment(result, task)
+    to.masking.on_assignment(result, task, is_rough=not completions)
+    to.masking.on_assignment(result, [each.result for each in sites])
     call = method(task, "result", node, to)
     shortcut = tree.Choose(tree.Compare("is", tree.Item(outcome, 1), None), tree.Item(outcome, 0), call)
     to.emit(tree.Assign(result, shortcut))

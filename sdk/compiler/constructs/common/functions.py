@@ -87,12 +87,16 @@ def _call_function(source: Source, arguments: Arguments, node: ast.AST, to: Tran
     if id is None:
         return _inline(source, bound, hints, node, to)
     codes = {name: to.code(each, node) for name, each in bound.items() if name not in static}
+    for name, code in codes.items():
+        to.hide(code, hints.get(name), node, f"{name!r} of {function.__name__}")
     for name in sorted(to.module.mutated[id]):
         to.mutate(codes[name], codes, node)
     if to.omissions.is_unknown(to.module.functions[id].body):
         to.omissions.unknown.add(result := to.local())
         return Computed(result)
-    return Computed(tree.FunctionCall(id, [], codes), hints.get("return"))
+    call = tree.FunctionCall(id, [], codes)
+    to.hide(call, hints.get("return"), node, f"{function.__name__}()")
+    return Computed(call, hints.get("return"))
 
 
 def _omits_callback(argument: Operand, name: str, source: Source) -> TypeGuard[Known]:
@@ -153,6 +157,7 @@ def _inline(
     for name, operand in bound.items():
         if isinstance(operand, Known) and _stays_known(operand, name, scope, syntax, to):
             scope.names[name] = operand
+            _hide_constant(operand, name, hints, function, node, to)
             continue
         variable = scope.variable(name)
         variable.type = type_of(operand)
@@ -171,6 +176,11 @@ def _inline(
     to.emit(inlined)
     to.announce()
     return Computed(result, result.type)
+
+
+def _hide_constant(argument: Known, name: str, hints: _Hints, function: str, node: ast.AST, to: Translator) -> None:
+    if is_masked_whole(hints.get(name)) and to.module.is_data(argument.value):
+        to.hide(to.code(argument, node), hints[name], node, f"{name!r} of {function}")
 
 
 def _stays_known(argument: Known, name: str, scope: Scope, syntax: Definition, to: Translator) -> bool:
@@ -225,6 +235,7 @@ def _inline_expression(
     for name, operand in bound.items():
         if isinstance(operand, Known) and _stays_known(operand, name, scope, closure.tree, to):
             scope.names[name] = operand
+            _hide_constant(operand, name, masks, getattr(closure.tree, "name", ""), node, to)
         else:
             scope.variable(name).type = type_of(operand)
             if name in masks:

@@ -12,6 +12,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
 from konik.sdk.compiler.constructs.common import tables
 from konik.sdk.compiler.source import parameters_of
+from konik.sdk.compiler.translation import secret_constants
 from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.module import content_type
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, type_of
@@ -44,6 +45,7 @@ def _(node: ast.Name, to: Translator) -> Operand:
         outside = to.context.scope.source.outside
         if node.id not in outside:
             raise to.refuse(node, f"name {node.id!r} is not defined. Define it, or import it")
+        secret_constants.check_name(node.id, outside[node.id], node, to)
         return to.known(outside[node.id])
     if node.id in scope.expired:
         raise to.refuse(node, scope.expired[node.id])
@@ -65,6 +67,7 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
     if isinstance(owner, Known) and _varies(owner.value, name) and to.module.is_data(owner.value):
         owner = Computed(to.code(owner, node), type_of(owner))
     if isinstance(owner, Known):
+        secret_constants.check_attribute(owner.value, name, node, to)
         with to.inspecting(node):
             return to.known(getattr(owner.value, name))
     tables.refuse_member(owner, name, node, to)
@@ -213,7 +216,9 @@ def part_target(
     if is_record(kind) and isinstance(inspect.getattr_static(kind, node.attr, None), property):
         raise to.refuse(node, "property setters are not supported. Call a method, or assign to the field")
     to.members.append(MemberUse(node.attr, owner.type, None, node, to.context.scope.source))
-    to.mutate(owner.code, given, node)
+    to.mutate(owner.code, given, node, node.attr)
+    if is_record(kind):
+        to.hide(given, _attribute_type(kind, node.attr), node, f"{kind.__name__}.{node.attr}")
     to.use(Operation.ASSIGNMENT, node, owner.type)
     return tree.Attribute(owner.code, node.attr)
 

@@ -26,7 +26,7 @@ from konik.sdk.compiler.translation.translator import Activation, Translator, ex
 from konik.sdk.language import primitives
 from konik.sdk.language.limits import Limit
 from konik.sdk.values.markers import marking_of
-from konik.sdk.values.typedefs import masks_result
+from konik.sdk.values.typedefs import masks_whole_value
 
 
 @statement.register
@@ -135,25 +135,25 @@ def _interrupt(
     replies, reply = isinstance(found.value, primitives.Request), getattr(event, "reply", NoneType)
     hints = names.nested_hints(node, to)
     taken, returned = hints.get(parameters[0]) if parameters else None, hints.get("return")
-    if marking_of(taken) and not marking_of(event.content):
-        to.warn(node, f"the marker on the parameter of {node.name} has no effect. Put it on the type of {event.name}")
-    if is_masked_whole(returned) and not is_masked_whole(reply):
-        to.warn(node, f"the mask on the result of {node.name} has no effect. Put it on the reply of {event.name}")
+    for hint, declared, place, owner in (
+        (taken, event.content, "parameter", "type"),
+        (returned, reply, "result", "reply"),
+    ):
+        if marking_of(hint) & ~marking_of(declared) or (is_masked_whole(hint) and not is_masked_whole(declared)):
+            problem = f"the marker on the {place} of {node.name} has no effect"
+            raise to.refuse(node, f"{problem}. Put it on the {owner} of {event.name}")
     start = len(to.accesses)
     with concurrency.new_thread(to, handler=f"interrupt-{event.name}") as thread:
         thread.rivals = [] if pauses else [thread]
         scope, body = functions.new_scope(context.scope.source, node, context.scope, thread), ir.Inlined()
         for content in map(scope.variable, parameters):
-            if is_masked_whole(taken) and not is_masked_whole(event.content):
-                names.declare(content, taken, to)  # The next line keeps this mask.
             names.declare(content, event.content, to)
             to.assign(content, to.code(tasks.output(event.content, node, to), node))
         if reply is not NoneType:
             to.check_round_trip(reply, event_node)
             to.definitions.annotations.append(reply)
             thread.result = ir.Variable(f"%reply-{thread.name}", thread), to.describe(reply, event_node)
-            if masks_result(reply):
-                to.masking.declared.add(thread.result[0])
+            thread.is_result_masked = masks_whole_value(reply)
         result = thread.result and thread.result[0]
         calls = (*context.calls, Activation(node, body, result, reply if result else None))
         with to.within(scope=scope, block=body.body, calls=calls, can_return=True, is_conditional=False):

@@ -31,6 +31,7 @@ from konik.sdk.compiler.constructs.python import (
     members,
     records,
     reflection,
+    reveals,
     unpacked_keywords,
 )
 from konik.sdk.compiler.constructs.steps import (
@@ -48,6 +49,7 @@ from konik.sdk.compiler.constructs.steps import (
     waits,
 )
 from konik.sdk.compiler.source import signature_of
+from konik.sdk.compiler.translation import secret_constants
 from konik.sdk.compiler.translation.module import own_members
 from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Operand, type_of
 from konik.sdk.compiler.translation.translator import Translator, expression
@@ -236,6 +238,8 @@ def _instantiate(kind: Any, node: ast.Call, to: Translator) -> Operand:
 
 def _method(owner: Operand, name: str, node: ast.Call, to: Translator) -> Operand:
     tables.refuse_member(owner, name, node.func, to)
+    if isinstance(owner, Known):
+        secret_constants.check_attribute(owner.value, name, node, to)
     kind = class_of(type_of(owner))
     member = dict(own_members(kind)).get(name) if classes.is_users_class(kind) else None
     if _is_stored(node, to) and bound_calls.is_async(member):
@@ -394,6 +398,7 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     primitives.ask.answer: forms.answer,
     primitives.ask.several: forms.several,
     primitives.stage: logs.stage,
+    primitives.reveal: reveals.reveal,
     primitives.reassign: forms.reassign,
     primitives.reminder: forms.reminder,
     primitives.sleep: waits.sleep,

@@ -118,8 +118,7 @@ def stage(node: ast.Call, to: Translator) -> Operand:
     text = bind(inspect.signature(primitives.stage), arguments_of(node, to), node, to)["text"]
     to.check_type(text, str, node, "the stage")
     code = to.code(text, node)
-    refusal = to.context.scope.source.error(node, "every reader sees the stage, so it cannot have masked data")
-    to.masking.unmasked.append((code, refusal))
+    to.show(code, None, node, "the stage")
     to.emit(tree.WriteLog(stages.LEVEL, code))
     return NONE
 

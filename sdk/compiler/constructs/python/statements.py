@@ -213,11 +213,12 @@ def _(node: ast.Return, to: Translator) -> None:
         raise to.refuse(node, "a concurrent branch cannot return from the function. Return after the block")
     activation = to.context.calls[-1]
     found = NONE if node.value is None else expression(node.value, to)
+    subject = ""
     if len(to.context.calls) == 1:
-        to.check_type(found, activation.returns, node, "the workflow's result")
+        to.check_type(found, activation.returns, node, subject := "the workflow's result")
     # A request's handler is the second activation, after the workflow. A helper that it calls would be the third.
     elif len(to.context.calls) == 2 and to.context.thread is not None and to.context.thread.result is not None:
-        to.check_type(found, activation.returns, node, "the request's reply")
+        to.check_type(found, activation.returns, node, subject := "the request's reply")
     if is_logger(type_of(found)):
         to.require_thread()
         if activation.result is not None:
@@ -230,4 +231,6 @@ def _(node: ast.Return, to: Translator) -> None:
         to.discard(found)
     else:
         to.assign(activation.result, code)
+        if subject:
+            to.show(code, activation.returns, node, subject, "Declare its type as Masked[…]")
     to.emit(ir.Return(activation.inlined))

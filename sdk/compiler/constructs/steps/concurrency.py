@@ -51,7 +51,9 @@ def new_thread(to: Translator, handler: str = "") -> Generator[ir.Thread]:
         yield thread
     exit = exit_step(to)
     if thread.result is not None:
-        to.argument(exit, exit.node.exit.return_content, *thread.result, maskable=True)
+        reply, described = thread.result
+        code = ir.Sensitivity(reply, True) if thread.is_result_masked else reply
+        to.argument(exit, exit.node.exit.return_content, code, described, maskable=thread.is_result_masked)
     compensation.guard(thread, exit, to)
 
 

@@ -45,6 +45,7 @@ def due(time: Operand, node: ast.AST, to: Translator) -> tree.Expression:
             raise to.refuse(node, "the datetime has no time zone. Write datetime(…, tzinfo=UTC)")
         delay = code if kind is timedelta else ir.call("datetime.timedelta", 0, code)
         return code if kind is datetime else tree.BinaryOp("+", now, delay)
+    to.show(code, None, node, "the time at which this wait ends")
     given = to.local()
     is_final = tree.IsInstance(to.let(given, code), ["datetime.datetime", "NoneType"])
     delay = tree.Choose(tree.IsInstance(given, ["datetime.timedelta"]), given, ir.call("datetime.timedelta", 0, given))

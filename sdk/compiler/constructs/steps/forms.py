@@ -14,7 +14,8 @@ from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, bind_for_step, for_step
-from konik.sdk.compiler.constructs.steps import deadlines, shown_values, tasks, waits
+from konik.sdk.compiler.constructs.steps import deadlines, tasks, waits
+from konik.sdk.compiler.translation.masking import Shown
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, generic, named, unwrapped
@@ -22,7 +23,7 @@ from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language import primitives
 from konik.sdk.language import votes as vote_code
 from konik.sdk.language.forms import Answer, Assignment, Comment, CommentedAnswer, Escalation, form_definition
-from konik.sdk.values import marked_fields, schema
+from konik.sdk.values import marked_fields, schema, shown_values
 from konik.sdk.values.records import is_record
 
 T = TypeVar("T")
@@ -137,7 +138,8 @@ def _add_due(step: ir.Step, due: Operand, node: ast.AST, to: Translator) -> None
 def _string(step: ir.Step, field: VariableAssignment, given: Operand, name: str, node: ast.AST, to: Translator) -> None:
     if not is_none(given):
         to.check_type(given, str, node, name)
-        to.argument(step, field, to.code(given, node), "str")
+        to.show(code := to.code(given, node), None, node, f"the form's {name}")
+        to.argument(step, field, code, "str")
 
 
 def _add_content(step: ir.Step, form: type, given: Mapping[str, Operand], node: ast.AST, to: Translator) -> None:
@@ -150,9 +152,14 @@ def _add_content(step: ir.Step, form: type, given: Mapping[str, Operand], node: 
         shown = _shown_type(type_of(given["show"]))
         refusal = "show= has masked data, and its type does not say where. Pass a record, or annotate the variable"
         as_json(task.shown, given["show"], shown, "" if shown_values.is_declared(shown) else refusal)
+        subject, advice = "what the form shows", "Put it into a masked field"
+        if shown_values.is_declared(shown):
+            code = to.code(given["show"], node)
+            to.masking.shown.append(Shown(code, shown, subject, advice, to.refusal_at(node), is_in_part=True))
         task.hidden.extend(shown_values.masked_paths(shown))
     if not is_none(given["initial"]):
         to.check_type(given["initial"], form, node, "initial")
+        to.show(to.code(given["initial"], node), form, node, "the form's initial values", "Put it into a masked field")
         as_json(task.initial, given["initial"], form)
     task.secret_fields.extend(marked_fields.secret_fields(form))
     task.fixed.extend(marked_fields.fixed_paths(form))
@@ -171,7 +178,8 @@ def _add_excluded(step: ir.Step, names: Operand, node: ast.AST, to: Translator) 
     if is_none(names) or class_of(type_of(names)) is str:
         raise to.refuse(node, "exclude takes a list of names. Write exclude=[name]")
     if names != Known(()):
-        to.argument(step, step.node.user_task.excluded, to.code(names, node), "any")
+        to.show(code := to.code(names, node), None, node, "the names that the form excludes")
+        to.argument(step, step.node.user_task.excluded, code, "any")
 
 
 def _add_reminders(step: ir.Step, given: Operand, node: ast.AST, to: Translator) -> None:
@@ -179,6 +187,7 @@ def _add_reminders(step: ir.Step, given: Operand, node: ast.AST, to: Translator)
         raise to.refuse(node, "the reminders must be written out in the workflow: reminders=[reminder(…), …]")
     for each in reminders:
         action = step.node.user_task.actions.add(hook=UTActionTrigger.ON_ARRIVAL)
+        to.show(each.delay_seconds, None, node, "the time of a reminder")
         to.argument(step, action.delay_seconds, each.delay_seconds, "int")
         tasks.fill(step, action.task.task, each.call, node, to)
         step.node.action_defaults.append(each.call.defaults)
@@ -210,6 +219,7 @@ def _add_escalations(step: ir.Step, given: Operand, node: ast.AST, to: Translato
         raise to.refuse(node, "the escalations must be written out: escalate=[reassign(…), …]")
     for each in escalations:
         added = step.node.user_task.escalations.add()
+        to.show(each.delay_seconds, None, node, "the time of an escalation")
         to.argument(step, added.delay_seconds, each.delay_seconds, "int")
         _string(step, added.user_id, each.user, "user", node, to)
         _string(step, added.user_group, each.group, "group", node, to)

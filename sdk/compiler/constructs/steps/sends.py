@@ -18,7 +18,7 @@ from konik.sdk.values import schema
 def send(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     given = bind_for_step(event.send, node, to)
     step = _step(event, given["content"], given["needs_receiver"], node, to)
-    shown = "searches show the key of an event, and this one is masked. Use another key, or send it in a @task"
+    shown = "searches show the key of an event, and this one is masked. Use another key, or write reveal(…)"
     key = ir.call("str", to.code(given["key"], node))
     to.argument(step, step.node.send_event.correlation_key, key, "str", unless_masked=shown)
     return NONE
@@ -28,7 +28,7 @@ def interrupt(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
     given = bind_for_step(event.interrupt, node, to)
     to.check_type(given["run"], str, node, "the id of the run")
     step = _step(event, given["content"], given["needs_receiver"], node, to)
-    shown = "the id of a run is not hidden, and this one is computed from masked data. Send the event in a @task"
+    shown = "the id of a run is not hidden, and this one is computed from masked data. Write reveal(…) to show it"
     to.argument(step, step.node.send_event.wf_run_id, to.code(given["run"], node), "str", unless_masked=shown)
     return NONE
 
@@ -54,7 +54,10 @@ def _step(event: Event[Any], content: Operand, needs_receiver: Operand, node: as
     sending.send_event.needs_receiver = bool(needs_receiver.value)
     step = to.step(f"send-{event.name}", sending, node)
     problem = f"this content is masked, and the type of {event.name} is not"
-    shown = "" if schema.is_masked(event.content) else f"{problem}. Declare it with Annotated[…, Var(masked=True)]"
-    code, described = tasks.marked(to.code(content, node), event.content), to.describe(event.content, node)
+    shown = "" if schema.is_masked(event.content) else f"{problem}. Declare it as Masked[…], or write reveal(…)"
+    given = to.code(content, node)
+    if not shown:
+        to.show(given, event.content, node, f"the content of {event.name}", "Mask that field")
+    code, described = tasks.marked(given, event.content), to.describe(event.content, node)
     to.argument(step, sending.send_event.content, code, described, maskable=True, unless_masked=shown)
     return step

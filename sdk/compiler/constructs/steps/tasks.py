@@ -159,6 +159,8 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
         to.describe(task.returns, at)  # The cluster needs its classes even if no code reads the result.
     with to.refusing(at, InvalidOption):
         write_options(task, node, to.module.exception_name, are_retries_computed=configured.retries is not None)
+    to.show(configured.retries, None, at, f"the retries of {task.name}")
+    to.show(configured.timeout, None, at, f"the timeout of {task.name}")
     if configured.retries is not None:
         to.argument(step, node.retries_from, configured.retries, to.describe(int | None, at))
     if configured.timeout is not None:
@@ -174,7 +176,7 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     to.request_permits(step, node.permits, asked)
     permits.read(named_limits(task.function), at, to)  # It adds them to the limits that the workflow declares.
     for code, (name, annotation) in zip(call.arguments, _annotations(task).items(), strict=True):
-        to.masking.on_argument(f"{name!r} of {task.name}", annotation, code)
+        to.hide(code, annotation, at, f"{name!r} of {task.name}")
         _pass(step, node.variables.add(), code, annotation, at, to)
     step.node.default_digests.extend(_default_digests(task, len(call.arguments) - call.defaults))
 
@@ -214,12 +216,15 @@ def _unless_none(option: Expression, value: Expression, default: int | str) -> E
     return tree.Choose(tree.Compare("is", option, None), default, value)
 
 
-def output(annotation: Annotation, node: ast.AST, to: Translator, given: Sequence[Expression] = ()) -> Operand:
+def output(
+    annotation: Annotation, node: ast.AST, to: Translator, given: Sequence[Expression] = (), keeps_secrets: bool = False
+) -> Operand:
     """The output of the step that was just emitted. It is masked if one of the arguments in `given` is."""
     if annotation is NoneType:
         return NONE
     to.arrivals.append(annotation)
-    return Computed(marked(ir.Output(to.describe(annotation, node), list(given), annotation), annotation), annotation)
+    code = ir.Output(to.describe(annotation, node), list(given), annotation, keeps_secrets)
+    return Computed(marked(code, annotation), annotation)
 
 
 def call_task(called: Task[Any] | Configured, node: ast.Call, to: Translator) -> Operand:
@@ -241,7 +246,7 @@ def _step(call: TaskCall, node: ast.Call, to: Translator) -> Operand:
     fill(step, step.node.task, call, node, to)
     step.node.defaults = call.defaults
     given = map(marked, call.arguments, _annotations(task).values())
-    return output(hints_of(task.function).get("return"), node, to, list(given))
+    return output(hints_of(task.function).get("return"), node, to, list(given), isinstance(task, validation.Validation))
 
 
 # Child workflows
@@ -311,7 +316,7 @@ def call_child(workflow: Callee, node: ast.Call, to: Translator) -> Operand:
     wait.wait_for_child_wf.child_wf_run_source_node = start.name
     to.step(workflow.name, wait, node)
     # A child that declares an input as masked decides itself what it returns. Otherwise its whole run is masked.
-    return output(hints_of(workflow.function).get("return"), node, to, undeclared)
+    return output(hints_of(workflow.function).get("return"), node, to, undeclared, keeps_secrets=True)
 
 
 def spawn(node: ast.Call, to: Translator) -> Operand:
@@ -359,7 +364,10 @@ def _start(workflow: Callee, arguments: Arguments, node: ast.Call, to: Translato
         _set_id(step, id, to)
     for name, operand in bound.items():
         to.check_type(operand, hints.get(name), node, subject := f"{name!r} of {workflow.name}")
-        to.masking.on_argument(subject, hints.get(name), code := to.code(operand, node))
+        code = to.code(operand, node)
+        if schema.is_masked(hints.get(name, object)):  # The child shows what this type does not mask.
+            to.show(code, hints[name], node, subject, "Mask that field, or the whole parameter")
+            to.hide(code, hints[name], node, subject)
         _pass(step, start.run_child_wf.inputs[name], code, hints.get(name), node, to)
     return step, [to.code(each, node) for name, each in bound.items() if not schema.is_masked(hints.get(name, object))]
 
@@ -368,5 +376,5 @@ def _set_id(start: ir.Step, id: Expression, to: Translator) -> None:
     if ir.is_literal(id):
         to.option(start, start.node.run_child_wf.child_id, id, "str")
     else:
-        shown = "the id of a run is not hidden, and this one is computed from masked data. Choose another id"
+        shown = "the id of a run is not hidden, and this one is computed from masked data. Write reveal(…) to show it"
         to.argument(start, start.node.run_child_wf.child_id, id, "str", unless_masked=shown)

@@ -183,5 +183,6 @@ def throw(event: primitives.WorkflowEvent[Any], node: ast.Call, to: Translator) 
     throwing = Node(throw_event={"event_def_id": {"name": event.name}})
     step = to.step(f"throw-{event.name}", throwing, node)
     code = ir.Sensitivity(to.code(content, node), schema.is_masked(event.content))
+    to.show(code.code, event.content, node, f"the content of {event.name}", "Declare its type as Masked[…]")
     to.argument(step, throwing.throw_event.content, code, to.describe(event.content, node), maskable=code.is_masked)
     return NONE

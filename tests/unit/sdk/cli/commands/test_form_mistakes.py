@@ -1,6 +1,5 @@
 """What the client and the commands say about the usual mistakes with forms."""
 
-import re
 from contextlib import nullcontext
 from datetime import timedelta
 from decimal import Decimal
@@ -10,10 +9,10 @@ from typing import Annotated
 import pytest
 from pydantic import BaseModel, EmailStr, Field, SecretStr, model_validator
 
-from konik.sdk import Assignment, InvalidArgument, Sealed, Var, ask, task, workflow
+from konik.sdk import Assignment, InvalidArgument, Var, ask, task, workflow
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows.test_inbox import KEYS, bank, login
+from tests.workflows.test_inbox import bank, login
 
 
 class Risk(Enum):
@@ -108,22 +107,6 @@ def test_a_run_whose_task_cannot_read_an_answer_recommends_repairs_that_work(clu
         konik("rewind", "run", "--to", "rating", "--accept", "discard:rating")
         konik("answer", "run", "risk=1")
     assert run.result is None
-
-
-def test_a_deploy_names_the_masked_fields_that_are_not_sealed(monkeypatch, caplog):
-    class Secrets(BaseModel):
-        sealed: Annotated[Payee, Sealed()]
-        both: Annotated[str, Sealed(), Var(masked=True)]
-        code: Annotated[str, Var(masked=True)]
-        payees: list[Payee]
-
-    @workflow
-    def secrets() -> None:
-        ask(Secrets, group="credit")
-
-    monkeypatch.setenv("KONIK_SEALING_KEYS", KEYS)
-    bank().deploy(secrets)
-    assert re.search(r"masked data in code, payees\. .*Sealed", caplog.text)
 
 
 def test_the_table_hides_masked_fields_and_names_the_members_of_an_enum(id):

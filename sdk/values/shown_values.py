@@ -1,26 +1,44 @@
-"""Finds the masked parts of a value that a form shows. The cluster's types do not say which fields are masked."""
+"""Finds the masked parts of a value that a form or a stream shows. The cluster's types do not say where they are."""
 
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
-from konik.sdk.compiler.types import Annotation
 from konik.sdk.values import schema
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.containers import Array, Dictionary, FixedTuple, TypedDictionary, Untyped
 from konik.sdk.values.codec.shape import Dialect, Shape, walk
+from konik.sdk.values.narrowing import is_dict, is_list
 
 _Key = str | int | None
 
 
-def masked_paths(annotation: Annotation) -> list[str]:
+def masked_paths(annotation: Any) -> list[str]:
     """Returns `UserTaskNode.hidden`."""
     return sorted({json.dumps(each) for each in _paths(shape_of(annotation or Any, Dialect.JSON), ())})
 
 
-def is_declared(annotation: Annotation) -> bool:
+def hidden(document: Any, annotation: Any) -> Any:
+    """Returns the JSON of a value with asterisks for its masked parts."""
+    for path in _paths(shape_of(annotation, Dialect.JSON), ()):
+        document = _hidden(document, path)
+    return document
+
+
+def _hidden(document: object, path: Sequence[_Key]) -> object:
+    if not path:
+        return "*****"
+    key, *rest = path
+    if is_dict(document):
+        return {name: _hidden(part, rest) if key in (None, name) else part for name, part in document.items()}
+    if is_list(document):
+        return [_hidden(part, rest) if key in (None, index) else part for index, part in enumerate(document)]
+    return document
+
+
+def is_declared(annotation: Any) -> bool:
     """Whether the type names the class of each outermost record, so that its masks are known."""
     shapes = walk(
         shape_of(annotation or Any, Dialect.JSON), lambda it: () if isinstance(it, RecordShape) else it.parts()

@@ -1,0 +1,301 @@
+"""The deploy refuses the lines that would show a secret and the masks without effect, and accepts all others."""
+
+import sys
+import textwrap
+from types import ModuleType
+
+import pytest
+
+from konik.sdk import Masked, ValueConversionError, WorkflowSyntaxError
+from konik.sdk.language import streams
+from konik.testing import Cluster
+from tests.workflows.python import module_of
+from tests.workflows.secrets import library
+
+PROGRAM = """
+import asyncio, uuid
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+from typing import Annotated, Any, NamedTuple
+from pydantic import BaseModel, SecretStr
+from konik.sdk import *
+
+@dataclass
+class Claim:
+    name: str
+    iban: Masked[str]
+    lines: list[int] = field(default_factory=list)
+    extra: Any = None
+
+    @property
+    def total(self) -> int:
+        return sum(self.lines)
+
+    @property
+    def country(self) -> str:
+        return self.iban[:2]
+
+    def label(self) -> str:
+        return self.name.title()
+
+    def last_digits(self) -> str:
+        return reveal(self.iban[-4:])
+
+    def add(self, cents: int) -> None:
+        self.lines.append(cents)
+
+    def misfile(self) -> None:
+        self.name = self.iban
+
+class Pair(NamedTuple):
+    user: str
+    password: Masked[str]
+
+class Settings(BaseModel):
+    host: str
+    key: SecretStr
+
+    @property
+    def url(self) -> str:
+        return f"{{self.key.get_secret_value()}}@{{self.host}}"
+
+class Keys:
+    BANK: Masked[str] = "sesame"
+
+@dataclass
+class Review:
+    is_approved: bool
+    pin: Masked[str] = ""
+
+class BadCard(Failure):
+    content: Masked[str]
+
+class TooHeavy(Failure):
+    content: int
+
+PHRASE, SECRET, SETTINGS = "sesame", SecretStr("sesame"), Settings(host="bank", key="sesame")
+KEY: Masked[str] = "open " + PHRASE
+KEYS: "dict[str, Masked[str]]" = dict(bank="sesame")
+plain, hidden = Event("plain", str), Event("hidden", Masked[str])
+asked, lock = Request("asked", str, reply=str), Limit("lock", concurrent=5)
+
+@task
+def tell(text: str) -> str:
+    return "told"
+
+@task
+def charge(card: Masked[str]) -> str:
+    return "receipt"
+
+@task
+async def pay(card: Masked[str]) -> str:
+    return "paid"
+
+@task
+def unlock(key: SecretStr) -> None: ...
+
+@task
+def configure(settings: Settings) -> None: ...
+
+@task
+def load(number: int) -> Claim:
+    return Claim("ada", "DE00", [number])
+
+@task
+async def fetch(number: int) -> Claim:
+    return Claim("ada", "DE00", [number])
+
+@workflow
+def guarded(card: Masked[str]) -> None: ...
+
+def describe(claim: Claim) -> str:
+    return f"the claim of {{claim.name}}"
+
+def last_four(card: str) -> str:
+    return reveal(card[-4:])
+
+def sign(text: Masked[str]) -> str:
+    return text + "!"
+
+def phrase() -> str:
+    return PHRASE
+
+@workflow
+async def flow(given: str, card: Masked[str], claim: Claim, claims: list[Claim], pair: Pair) -> str:
+{}
+    return ""
+"""
+
+
+def program(body):
+    return module_of(PROGRAM.format(textwrap.indent(body, "    ")))
+
+
+def refusal_of(body):
+    with pytest.raises(WorkflowSyntaxError) as raised:
+        program(body).flow.compile()
+    assert "sesame" not in raised.value.msg
+    return raised.value
+
+
+@pytest.mark.parametrize(
+    ("body", "result"),
+    [
+        ("return f'ends in {reveal(card[-4:])}'", "ends in 1881"),
+        ("return last_four(card) + claim.last_digits()", "1881DE00"),
+        ("return str([reveal(each.iban) for each in claims])", "['DE00']"),
+        ("return charge(card)", "receipt"),
+        ("if card.startswith('4'): return 'visa'", "visa"),
+        ("return f'{claim.name} {claim.total} {claim.label()} {describe(claim)}'", "ada 3 Ada the claim of ada"),
+        ("return pair.user", "ada"),
+        ("found = load(1); found.add(2); return f'{found.name} {found.total}'", "ada 3"),
+        ("claim.iban = card; return replace(claim, iban=card).name", "ada"),
+        ("return str([len(claims), sorted(claims, key=lambda it: it.total)[0].name])", "[1, 'ada']"),
+        ("for at, each in enumerate(claims): return f'{at} {each.name}'", "0 ada"),
+        ("found = []\nfor n in range(2): found.append(load(n))\nreturn found[1].name", "ada"),
+        ("return [load(n) for n in parallel([1, 2])][0].name", "ada"),
+        ("one, two = await asyncio.gather(fetch(1), fetch(2)); return two.name", "ada"),
+        ("one = asyncio.create_task(fetch(1)); return (await one).name", "ada"),
+        ("one = asyncio.create_task(pay(card)); return await one", "paid"),
+        ("calls = [pay(each.iban) for each in claims]; return (await asyncio.gather(*calls))[0]", "paid"),
+        ("return (await asyncio.gather(*(pay(each.iban) for each in claims)))[0]", "paid"),
+        ("async with asyncio.TaskGroup() as group: one = group.create_task(pay(card))\nreturn one.result()", "paid"),
+        ("return [charge(each.iban) for each in parallel(claims)][0]", "receipt"),
+        ("undo(charge, card); return tell(given)", "told"),
+        ("return first(lambda: load(1), lambda: load(2)).name", "ada"),
+        ("match claim:\n    case Claim(name=name): return name", "ada"),
+        ("try: tell(given)\nexcept TooHeavy as error: return str(error.content)", ""),
+        ("try: int(card + 'x')\nexcept ValueError as error: return type(error).__name__", "ValueError"),
+        ("token: Masked[str] = 'none'; token = card; charge(token); charge(''); charge(uuid.uuid4().hex)", ""),
+        ("charge(reveal(given)); charge(reveal(KEY)); return SETTINGS.host", "bank"),
+    ],
+)
+def test_what_is_not_secret_can_be_shown(body, result):
+    shop = program(body)
+    claim = shop.Claim("ada", "DE00", [1, 2])
+    run = Cluster(shop.flow).start(shop.flow, "public", "42421881", claim, [claim], shop.Pair("ada", "x"))
+    assert run.result == result
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "answer = ask.answer(Review, group='a', show=claim, title=claim.name); return answer.user",
+        "return str(ask.answer(Review, group='a', show=claims, initial=Review(True, card)).value.is_approved)",
+        "return str([vote.value.is_approved for vote in ask.several(Review, group='a', count=2, show=claim)])",
+        "ask(Review, group='a', show=(given, card)); ask(Review, group='a', show=[card])",
+        "stage(claim.name); sleep(timedelta(days=claim.total))",
+    ],
+)
+def test_a_form_can_have_a_record_with_masked_fields(body):
+    assert program(body).flow.compile().name == "flow"
+
+
+@pytest.mark.parametrize(
+    ("body", "place"),
+    [
+        ("return claim.country", "result"),
+        ("return str(claims)", "result"),
+        ("return pair[1]", "result"),
+        ("user, password = pair; return password", "result"),
+        ("claim.misfile(); return claim.name", "result"),
+        ("claim.extra = claims; return claim.extra[0].iban", "result"),
+        ("other = Claim('', '', extra=claim); return str(other.extra)", "result"),
+        ("other = Claim('', '', extra=[]); other.extra.append(claim); return str(other.extra)", "result"),
+        ("return ask.answer(Review, group='a').value.pin", "result"),
+        ("return str(len(card))", "result"),
+        ("try: tell(given)\nexcept Failure as error: return str(error)", "because a caught exception"),
+        ("sleep(timedelta(days=int(card)))", "time"),
+        ("with timeout(int(card)): tell(given)", "time"),
+        ("ask(Review, group='a', escalate=[reassign(timedelta(int(card)), group='b')])", "escalation"),
+        ("tell.options(retries=int(card))(given)", "retries"),
+        ("with lock(given, cost=int(card)): tell(given)", "cost"),
+    ],
+)
+def test_a_secret_cannot_be_shown(body, place):
+    assert place in refusal_of(body).msg.partition("readers would see masked data in")[2]
+
+
+@pytest.mark.parametrize(
+    ("body", "source"),
+    [
+        ("charge(given)", "the input 'given'"),
+        ("guarded(given.strip())", "the input 'given'"),
+        ("for part in given.split(): charge(f'{part}')", "the input 'given'"),
+        ("token: Masked[str] = given", "the input 'given'"),
+        ("sign(given)", "the input 'given'"),
+        ("made = Claim('ada', given)", "the input 'given'"),
+        ("claim.iban = given", "the input 'given'"),
+        ("hidden.send('key', given)", "the input 'given'"),
+        ("charge(claim.name)", "the input 'claim'"),
+        ("charge(tell(given))", "the step or the event"),
+        ("token: Masked[str] = plain.wait('key')", "the step or the event"),
+        ("charge(PHRASE)", "the compiled code"),
+        ("charge(phrase())", "the compiled code"),
+        ("charge(f'{PHRASE}:{given}')", "the compiled code"),
+        ("token: Masked[str] = PHRASE; token = card", "the compiled code"),
+        ("hidden.send('key', PHRASE)", "the compiled code"),
+        ("unlock(SECRET)", "the compiled code"),
+        ("configure(Settings(host=given, key=PHRASE))", "the compiled code"),
+        ("configure(SETTINGS)", "the compiled code"),
+    ],
+)
+def test_a_mask_on_a_value_that_readers_see_anyway_is_refused(body, source):
+    assert f"is masked, but every reader sees its value in {source}" in refusal_of(body).msg
+
+
+@pytest.mark.parametrize(
+    "read", ["KEY", "KEYS['bank']", "Keys.BANK", "SECRET.get_secret_value()", "SETTINGS.url", "str(SETTINGS.key)"]
+)
+def test_a_masked_constant_is_not_compiled_into_the_workflow(read):
+    assert "would be stored with the workflow" in refusal_of(f"tell({read})").msg
+
+
+@pytest.mark.parametrize("read", ["vault.TOKEN", "TOKEN"])
+def test_an_imported_constant_keeps_its_mask(read, monkeypatch):
+    vault = ModuleType("vault")
+    vars(vault).update(TOKEN="sesame", __annotations__={"TOKEN": Masked[str]})
+    monkeypatch.setitem(sys.modules, "vault", vault)
+    shop = program(f"tell({read})")
+    vars(shop).update(vault=vault, TOKEN=vault.TOKEN)
+    with pytest.raises(WorkflowSyntaxError, match="TOKEN is masked"):
+        shop.flow.compile()
+
+
+@pytest.mark.parametrize(
+    "signature",
+    [
+        "(text: Masked[str])",
+        "(text: SecretStr)",
+        "(text: Annotated[str, Sealed()])",
+        "(text: str) -> Masked[str]",
+        "(text: str) -> Annotated[str, Stored()]",
+    ],
+)
+def test_a_marker_on_a_handler_is_refused_unless_its_event_has_it(signature):
+    assert "has no effect" in refusal_of(f"@interrupt(asked)\ndef on_asked{signature}: return ''").msg
+
+
+def test_a_mask_without_its_type_is_refused():
+    assert "Write Masked[str]" in refusal_of("token: Annotated[str, Masked] = card").msg
+
+
+def test_one_deploy_names_every_line():
+    first = refusal_of("charge(given)\nstage(card)\nreturn card")
+    assert [each.lineno - first.lineno for each in first.others] == [1, 2]
+
+
+def test_a_failure_inside_reveal_stays_masked():
+    shop = program("stage(reveal(str(int(card))))")
+    claim = shop.Claim("ada", "")
+    run = Cluster(shop.flow).start(shop.flow, "", "sesame", claim, [], shop.Pair("", ""))
+    assert "ValueError" in str(run.read()) and "sesame" not in str(run.read())
+
+
+def test_the_masked_parts_of_a_piece_never_leave_the_worker(monkeypatch):
+    written = []
+    monkeypatch.setattr("konik.sdk.language.streams.current_sink", lambda: lambda _, text: written.append(text))
+    library.progress.write(library.Login("ada", "sesame"))
+    assert written == ['{"user":"ada","password":"*****"}']
+    with pytest.raises(ValueConversionError, match="the stream progress is masked"):
+        streams.decode(library.progress, written[0])
