@@ -32,6 +32,8 @@ def _spare_votes(partition: ClusterStatus) -> int:
     # The status has no answer from either end of a move while the placement does not list it.
     connected = {member.node for member in (latest.members if latest else ()) if member.connected}
     able = [name for name in voters if (_can_vote(placed[name]) if name in placed else name in connected)]
+    if latest is not None and latest.leader == latest.node:  # A node that the leader refuses still answers the client.
+        able = [name for name in able if name in connected]
     return len(able) - (len(voters) // 2 + 1)
 
 

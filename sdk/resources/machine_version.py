@@ -70,7 +70,8 @@ async def require_language(client: "Caller") -> None:
     if not await _activates(client, LANGUAGE):
         raise DeployError(
             f"this SDK compiles workflows for version {LANGUAGE} of the state machine, and the cluster still runs "
-            f"version {_ACTIVE[client]}. First finish the upgrade; `konik status` shows the nodes"
+            f"version {_ACTIVE[client]}. First finish the upgrade, and remove any max_machine_version, or deploy with "
+            "the previous SDK. `konik status` shows the nodes"
         )
 
 

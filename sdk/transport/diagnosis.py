@@ -49,7 +49,8 @@ def _cause(address: str, encrypted: bool, expired: str | None) -> str:
     if encrypted and speaks_tls:
         causes = [expired, *(f"its certificate {why}" for why in validity_problems(certificate) if why)]
         named = ", and ".join(filter(None, causes))
-        return f"the TLS handshake fails; {named or 'check the certificates and the CA that signed them'}"
+        advice = "unless the node has just restarted, check the certificates and the CA that signed them"
+        return f"the TLS handshake fails; {named or advice}"
     if encrypted:
         return "it does not speak TLS, and this client was given certificates"
     if speaks_tls:

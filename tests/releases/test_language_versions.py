@@ -33,6 +33,9 @@ def doubles(number: int) -> int:
 
 @pytest.mark.slow
 def test_a_worker_serves_during_an_upgrade_and_registers_after_it(tmp_path):
+    """Another worker's workflow is deployed meanwhile, and that deploy stays."""
+    other, output = tmp_path / "other_app.py", tmp_path / "output"
+    other.write_text(PROGRAM.replace("double", "twice"))
     (tmp_path / "numbers_app.py").write_text(PROGRAM)
     old, new = (release(RELEASE).konik,), (sys.executable, "-m", "konik")
 
@@ -56,8 +59,15 @@ def test_a_worker_serves_during_an_upgrade_and_registers_after_it(tmp_path):
         refused = konik(new, "deploy", "numbers_app.py", "--yes")
         assert refused.returncode == 1 and "finish the upgrade" in refused.stderr
 
-        with subprocess.Popen(command(new, "worker", "numbers_app.py"), cwd=tmp_path) as worker:
+        with (
+            subprocess.Popen(command(new, "worker", "numbers_app.py"), cwd=tmp_path) as worker,
+            output.open("w") as file,
+            subprocess.Popen(command(new, "worker", other.name), cwd=tmp_path, stdout=file) as overtaken,
+        ):
             try:
+                eventually(lambda: "working on" in output.read_text(), "the other worker starts", SECONDS_MAX)
+                other.write_text(other.read_text().replace("twice(number)", "twice(number) + 1"))
+                konik(old, "deploy", other.name, "--yes").check_returncode()
                 for node in cluster.nodes:
                     assert ("42" in result(), language()) == (True, LANGUAGE - 1)
                     node.terminate()
@@ -65,7 +75,10 @@ def test_a_worker_serves_during_an_upgrade_and_registers_after_it(tmp_path):
                     cluster.whole(SECONDS_MAX)
                 eventually(lambda: language() == LANGUAGE, "the worker registers its workflow")
                 assert "42" in result()
+                eventually(lambda: "are not registered" in output.read_text(), "the other worker leaves the deploy")
+                assert "43" in konik(new, "start", "twices", "number=21", "--wait").stdout
             finally:
+                overtaken.terminate()
                 worker.terminate()
         assert worker.returncode == 0
         assert konik(new, "deploy", "numbers_app.py", "--yes").stdout == "doubles is unchanged\n"

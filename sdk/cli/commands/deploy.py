@@ -388,7 +388,7 @@ async def _show_change(client: Client, change: WorkflowChange, plan: DeployPlan 
     notes = _restored_children(change) if plan is None else _changed_callees(change, plan)
     before, after = language_of(change.current.module), language_of(change.request.module)
     if before != after and change.current.module and change.request.module:
-        notes.append(f"Its language version changes from {before} to {after}. The changelog lists the differences.")
+        notes.append(f"Its language version changes from {before} to {after}. See the changelog's upgrade steps.")
     if zones := changed_zones(change.current.module, change.request.module):
         notes.append(f"It gets new rules for time zones: {abridged(', '.join(zones))}.")
     if not lines and not notes:

@@ -14,6 +14,7 @@ from typing import Annotated, Any
 
 import typer
 
+from konik.api.pb.ids_pb2 import WfSpecId
 from konik.sdk.cli import django_project, loader
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.connection import Certificates, Server, ask
@@ -25,6 +26,7 @@ from konik.sdk.client.deployment import families
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.tasks import Task
 from konik.sdk.outbox.base import BaseOutbox
+from konik.sdk.registration.specs import latest_version
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.registration.workflows import register_workflows
 from konik.sdk.resources.machine_version import await_upgrade, is_upgrading
@@ -122,7 +124,11 @@ def worker(
     ] = True,
     outbox: Annotated[bool, typer.Option(help="Relay the modules' outboxes, or else the Django project's.")] = True,
     reload: Annotated[
-        bool, typer.Option("--reload", help="For development: restart and deploy whenever a Python file changes.")
+        bool,
+        typer.Option(
+            "--reload",
+            help="For development: restart and deploy whenever a Python file changes. Needs the `reload` extra.",
+        ),
     ] = False,
     log_level: Annotated[Level, typer.Option(help="Applies unless the modules configure logging.")] = Level.INFO,
     server: Server = None,
@@ -174,11 +180,20 @@ async def _register(client: Client, workflows: Sequence[WorkflowFunction[..., An
         await register_workflows(client, [each.compiled for each in group])
 
 
+async def _current_versions(client: Client, workflows: Sequence[WorkflowFunction[..., Any]]) -> list[WfSpecId | None]:
+    specs = [await latest_version(client, workflow.name) for workflow in families.in_order(workflows)]
+    return [None if spec is None else spec.id for spec in specs]
+
+
 async def _register_after_upgrade(
-    client: Client, workflows: Sequence[WorkflowFunction[..., Any]], options: _Options
+    client: Client, workflows: Sequence[WorkflowFunction[..., Any]], before: list[WfSpecId | None], options: _Options
 ) -> None:
+    """The upgrade can take days, and the worker must not undo a deploy or a rollback of that time."""
     await await_upgrade(client)
-    await _register(client, workflows, options)
+    if await _current_versions(client, workflows) == before:
+        await _register(client, workflows, options)
+    else:
+        typer.echo("the workflows are not registered, because a deploy has changed one since this worker started")
 
 
 def _load(options: _Options) -> tuple[list[loader.Loaded], list[WorkflowFunction[..., Any]], Served]:
@@ -226,7 +241,8 @@ def _work(options: _Options) -> None:
         if options.registers and workflows:
             if await is_upgrading(client):
                 typer.echo("the workflows are registered once the cluster's upgrade is finished")
-                registration = partial(_register_after_upgrade, client, workflows, options)
+                before = await _current_versions(client, workflows)
+                registration = partial(_register_after_upgrade, client, workflows, before, options)
             else:
                 await _register(client, workflows, options)
         doing = [f"working on {', '.join(x.name for x in tasks)}"] if tasks else []

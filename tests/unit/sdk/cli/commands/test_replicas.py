@@ -101,3 +101,12 @@ def test_a_number_that_the_nodes_cannot_hold_is_not_reported_as_reached():
 )
 def test_the_weakest_partition_decides_how_many_failures_are_survived(found, survived):
     assert failures_survived(found) == survived
+
+
+def test_a_node_that_answers_does_not_count_if_the_leader_refuses_it():
+    found = status("abc", "abc")
+    leader = found.members[0].answer
+    leader.leader = "a"
+    assert failures_survived(found) == 1
+    leader.members[2].connected = False
+    assert failures_survived(found) == 0
