@@ -23,7 +23,7 @@ from konik.api.pb.worker_pb2 import HeldAttempt
 from konik.sdk import tracing
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import TaskException, ValueAccessError, ValueConversionError, WorkerError
-from konik.sdk.language import failure_log, reports, sealed_errors, stand_ins
+from konik.sdk.language import drawn_defaults, failure_log, reports, sealed_errors, stand_ins
 from konik.sdk.language.checkpoints import Checkpoints, converted_in
 from konik.sdk.language.completion import CompleteLater
 from konik.sdk.language.failure_log import log
@@ -161,8 +161,11 @@ async def run(
         nonlocal stage
         try:
             stage = INPUT
-            arguments = await converted(partial(task.arguments, scheduled, context))
-            stage, cancellation.is_in_function = FUNCTION, True
+            arguments, drawn = await converted(partial(drawn_defaults.watched, task.arguments, scheduled, context))
+            stage = FUNCTION
+            if drawn and (parts := context._parts) is not None:  # pyright: ignore[reportPrivateUsage]
+                await drawn_defaults.keep(arguments, drawn, parts, is_async=task.is_async)
+            cancellation.is_in_function = True
             try:
                 result = task.invoke(arguments)
                 if task.is_async:

@@ -21,7 +21,7 @@ from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.api.pb.values_pb2 import ReturnType
 from konik.sdk import source_files
 from konik.sdk.errors import KonikError, TaskSignatureError, ValueConversionError
-from konik.sdk.language import rehearsal
+from konik.sdk.language import drawn_defaults, rehearsal
 from konik.sdk.language.calendars import CalendarOptions
 from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of, terms_of
@@ -320,7 +320,7 @@ class Task(Generic[Function]):
                 return from_value(to_value(parameter.default, parameter.annotation), parameter.annotation)
             return parameter.default
         try:
-            return from_value(variable.value, parameter.annotation)
+            return drawn_defaults.read(variable.value, parameter.annotation)
         except ValueConversionError as error:
             raise ValueConversionError(f"{self.name}({parameter.name}): {error}") from error
 

@@ -7,6 +7,7 @@ import typing
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from contextvars import ContextVar
 from functools import cached_property
 from typing import Any, NamedTuple, Union
 
@@ -46,6 +47,9 @@ CLASS_KEY = "$class"
 
 FINAL_KEY = "$final"
 """Marks a value whose fields the constructor would change again, as one that hashes a password does."""
+
+OMITTED_FIELDS = ContextVar[dict[int, Field] | None]("omitted_fields", default=None)
+"""Collects the fields whose factories have run because a document lacked them, by their `id`."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -215,7 +219,12 @@ class RecordShape(Shape):
         is_other_class = self.tag and any(as_set(document.get(key, value)) != value for key, value in self.tag.items())
         if is_other_class or (exact and self.distance(document) != (0, 0)):
             raise ValueConversionError(f"{self.name} is expected, and this dict has other fields")
-        return self._build(document, exact)
+        made = self._build(document, exact)
+        if (omitted := OMITTED_FIELDS.get()) is not None:
+            for key, (field, _) in self.slots.items():
+                if field.factory is not None and key not in document and field.name not in document:
+                    omitted[id(field)] = field
+        return made
 
     def read_other(self, document: Document, exact: bool) -> Any:
         if isinstance(document, Tagged) and document.name == "member" and document.detail != [self.kind.__name__, 0]:

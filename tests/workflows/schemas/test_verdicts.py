@@ -278,4 +278,4 @@ def test_every_route_has_the_verdict_of_the_class(rule, receiver, caplog):
     if rule not in ("validator", "pattern"):
         assert outcomes["json"] == expected
     if receiver == "job" and rule == "factory":
-        assert is_named and cell.attempts[0].id != cell.attempts[1].id
+        assert cell.attempts[0].id == cell.attempts[1].id
