@@ -157,8 +157,13 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
             if each in form.secret_fields and given[each] == MASK.str:
                 value = MASK
             else:
-                value = conversion.value(given[each], declared, described.get(each, UNKNOWN), pointer("", each))
+                value = conversion.converted(given[each], declared, described.get(each, UNKNOWN), pointer("", each))
             answer.results[each].CopyFrom(value)
+        if not conversion.needs_check and form.status in user_tasks.OPEN:
+            return answer
+        for each in filter(fields.__contains__, given):
+            if not (each in form.secret_fields and answer.results[each] == MASK):
+                conversion.check(answer.results[each], described.get(each, UNKNOWN), pointer("", each))
         if form.status in user_tasks.OPEN and (run := wf_runs.find(context, form.id.wf_run_id)) is not None:
             whole = engine_of(run.plan).check_answer(
                 run, form, form_secrets.restored(form, answer.results), is_strict=True

@@ -108,6 +108,7 @@ class Conversion:
         self._context, self._plan = context, plan
         self._rounded = set[float]()
         self._misspelt = set[str]()
+        self._has_met_union = False
         self.wrong: dict[str, str] = {}
         """What is expected, by JSON Pointer."""
 
@@ -126,14 +127,32 @@ class Conversion:
     def value(
         self, document: Json, declared: TypeDefinition, described: Json, path: str, note: Note = BLANK
     ) -> VariableValue:
-        """`described` is its Python type, or UNKNOWN."""
+        """Converts and checks a value. `described` is its Python type, or UNKNOWN."""
+        value = self.converted(document, declared, described, path)
+        self.check(value, described, path, note)
+        return value
+
+    def converted(self, document: Json, declared: TypeDefinition, described: Json, path: str) -> VariableValue:
+        """Like `value`, for a command that makes the strict check itself."""
         value = self._convert(document, declared, Place.of_value(self._context, self._plan, described), path)
         if value.ByteSize() > limits.VALUE_BYTES_MAX:
             self.wrong[path] = f"a value of at most {limits.VALUE_BYTES_MAX:,} bytes"
-        elif self._plan is not None and described not in (UNKNOWN, "any"):
+        return value
+
+    def check(self, value: VariableValue, described: Json, path: str, note: Note = BLANK) -> None:
+        if self._plan is not None and described not in (UNKNOWN, "any") and value.ByteSize() <= limits.VALUE_BYTES_MAX:
             wrong = engine_of(self._plan).check_value(self._context, self._plan, described, value, note, self._rounded)
             self.wrong |= {path + inner: text for inner, text in wrong.items() if path + inner not in self._misspelt}
-        return value
+
+    @property
+    def needs_check(self) -> bool:
+        """Whether the command's check would not be enough for what has been converted.
+
+        A refusal lists all wrong parts. The command cannot see lost digits, nor that an object has come without the
+        label of its class. Plain text in place of a `Sealed` value must not reach the log.
+        """
+        may_seal = self._plan is not None and 'sealed"' in self._plan.spec.module
+        return bool(self.wrong or self._rounded) or self._has_met_union or may_seal
 
     def _convert(self, document: Json, declared: TypeDefinition, place: Place, path: str) -> VariableValue:
         document = _as_meant(document, place)
@@ -210,6 +229,7 @@ class Conversion:
             for key, each in document.items():
                 if type(each) is not str:  # The key of a dict may be masked.
                     document[key] = self._respelt(each, place.inner(key), pointer(path, key if key in fields else "*"))
+            self._has_met_union |= len(place.types) > 1
         elif kind in (int, _Fraction) and place.kinds == {DecimalType}:
             return str(document) if kind is int else document.text
         elif kind is _Fraction:

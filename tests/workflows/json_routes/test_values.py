@@ -2,13 +2,17 @@
 
 import gzip
 import json
+from dataclasses import dataclass, make_dataclass
 from datetime import timedelta
+from typing import Annotated
 
 import pytest
+from msgspec import Meta
 
 from konik.api.pb.enums_pb2 import INT, JSON_OBJ
 from konik.api.pb.schemas_pb2 import ConvertInputsRequest
-from konik.sdk import Workflow, workflow
+from konik.sdk import Sealed, Workflow, ask, workflow
+from konik.statemachine.programs.codec.checks import ValueCheck
 from konik.statemachine.programs.codec.screens import InputScreens
 from konik.testing import Cluster
 from tests.workflows.json_routes.harness import Gateway
@@ -109,6 +113,48 @@ def test_a_wf_spec_without_a_module_has_its_variable_types():
     assert http.post("/v1/workflows/built?wait=1", {"count": 1, "data": data}).json["result"] == data
     assert http.post("/v1/workflows/built?wait=1", {"count": 0}).json["error"]["name"] == "empty"
     assert list(http.post("/v1/workflows/built", {"count": "1", "data": {"a": 2**64}}).wrong) == ["/count", "/data/*"]
+
+
+@dataclass
+class Row:
+    count: int
+
+
+@dataclass
+class BoundedRow:
+    count: Annotated[int, Meta(ge=0)]
+
+
+@pytest.mark.parametrize(("row", "checks"), [(Row, 0), (BoundedRow, 1)])
+def test_an_answer_is_checked_at_most_once(kit, http, monkeypatch, row, checks):
+    """Without a constraint, the pattern of its type decides."""
+    sheet = make_dataclass("Sheet", [("title", str), ("rows", list[row])])
+
+    @workflow
+    def count_rows() -> int:
+        return len(ask(sheet, group="clerks").rows)
+
+    kit.deploy(count_rows)
+    run, rows, checked = kit.start(count_rows), [{"count": number} for number in range(2000)], []
+    path, check = f"/v1/forms/sheet/{kit.forms()[0].id}?user=ada", ValueCheck.run
+    assert list(http.post(path, {"title": "", "rows": [*rows, {"count": "many"}]}).wrong) == ["/rows/2000/count"]
+    monkeypatch.setattr(ValueCheck, "run", lambda *arguments: checked.append(check(*arguments)))
+    assert http.post(path, {"title": "", "rows": rows}).status == 204
+    kit.skip(timedelta(seconds=1))
+    assert (run.result, len(checked)) == (2000, checks)
+
+
+def test_plain_text_for_a_sealed_field_of_a_form_is_not_logged(kit, http):
+    payment = make_dataclass("Payment", [("cards", list[Annotated[str, Sealed()]])])
+
+    @workflow
+    def collect_cards() -> int:
+        return len(ask(payment, group="clerks").cards)
+
+    kit.deploy(collect_cards)
+    kit.start(collect_cards)
+    assert list(http.post(f"/v1/forms/payment/{kit.forms()[0].id}?user=ada", {"cards": ["4242"]}).wrong) == ["/cards/0"]
+    assert not http.logged
 
 
 @workflow
