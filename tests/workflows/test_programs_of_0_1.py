@@ -18,6 +18,7 @@ import pytest
 from konik.sdk import Event, Failure, TaskException, WorkflowSyntaxError, sleep, task, undo, workflow
 from konik.sdk.errors import InvalidArgument
 from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
 from tests.workflows.python import outcome_of, same_as_python
 
 pytestmark = pytest.mark.slow
@@ -279,6 +280,7 @@ def passes_on(note: Note) -> str:
     return store(note)
 
 
+@unchecked_values()
 def test_none_in_an_input_is_kept_and_passed_on():
     assert Cluster(passes_on).start(passes_on, Note(None)).result == "{'text': None}"
 
@@ -292,12 +294,14 @@ def receives(note: Note, form: Form) -> str:
 
 
 @pytest.mark.parametrize(("note", "form"), [(3, "a"), (["a"], "a"), ("a", None)])
+@unchecked_values()
 def test_inputs_from_clients_are_still_checked(note, form):
     with pytest.raises(InvalidArgument, match=r"\w+\.text: str is expected, not \w+"):
         Cluster(receives).start(receives, Note(note), Form.model_construct(text=form))
 
 
 @pytest.mark.parametrize("event", [None, 3])
+@unchecked_values()
 def test_events_from_clients_are_still_checked(event):
     cluster = Cluster(receives)
     cluster.send(submitted, "key", Form.model_construct(text=event))

@@ -7,6 +7,7 @@ from itertools import permutations
 import pytest
 
 from konik.sdk import Event, FailedPrecondition, interrupt, sleep, workflow
+from tests.earlier_versions import unchecked_values
 from tests.samples import sample
 from tests.workflows.test_cut_batches import HOUR, MINUTE, drains, poke, row, store, stored
 from tests.workflows.test_limits import Desk
@@ -18,7 +19,10 @@ day, untyped_day = Event("day", date, queue=10), Event("day", str, queue=10)
 
 @pytest.mark.parametrize("place", range(4))
 @pytest.mark.parametrize("is_keyed", [True, False])
+@unchecked_values()
 def test_an_unreadable_event_fails_alone(place, is_keyed):
+    """Only a workflow of 0.7.0 can get such an event."""
+
     @workflow
     def reads() -> None:
         while True:

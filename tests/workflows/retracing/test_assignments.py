@@ -325,7 +325,7 @@ def test_a_value_that_comes_too_late_is_reported(flow, caplog):
     assert ("has passed the code that reads it" in caplog.text) == (flow is not billing)
 
 
-def test_held_code_does_not_get_a_value_without_its_type():
+def test_held_code_gets_the_class_of_a_value_without_a_type():
     def untyped(cents):
         return Decimal(cents)
 
@@ -333,16 +333,10 @@ def test_held_code_does_not_get_a_value_without_its_type():
         price = untyped(check("ab"))
         return str(price * (2 // seats))
 
-    def new(seats: int) -> str:
-        price: Decimal = untyped(check("ab"))
-        return str(price * (2 // seats))
-
     cluster, run = started(old, 0, hold_failures=DAY)
     run.set(price=Decimal(5), seats=1)
-    with pytest.raises(KonikError, match="annotate `price`"):
-        run.rescue()
-    deploy(cluster, new, hold_failures=HOUR)
-    assert (run.migrate().moved, run.result) == (1, "10")
+    run.rescue()
+    assert run.result == "10"
 
 
 def test_a_value_follows_its_renamed_variable_and_no_other():

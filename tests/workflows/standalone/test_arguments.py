@@ -133,9 +133,7 @@ def test_a_parameter_can_be_widened(old, new, caplog):
 @pytest.mark.parametrize(
     ("kind", "value"),
     [
-        (None, Decimal(1)),
         (None, [Login("ada", "secret")]),
-        (None, {1: 2}),
         (str | dict, 5),
         (str, None),
         (list[int], ["1"]),
