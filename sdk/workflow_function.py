@@ -28,7 +28,7 @@ from konik.sdk.refusals import add_refusals
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.resources.schedules import Overlap, Repeated, Timing
 from konik.sdk.resources.starts import IfExists, WithOptions, start_one, start_options
-from konik.sdk.values import losses
+from konik.sdk.values import rules
 
 if TYPE_CHECKING:
     from konik.sdk.compiler.compiled import Compiled
@@ -171,7 +171,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         signature, hints = self._signature, self._hints
         given = signature.bind(*args, **kwargs).arguments
         variables = {
-            name: losses.sent(value, hints.get(name, object), f"the input {name} of {self.name}")
+            name: rules.sent(value, hints.get(name, object), f"the input {name} of {self.name}")
             for name, value in given.items()
         }
         return RunWfRequest(wf_spec_name=self.name, variables=variables)

@@ -19,10 +19,12 @@ from konik.api.programs.notes import BLANK, UNREAD, Note
 from konik.api.programs.steps.fields import ANNOTATIONS
 from konik.sdk import Failure
 from konik.sdk.compiler.codegen import notes
+from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.registration import standalone
 from konik.sdk.registration import workflows as registration
 from konik.sdk.registration.workflows import register_served
 from konik.sdk.resources import machine_version
+from konik.sdk.values import rules
 from konik.statemachine import version
 from konik.statemachine.programs import language
 from konik.statemachine.version.release import FIELDS
@@ -113,7 +115,12 @@ def unchecked_values(unread=()):
     def other(workflows, fingerprints=registration.fingerprints):
         return {name: f"{each}-unchecked" for name, each in fingerprints(workflows).items()}
 
-    with patch.object(notes, "_notes", lax), patch.object(registration, "fingerprints", other):
+    with (
+        patch.object(notes, "_notes", lax),
+        patch.object(registration, "fingerprints", other),
+        patch.object(rules, "needing_python", lambda annotation: ()),
+        patch.object(tasks, "ambiguity", lambda annotation: None),
+    ):
         yield
 
 

@@ -29,6 +29,13 @@ DECLARED_SIGNATURE: Final = "declared-"
 OUTPUT: Final = "output"
 """A kind in `Notes.values`: by a task's name, the note on its result."""
 
+VALIDATIONS: Final = "validations"
+INPUT_VALIDATIONS: Final = "input validations"
+"""Kinds in `Notes.values`: the names of the tasks that the compiler has added to validate any value, and an input."""
+
+VALIDATED: Final = "$final"
+"""The `VariableValue.claim` of a value that needs no such task. The cluster finds it with the key of that name."""
+
 
 class Note(Struct, omit_defaults=True):
     """The note on a type. That on `T | None` is the note on `T`."""

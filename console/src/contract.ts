@@ -3715,6 +3715,7 @@ export interface VariableValue {
   timeZone?: string;
   tags?: string;
   unset?: string;
+  claim?: string;
 }
 
 export interface Verdict {

@@ -75,7 +75,7 @@ from konik.sdk.resources.searches import RunFilters, Status, matching_ids, searc
 from konik.sdk.resources.starts import WithOptions, for_start, set_id, start_one, start_run
 from konik.sdk.transport import stream_calls
 from konik.sdk.transport.connection import TIMEOUT_S, Connection
-from konik.sdk.values import losses
+from konik.sdk.values import rules
 from konik.sdk.values.conversion import to_value
 from konik.sdk.workflow_function import WorkflowFunction
 
@@ -549,7 +549,7 @@ class Client(Connection):
         content = content_for(event, content)
         require_event(event)
         value = await owners.for_key(
-            self, event.name, str(key), lambda: losses.sent(content, event.content, f"the event {event.name}")
+            self, event.name, str(key), lambda: rules.sent(content, event.content, f"the event {event.name}")
         )
         sent = await self.put_correlated_event(str(key), event.name, value, guid=id, needs_receiver=needs_receiver)
         if not needs_receiver and (advice := await dropped_events.advice_on(self, sent)):
@@ -573,7 +573,7 @@ class Client(Connection):
         content = content_for(event, content)
         require_event(event)
         id = run if isinstance(run, str) else run.id
-        value = await owners.for_run(self, id, lambda: losses.sent(content, event.content, f"the event {event.name}"))
+        value = await owners.for_run(self, id, lambda: rules.sent(content, event.content, f"the event {event.name}"))
         sent = await self.put_external_event(id, event.name, value, needs_receiver=needs_receiver)
         if reason := await dropped_events.reason_of(self, sent):
             log.warning("The event %s for the run %s was dropped: %s", event.name, id, reason)

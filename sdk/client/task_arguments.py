@@ -8,7 +8,7 @@ import grpc
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import InvalidArgument, ValueConversionError, WorkflowError
-from konik.sdk.values import losses
+from konik.sdk.values import losses, rules
 from konik.sdk.values.annotations import bare
 from konik.sdk.values.conversion import from_value, require_readable, to_value
 from konik.sdk.values.schema import holds_envelope
@@ -49,6 +49,7 @@ class ArgumentType:
         try:
             if self._holds_envelope:
                 require_readable(value, self._annotation)
+                rules.require(value, self._annotation)
             elif self._case is None or message.WhichOneof("value") in (None, self._case):
                 from_value(message, self._annotation)
         except ValueConversionError as error:

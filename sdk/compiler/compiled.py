@@ -35,7 +35,7 @@ from konik.sdk.compiler.constructs.asyncio import awaitables, semaphores, task_s
 from konik.sdk.compiler.constructs.common import names
 from konik.sdk.compiler.constructs.common.functions import new_scope
 from konik.sdk.compiler.constructs.python import blocks, calls, imports, members, omitted, patterns
-from konik.sdk.compiler.constructs.steps import compensation, deadlines, restarts
+from konik.sdk.compiler.constructs.steps import arrivals, compensation, deadlines, restarts
 from konik.sdk.compiler.constructs.steps.concurrency import exit_step
 from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
 from konik.sdk.compiler.translation import zones
@@ -148,7 +148,7 @@ def compile_source(
 ) -> Compiled:
     """Like `compiled`, but it stops at the first refusal, and lets an unexpected exception through."""
     omissions = Omissions() if omissions is None else omissions
-    to = _translate(source, deadline, omissions)
+    to = _translate(name, source, deadline, omissions)
     inputs = to.inputs
     add_guards(to)
     errors = [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)]
@@ -211,7 +211,7 @@ def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str]
     }
 
 
-def _translate(source: Source, deadline: timedelta | None, omissions: Omissions) -> Translator:
+def _translate(name: str, source: Source, deadline: timedelta | None, omissions: Omissions) -> Translator:
     """Translates the workflow. That is repeated only if later code disproves an assumption that is already in the IR.
 
     The assumptions are that branches share no objects, that no global object changes, that each exception class has a
@@ -220,7 +220,7 @@ def _translate(source: Source, deadline: timedelta | None, omissions: Omissions)
 
     def translate(qualified: Container[str] = (), changing: Container[int] = ()) -> Translator:
         def attempt(is_shared: bool = False, added: Set[type] = frozenset()) -> Translator:
-            to = _translate_once(source, deadline, omissions, Module(qualified, changing, added), is_shared)
+            to = _translate_once(name, source, deadline, omissions, Module(qualified, changing, added), is_shared)
             used = ADDED_SUBCLASSES & to.module.class_ids.keys()
             must_share = to.assumes_no_sharing and to.has_shared_objects
             return attempt(is_shared or must_share, added | used) if must_share or used - added else to
@@ -246,7 +246,12 @@ def _with_identities(source: Source, translate: Callable[..., Translator]) -> Tr
 
 
 def _translate_once(
-    source: Source, deadline: timedelta | None, omissions: Omissions, module: Module, has_shared_objects: bool
+    name: str,
+    source: Source,
+    deadline: timedelta | None,
+    omissions: Omissions,
+    module: Module,
+    has_shared_objects: bool,
 ) -> Translator:
     syntax, hints = source.tree, _annotations(source, omissions)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
@@ -255,6 +260,7 @@ def _translate_once(
     scope = new_scope(source, syntax, None, thread)
     context = Context(scope, thread, thread.body, (Activation(syntax, body, result, returns),))
     to = Translator(source.function, context, module, omissions=omissions, has_shared_objects=has_shared_objects)
+    to.name = name
     to.has_awaitables = isinstance(syntax, ast.AsyncFunctionDef)
     to.threads.append(thread)
     with refusing_at_users_line(source, to.definitions.sources):
@@ -280,6 +286,8 @@ def _translate_workflow(source: Source, deadline: timedelta | None, hints: Mappi
         with deadlines.time_limit(Known(deadline), syntax, to):
             thread.deadline = to.context.deadline
             with to.within(block=body.body):
+                for variable in to.inputs:
+                    arrivals.check_input(variable, parameter_at(syntax, variable.name), to)
                 to.statements(body_of(syntax))
                 to.emit(*([tree.Assign(result, None)] if result else []))
             to.emit(body)

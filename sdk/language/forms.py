@@ -11,9 +11,10 @@ from konik.api.pb.user_task_pb2 import (
 )
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.notes import VALIDATED
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.names import dashed
-from konik.sdk.values import losses
+from konik.sdk.values import losses, rules
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect, walk
 from konik.sdk.values.conversion import within_json
@@ -121,6 +122,7 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
     """
     types = None if asked is None else {each.name: each.type for each in asked.fields}
     results: dict[str, VariableValue] = {}
+    is_valid = rules.is_as_built(answer, type(answer), f"the form {type(answer).__name__}")
     for name, field in record_of(type(answer)).fields.items():
         value, key = getattr(answer, name), field.written
         if key in types if types is not None else value is not None or field.default is not None:
@@ -132,6 +134,8 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
             if name not in getattr(answer, "model_fields_set", [name]):
                 first, *rest = results[key].unset or [0]
                 results[key].unset = bytes([first | 1, *rest])
+            if is_valid:
+                results[key].claim = VALIDATED
     return results
 
 

@@ -27,11 +27,13 @@ from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of, terms_of
 from konik.sdk.language.retries import CLASS_LISTS, ExceptionClasses, InvalidOption, Retries, RetryPolicy, is_within
 from konik.sdk.language.task_context import TaskContext
-from konik.sdk.names import is_a_name, prefixed
+from konik.sdk.names import TASK_PREFIX, is_a_name, prefixed
 from konik.sdk.options import takes_options
+from konik.sdk.values import rules
 from konik.sdk.values.annotations import remarks
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.losses import losses_in
+from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.schema import (
     UnresolvedAnnotation,
     holds_envelope,
@@ -301,6 +303,9 @@ class Task(Generic[Function]):
                 "register the task under another name, or change the function to match the TaskDef"
             )
         given = [self._argument(variable, each) for variable, each in zip(scheduled.variables, inputs, strict=False)]
+        if scheduled.source.wf_spec_id.name.startswith(TASK_PREFIX):
+            for value, each in zip(given, inputs, strict=False):
+                self._require_valid(value, each)
         values = iter([*given, *(each.default for each in inputs[count:])])
         return [context if each.is_context else next(values) for each in self.parameters]
 
@@ -309,6 +314,16 @@ class Task(Generic[Function]):
         pairs = list(zip(self.parameters, arguments, strict=True))
         keywords = {parameter.name: value for parameter, value in pairs if parameter.is_keyword_only}
         return self.function(*arguments[: len(pairs) - len(keywords)], **keywords)
+
+    def _require_valid(self, value: object, parameter: Parameter) -> None:
+        """A job has no step that would check the patterns in its arguments."""
+        if not rules.needing_python(parameter.annotation):
+            return
+        if class_of(value) is not class_of(parameter.default) or value != parameter.default:
+            try:
+                rules.require(value, parameter.annotation)
+            except ValueConversionError as error:
+                raise ValueConversionError(f"{self.name}({parameter.name}): {error}") from None
 
     def _argument(self, variable: VarNameAndVal, parameter: Parameter) -> Any:
         if variable.is_default and parameter.has_default and parameter.default is not ...:

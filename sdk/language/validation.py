@@ -1,19 +1,19 @@
 """`validate`: runs the checks of a value's own class, which need Python, in a worker."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable
+from enum import StrEnum, auto
 from functools import cache
 from typing import Any, TypeVar, cast
 
 from konik.api.pb.task_run_pb2 import VarNameAndVal
-from konik.api.programs.notes import ITEM, Note
 from konik.sdk.errors import ValueConversionError, WorkflowError
 from konik.sdk.language.tasks import Parameter, Task
 from konik.sdk.names import dashed, prefixed
+from konik.sdk.values import rules
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.narrowing import class_of
-from konik.sdk.values.notes import NoteReader
-from konik.sdk.values.records import is_record, record_of
+from konik.sdk.values.records import is_record
 
 T = TypeVar("T")
 
@@ -23,8 +23,8 @@ RECORDS_ONLY = "validate() takes one value whose annotation is a record class, s
 def validate(value: T) -> T:
     """Checks a record with its class's validators, `__post_init__` and patterns, and returns what the class has built.
 
-    The cluster runs no Python, so without this a caller in another language can give a workflow a value that its class
-    refuses. It is a step, which a worker with the workflow's tasks runs. Raises ValueError.
+    A workflow does that by itself for each value from outside, so this is for one that its code has built or changed.
+    It is a step, which a worker with the workflow's tasks runs. Raises ValueError.
     """
     if not is_record(kind := class_of(value)):
         raise WorkflowError(RECORDS_ONLY)
@@ -45,33 +45,50 @@ class Validation(Task[Any]):
             return error
 
 
+class Arrival(StrEnum):
+    """How a value enters a run."""
+
+    INPUT = auto()
+    EVENT = auto()
+    EVENTS = auto()
+    FORM = auto()
+    RESULT = auto()
+
+
+class AutomaticValidation(Validation):
+    """A task that the compiler adds where a value enters a run."""
+
+    annotation: Any
+    arrival: Arrival
+
+
 @cache
 def task_for(kind: type) -> Validation:
-    (reader := NoteReader(str)).read(kind)
+    name = prefixed(kind, f"validate-{_words(kind.__name__)}".rstrip("-"))
+    return Validation(_check_for(kind), name).options(non_retryable=[ValueError])
 
+
+def automatic_task(annotation: Any, workflow: str, arrival: Arrival, name: str) -> AutomaticValidation:
+    task = AutomaticValidation(_check_for(annotation), f"{workflow}-validate-{arrival}-{_words(name)}".rstrip("-"))
+    task.annotation = annotation
+    task.arrival = arrival
+    return task.options(non_retryable=[ValueError])
+
+
+def _check_for(annotation: Any) -> Callable[[Any], Any]:
     def check(value: Any) -> Any:
         """Checks a value with its own class."""
-        if isinstance(value, ValueConversionError):
-            raise ValueError(str(value))
-        for missed in _missed_patterns(value, Note(), reader.records, kind.__name__):
-            raise ValueError(missed)
+        try:
+            if isinstance(value, ValueConversionError):
+                raise value
+            rules.require(value, annotation)
+        except ValueConversionError as error:
+            raise ValueError(str(error)) from None
         return value
 
-    check.__annotations__ = {"value": kind, "return": kind}
-    words = "-".join(re.findall("[a-z0-9]+", dashed(kind.__name__)))
-    return Validation(check, prefixed(kind, f"validate-{words}".rstrip("-"))).options(non_retryable=[ValueError])
+    check.__annotations__ = {"value": annotation, "return": annotation}
+    return check
 
 
-def _missed_patterns(value: Any, note: Note, records: Mapping[type, Note], place: str) -> Iterator[str]:
-    """pydantic checks its own patterns. No constructor checks those of msgspec's `Meta`."""
-    kind = class_of(value)
-    if isinstance(value, str):
-        if note.pattern and not re.search(note.pattern, value):
-            yield f"{place} does not match {note.pattern}"
-    elif is_record(kind):
-        for name in record_of(kind).fields:
-            part = Note() if hasattr(kind, "__pydantic_validator__") else records.get(kind, Note()).part(name)
-            yield from _missed_patterns(getattr(value, name, None), part, records, f"{kind.__name__}.{name}")
-    elif issubclass(kind, Mapping | list | tuple | set | frozenset):
-        for key, item in value.items() if issubclass(kind, Mapping) else enumerate(value):
-            yield from _missed_patterns(item, note.parts.get(str(key)) or note.part(ITEM), records, place)
+def _words(name: str) -> str:
+    return "-".join(re.findall("[a-z0-9]+", dashed(name)))

@@ -14,7 +14,7 @@ from konik.sdk.names import dashed
 from konik.sdk.registration import declared_tasks
 from konik.sdk.registration.tasks import failures_near, is_stub
 from konik.sdk.values import schema
-from konik.sdk.values.notes import NoteReader, without_blanks
+from konik.sdk.values.notes import NoteReader, ambiguity, without_blanks
 from konik.sdk.values.records import UnreadableAnnotation, hints_of, record_of
 
 _CHARACTERS_MAX: Final = 200_000
@@ -32,6 +32,8 @@ def types_of(task: Task[Any]) -> str:
     }
     records = {id: reader.records.get(kind, BLANK) for kind, id in table.ids.items()}
     declared = {task.name: declared_tasks.described(task, result, reader)} if is_stub(task) else {}
+    if declared and (problem := next(filter(None, map(ambiguity, task.types)), None)):
+        raise TaskSignatureError(f"{task.name}: {problem}")
     notes = msgspec.to_builtins(Notes(without_blanks(values), without_blanks(records), declarations=declared))
     types = {"classes": table.entries, "variables": variables, "result": result, NOTES: json.dumps(notes)}
     text = json.dumps(types, separators=(",", ":"))

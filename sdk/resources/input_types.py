@@ -355,6 +355,8 @@ class _Reader:
             return given | self._record(path, rest, RecordRef(reference.subclasses[given["$class"]]))
         for key, tag in record.tag.items():
             self._choice(f"{path}.{key}", given.get(key, tag), [tag])
+        if record.has_aliases:  # The cluster applies them, and then finds the missing and the unknown keys.
+            return self._fields(path, document, types, [], given)
         ignored = given if record.keeps_extra else ["$final", *record.tag, *record.computed]
         return self._fields(path, document, types, required, ignored)
 

@@ -25,7 +25,7 @@ from konik.sdk.logs import logger
 from konik.sdk.resources import masked_values, owners, repetitions
 from konik.sdk.resources.failures import Namespace, cause_of, handler_failed
 from konik.sdk.resources.machine_version import require_konik
-from konik.sdk.values import losses
+from konik.sdk.values import rules
 
 if TYPE_CHECKING:
     from konik.sdk.language.primitives import WorkflowEvent
@@ -93,7 +93,7 @@ def put_request(run: WfRunId, request: Request[T, Any], content: T, id: str | UU
         wf_run_id=run,
         external_event_def_id=ExternalEventDefId(name=request.name),
         guid=None if id is None else id_text(id),
-        content=losses.sent(content, request.content, f"the request {request.name}"),
+        content=rules.sent(content, request.content, f"the request {request.name}"),
     )
 
 

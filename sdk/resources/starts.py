@@ -28,7 +28,7 @@ from konik.sdk.names import is_a_name
 from konik.sdk.resources import owners, repetitions
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.runs import Run, TypedWorkflow
-from konik.sdk.values import losses
+from konik.sdk.values import rules
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.transfers import NeedsTransfer, without_transfers
 
@@ -256,7 +256,7 @@ class WithOptions(Generic[P, R]):
         options.MergeFrom(self._options)
         extended = WithOptions[P, R](self.workflow, self._request, options)
         extended._event = event, content
-        convert = partial(losses.sent, content, event.content, f"the event {event.name}")
+        convert = partial(rules.sent, content, event.content, f"the event {event.name}")
         try:
             options.event_content.CopyFrom(without_transfers(convert))
         except NeedsTransfer:

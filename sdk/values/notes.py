@@ -18,9 +18,9 @@ from konik.sdk.values import schema
 from konik.sdk.values.annotations import Var, bare, constraints_of, is_union, resolved
 from konik.sdk.values.codec.classes import RecordShape
 from konik.sdk.values.codec.compiler import shape_of
-from konik.sdk.values.codec.shape import Dialect, type_name
+from konik.sdk.values.codec.shape import Dialect, type_name, walk
 from konik.sdk.values.codec.tags import untagged
-from konik.sdk.values.markers import FileContent, Multiline, keywords_of, marking_in
+from konik.sdk.values.markers import Multiline, keywords_of, marking_in
 from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import hints_of, is_record, record_of
 
@@ -40,18 +40,17 @@ _HOOKS: Final = ("__post_init__", "__attrs_post_init__")
 class NoteReader:
     """Reads annotations, and the record classes that they lead to. `class_id` names the classes in a marked type."""
 
-    def __init__(self, class_id: schema.ClassId) -> None:
+    def __init__(self, class_id: schema.ClassId, *, opens_envelopes: bool = True) -> None:
         self.records: dict[type, Note] = {}
         self.unchecked: dict[str, str] = {}
-        """By `Class.field` or `Class`: one part of its declaration that the cluster cannot check."""
-        self.needing_code: dict[type, list[str]] = {}
-        """By class: those of the unchecked parts that `validate` would check."""
+        """By `Class.field` or `Class`: one part of its declaration that only Python can check."""
         self.lookalikes: set[tuple[str, str]] = set()
         """The names of two records in one union that plain JSON does not tell apart."""
+        self.twins: set[tuple[str, str]] = set()
+        """Those of which one has only further fields, which a writer in another language may leave out."""
         self._class_id = class_id
         self._open: list[Any] = []
-        self._passed_on = set[str]()
-        """The places whose values only a worker can read, which checks them then."""
+        self._opens_envelopes = opens_envelopes
 
     def read(self, annotation: Any, place: str = "") -> Note:
         if any(annotation is each for each in self._open):  # An alias or a TypedDict contains itself.
@@ -72,6 +71,7 @@ class NoteReader:
             members = [self.read(each, place) for each in arguments if each is not NoneType]
             records = [each for each in map(bare, arguments) if is_record(each)]
             self.lookalikes |= {(a.__name__, b.__name__) for a, b in combinations(records, 2) if _look_alike(a, b)}
+            self.twins |= {(a.__name__, b.__name__) for a, b in combinations(records, 2) if _are_twins(a, b)}
             if len(members) > 1 and any(map(has_checks, members)):
                 self.unchecked.setdefault(place, "a constraint inside a union")
             return members[0] if len(members) == 1 else Note(is_masked=any(each.is_masked for each in members))
@@ -88,18 +88,18 @@ class NoteReader:
             case "list" | "vartuple" | "set" | "frozenset" | "dict" if arguments:
                 parts = {ITEM: arguments[0] if arguments[-1] is ... else arguments[-1]}
             case form:
-                is_foreign = form == "opaque" or hasattr(kind, "__get_pydantic_core_schema__")
-                if is_foreign and not type_name(kind).startswith("Secret"):
+                is_foreign = hasattr(kind, "__get_pydantic_core_schema__")
+                # A run only passes an opaque value on, and the worker that reads it checks it.
+                if is_foreign and form != "opaque" and not type_name(kind).startswith("Secret"):
                     self.unchecked.setdefault(place, type_name(kind))
-                    self._passed_on |= {place} if form == "opaque" else set()
+                is_foreign |= form == "opaque"
                 if is_foreign and type_name(kind) == "EmailStr":
                     return Note(is_email=True)
         return Note(parts=without_blanks({key: self.read(each, place) for key, each in parts.items()}))
 
     def _annotated(self, inner: Any, metadata: tuple[Any, ...], place: str) -> Note:
-        if (marking := marking_in(metadata)) and FileContent() not in metadata:
-            self.unchecked[place] = marking.title
-            self._passed_on.add(place)
+        if (marking := marking_in(metadata)) and not self._opens_envelopes:
+            return Note()
         note = self.read(inner, place)
         if marking:
             with suppress(TaskSignatureError):
@@ -107,7 +107,7 @@ class NoteReader:
             note.checks = {}
         for each in metadata:
             _add_remarks(note, each)
-        for name, bound in _constraints(metadata).items():
+        for name, bound in constraints_in(metadata).items():
             if not marking and class_of(bound) in _ORDERED and _class(inner) in _CHECKED.get(name, ()):
                 document = untagged(shape_of(class_of(bound), Dialect.PYDANTIC).write(bound))
                 note.checks[name] = schema.describe(class_of(bound), type_name), document
@@ -128,11 +128,8 @@ class NoteReader:
         for name, field in record_of(kind).fields.items():
             annotation = Annotated[field.type, declared[name]] if name in declared else field.type
             note.parts |= without_blanks({name: self.read(annotation, f"{kind.__name__}.{name}")})
-        for field_name, validator in _validators(kind):
+        for field_name, validator in () if is_own else _validators(kind):
             self.unchecked.setdefault(f"{kind.__name__}.{field_name}".rstrip(".*"), validator)
-        own = (x for x in self.unchecked.items() if x[0].partition(".")[0] == kind.__name__)
-        if places := [f"{place} ({reason})" for place, reason in own if place not in self._passed_on]:
-            self.needing_code[kind] = places
         for subclass in type.__subclasses__(kind) if len(self._open) > 1 else ():
             self.read(subclass)
 
@@ -171,7 +168,7 @@ def _add_remarks(note: Note, metadata: Any) -> None:
     note.is_masked |= isinstance(metadata, Var) and metadata.masked
 
 
-def _constraints(metadata: Iterable[Any]) -> dict[str, Any]:
+def constraints_in(metadata: Iterable[Any]) -> dict[str, Any]:
     metas = [each for each in metadata if isinstance(each, msgspec.Meta)]
     found = {name: bound for each in metas for name in _OF_MSGSPEC if (bound := getattr(each, name)) is not None}
     return constraints_of(metadata) | found
@@ -191,7 +188,34 @@ def _look_alike(one: type, other: type) -> bool:
     first, second = ({x.written: x for x in record_of(each).fields.values()} for each in (one, other))
     if any(each.is_required for key, each in (first | second).items() if key not in first or key not in second):
         return False
-    return all(bare(first[key].type) == bare(second[key].type) for key in first.keys() & second.keys())
+    pairs = [(first[key].type, second[key].type) for key in first.keys() & second.keys()]
+    return all(bare(a) == bare(b) and _choices(a) == _choices(b) for a, b in pairs)
+
+
+def _choices(annotation: Any) -> list[object]:
+    """The values of the Literals in a type, which `bare` leaves out."""
+    shapes = walk(shape_of(annotation, Dialect.JSON))
+    return [value for shape in shapes if shape.form == "choice" for value in shape.values]
+
+
+def _are_twins(one: type, other: type) -> bool:
+    """Whether a value of one class is also exactly one of the other, if its writer leaves out defaults."""
+    if not _look_alike(one, other):
+        return False
+    first, second = ({x.written for x in record_of(each).fields.values()} for each in (one, other))
+    return first <= second or second <= first
+
+
+def ambiguity(annotation: Any) -> str | None:
+    """Says why a value of this type needs the SDK's tags, which a caller in another language does not write."""
+    if (problem := schema.union_problem(annotation)) is not None:
+        return problem
+    reader = NoteReader(str, opens_envelopes=False)
+    reader.read(annotation)
+    for one, other in sorted(reader.twins):
+        advice = f'give each a field such as `kind: Literal["{one.lower()}"]`'
+        return f"{one} and {other} can have the same JSON, so other languages cannot tell them apart; {advice}"
+    return None
 
 
 def _docstring(kind: type) -> str:
@@ -203,6 +227,8 @@ def _docstring(kind: type) -> str:
 def _validators(kind: Any) -> Iterator[tuple[str, str]]:
     """Yields each validator after its field's name. That is empty or `*` for the whole class."""
     yield from (("", name) for name in _HOOKS if hasattr(kind, name))
+    if (hook := record_of(kind).validator or "").startswith("the setting") or hook == "model_post_init":
+        yield "", hook
     yield from ((x.name, "its validator") for x in getattr(kind, "__attrs_attrs__", ()) if x.validator or x.converter)
     if (found := getattr(kind, "__pydantic_decorators__", None)) is not None:
         every = found.validators | found.field_validators | found.root_validators | found.model_validators

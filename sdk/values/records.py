@@ -38,6 +38,8 @@ class Field:
     is_shown: bool = True
     """Whether `repr` includes it."""
     is_compared: bool = True
+    aliases: tuple[tuple[str | int, ...], ...] = ()
+    """The paths in JSON at which pydantic looks for it, in order, unless that is only its key."""
 
     @property
     def is_required(self) -> bool:
@@ -159,6 +161,7 @@ def _dataclass(kind: Any) -> Record:
     hook = _hook(kind, "__post_init__") or _own_constructor(kind)
     if hasattr(kind, "__pydantic_validator__"):
         hook = "pydantic's validation"
+        fields = [_with_aliases(x, kind.__pydantic_fields__[x.name], kind.__pydantic_config__) for x in fields]
     is_changeable = kind.__setattr__ is object.__setattr__
     return Record(_by_name(fields), is_changeable, hook, options.frozen, options.eq, options.order)
 
@@ -229,7 +232,21 @@ def _pydantic_field(name: str, of: Any, options: Mapping[str, Any]) -> Field:
     is_aliased = isinstance(of.validation_alias, str) and options.get("validate_by_alias", True)
     argument = of.validation_alias if is_aliased else name
     written = of.serialization_alias or of.alias or name
-    return Field(name, argument, written, annotation, default, of.default_factory, is_shown=of.repr)
+    field = Field(name, argument, written, annotation, default, of.default_factory, is_shown=of.repr)
+    return _with_aliases(field, of, options)
+
+
+def _with_aliases(field: Field, of: Any, options: Mapping[str, Any]) -> Field:
+    if of.validation_alias in (None, field.written) or not options.get("validate_by_alias", True):
+        return field
+    return dataclasses.replace(field, aliases=tuple(map(tuple, alias_paths(of.validation_alias))))
+
+
+def alias_paths(alias: Any) -> list[list[str | int]]:
+    """The places in JSON that a string, an `AliasPath` or `AliasChoices` names."""
+    if isinstance(alias, str):
+        return [[alias]]
+    return [alias.path] if hasattr(alias, "path") else [path for each in alias.choices for path in alias_paths(each)]
 
 
 def _enum_values(annotation: Any) -> Any:

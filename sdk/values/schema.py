@@ -25,7 +25,8 @@ from konik.sdk.values.codec.libraries import Delegated
 from konik.sdk.values.codec.secrecy import declares_sealed
 from konik.sdk.values.codec.shape import Dialect, Shape, TypeJson, type_name, walk
 from konik.sdk.values.codec.tags import UNSET, split
-from konik.sdk.values.codec.wrappers import Wrapper
+from konik.sdk.values.codec.unions import Alternatives
+from konik.sdk.values.codec.wrappers import Converted, Wrapper
 from konik.sdk.values.markers import Marking
 from konik.sdk.values.records import MISSING, STRUCTS, Field, is_record, library_of, record_of
 
@@ -59,6 +60,17 @@ def round_trip_problem(annotation: Any) -> str | None:
     """The reason why a value of this type could arrive as another value, or not at all. None if there is none."""
     with _reading(annotation):
         return _first_problem(shape_of(annotation, Dialect.VARIABLE), lambda shape: shape.parts(), lambda shape: True)
+
+
+def union_problem(annotation: Any) -> str | None:
+    """Names two members of a union that have the same JSON. Only the SDK writes the content of an envelope."""
+    with _reading(annotation):
+        root = shape_of(annotation, Dialect.VARIABLE)
+        return _first_problem(root, _parts_outside_envelopes, lambda shape: isinstance(shape, Alternatives))
+
+
+def _parts_outside_envelopes(shape: Shape) -> Iterable[Shape]:
+    return () if isinstance(shape, Converted) and shape.is_envelope else shape.parts()
 
 
 def warn_of_problem(annotation: Any, subject: str, file: str, line: int) -> None:
@@ -259,6 +271,8 @@ def _field(slot: Slot, describer: "_Describer") -> dict[str, Any]:
     entry = {"name": field.name, "type": describer(shape), "repr": field.is_shown, "compare": field.is_compared}
     if field.written != field.name:
         entry["key"] = field.written
+    if field.aliases:
+        entry["aliases"] = [list(path) for path in field.aliases]
     default = constant_default(field)
     # Everybody who may read the WfSpec can read a default.
     is_public = default is None or default in ("", [], {}) or not has_mask(shape)

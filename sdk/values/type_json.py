@@ -95,6 +95,7 @@ class ModuleTypes:
             library=library,
             computed=entry.get("computed", ()),
             keeps_extra=entry.get("keeps_extra", False),
+            has_aliases=any("aliases" in each for each in entry["fields"]),
         )
 
     def _field(self, entry: Mapping[str, Any]) -> Field:

@@ -204,6 +204,7 @@ class Record:
     library: str | None = None
     computed: Sequence[str] = ()
     keeps_extra: bool = False
+    has_aliases: bool = False
 
     @property
     def types(self) -> tuple[Type, ...]:

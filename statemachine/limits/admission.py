@@ -146,6 +146,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutWfSpecRequest.module NopNode.program VariableAssignment.program Node.source NopNode.source SourceText.text
         FailureDef.message LHTaskError.message LHTaskError.text LHTaskException.name LHTaskException.message
         LHTaskError.attributes LHTaskException.attributes VariableValue.tags VariableValue.unset
+        VariableValue.claim
         ReportedCause.text ReportedCause.attributes ReportedCause.name PutStandaloneTaskRequest.types
         PutCheckpointRequest.logs PutUserTaskRunCommentRequest.comment EditUserTaskRunCommentRequest.comment
         AbortWfRunRequest.reason TerminateWfRunRequest.reason ResolveIncidentRequest.reason

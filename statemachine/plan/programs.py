@@ -6,10 +6,11 @@ from contextlib import suppress
 from functools import cached_property
 from typing import Any
 
-from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import Node, WfSpec
 from konik.api.programs import exchanges, tree
 from konik.api.programs.class_names import ClassNames
-from konik.api.programs.notes import DeclaredTask, Notes
+from konik.api.programs.notes import BLANK, VALIDATIONS, DeclaredTask, Notes
 from konik.api.programs.serialization import dump, parse_block
 from konik.api.programs.walker import find, rewrite
 from konik.statemachine import version
@@ -171,6 +172,17 @@ class Programs:
         names = [each for each in sorted(self.document.get("inputs", ())) if each in types]
         tasks = {name: DeclaredTask(types[name], "", True, self.notes.on_value("input", name)) for name in names}
         return {name: self._linked(task) for name, task in tasks.items()}
+
+    def is_default(self, name: str, value: VariableValue) -> bool:
+        """Returns whether the value is the default of that input."""
+        variables = self._spec.thread_specs[self._spec.entrypoint_thread_name].variable_defs
+        return any(x.var_def.name == name and not x.required and x.var_def.default_value == value for x in variables)
+
+    def is_validation(self, node: Node, kind: str = VALIDATIONS) -> bool:
+        """Returns whether the compiler has added the step to validate a value. Most notes are never parsed."""
+        if not node.HasField("task") or kind not in self._spec.module:
+            return False
+        return node.task.task_def_id.name in self.notes.values.get(kind, BLANK).parts
 
     def _linked(self, task: DeclaredTask) -> DeclaredResult:
         return DeclaredResult(task, self.module.definitions.codec, self.notes, self.module.definitions.language)

@@ -54,6 +54,10 @@ class Host(Storage, Protocol):
 
     def started_by(self) -> str: ...
 
+    def is_default(self, name: str, value: VariableValue) -> bool:
+        """Returns whether the value is the default of that input."""
+        ...
+
     def form(self) -> UserTaskRun | None:
         """Returns the form of the step whose `output` the programs read."""
 

@@ -24,11 +24,23 @@ _EXPECTED: Final = f"no key {FINAL_KEY}. Send the data from before the validator
 
 
 def require_trusted(reader: Reader, request: Message) -> None:
-    """Raises INVALID_ARGUMENT."""
+    """Raises INVALID_ARGUMENT. Removes the claims that the caller may not make from the request."""
     if not version.TRUSTED_FINALS.is_active(reader.txn):
         return
-    if (entrance := entrances.of_request(reader, request)) is not None and (found := refusal(reader, entrance)):
+    if (entrance := entrances.of_request(reader, request)) is None:
+        return
+    if found := refusal(reader, entrance):
         raise found
+    _drop_untrusted_claims(reader, entrance)
+
+
+def _drop_untrusted_claims(reader: Reader, entrance: Entrance) -> None:
+    """Without its claim, a value is validated by a worker. An event without receivers may get any."""
+    if claiming := [value for _, value in entrance.values if value.claim]:
+        may_deploy = (reader.allows((ACL_WORKFLOW, WRITE_METADATA), name) for name in entrance.workflows or [""])
+        if not all(may_deploy):
+            for value in claiming:
+                value.ClearField("claim")
 
 
 def refusal(reader: Reader, entrance: Entrance) -> Rejection | None:

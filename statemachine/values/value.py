@@ -187,21 +187,23 @@ def with_tags_of(original: VariableValue, made: VariableValue) -> VariableValue:
         made.tags = original.tags
     if original.unset and made is not NULL:
         made.unset = original.unset
+    if original.claim and made is not NULL:
+        made.claim = original.claim
     return made
 
 
 def without_tags(value: VariableValue) -> VariableValue:
     """Returns a copy for comparisons, which ignore tags."""
-    return _without(value, "tags", "unset")
+    return _without(value, "tags", "unset", "claim")
 
 
 def without_unset(value: VariableValue) -> VariableValue:
     """Returns the value as a sender before version 5 would have written it."""
     is_nested = value.WhichOneof("value") in ("struct", "array", "map")
-    return _without(value, "unset") if is_nested or value.unset else value
+    return _without(value, "unset", "claim") if is_nested or value.unset or value.claim else value
 
 
-def _without(value: VariableValue, *fields: Literal["tags", "unset"]) -> VariableValue:
+def _without(value: VariableValue, *fields: Literal["tags", "unset", "claim"]) -> VariableValue:
     pending = [copy := VariableValue()]
     copy.CopyFrom(value)
     for part in pending:

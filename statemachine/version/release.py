@@ -212,6 +212,7 @@ _ADDED_IN_7: Final = {
 
 _ADDED_IN_8: Final = {
     "PutPrincipalRequest": "credential",
+    "VariableValue": "claim",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

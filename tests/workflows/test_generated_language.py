@@ -17,7 +17,13 @@ from tests.workflows.generated import branches, operations, writer
 from tests.workflows.python import module_of
 
 LIBRARY = LIBRARIES[LANGUAGE]
-FUNCTIONS = LIBRARY.functions.keys() - {"konik.answered", "konik.comments", "konik.started_by", "konik.has_own"}
+FUNCTIONS = LIBRARY.functions.keys() - {
+    "konik.answered",
+    "konik.comments",
+    "konik.started_by",
+    "konik.has_own",
+    "konik.is_validated",
+}
 """The explorer generates the first three, with its forms. test_reflection.py compares the last with Python."""
 
 

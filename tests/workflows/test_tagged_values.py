@@ -11,6 +11,7 @@ from konik.sdk import AlreadyExists, Stream, ValueConversionError, from_value, t
 from konik.sdk.values.conversion import within_struct
 from konik.statemachine.programs.meter import Meter
 from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
 from tests.unit.values.specimens import ID, LEAVES, SCALARS
 from tests.unit.values.test_types import Charge, Note, Refund
 from tests.unit.values.trips import Program, fails
@@ -74,7 +75,8 @@ def test_the_offset_gives_the_fold_of_a_datetime_without_tags():
 @pytest.mark.slow
 def test_a_move_compares_the_tags_of_arguments():
     @task
-    def book(action: Charge | Refund) -> None: ...
+    def book(action: Charge | Refund) -> None:
+        pass
 
     def old() -> int:
         book(Refund("a"))
@@ -95,6 +97,7 @@ def test_a_move_compares_the_tags_of_arguments():
 
 
 @pytest.mark.parametrize("kinds", [(Charge, Refund), (Refund, Charge)])
+@unchecked_values()
 def test_a_schedule_does_not_replace_one_for_another_member_of_a_union(kinds):
     @workflow
     def books(action: Charge | Refund) -> None: ...
@@ -125,6 +128,7 @@ def test_an_earlier_language_version_neither_reads_nor_writes_tags():
     assert program.encode(program.value(Refund("a"))) == VariableValue(json_obj='{"order":"a"}')
 
 
+@unchecked_values()
 def test_a_default_that_was_read_correctly_gets_no_tag():
     request = flow_of(PRELUDE, f"a: UUID | str = 'x', b: UUID | str = '{ID}'", "return ''").compiled.request
     declared = request.thread_specs["entrypoint"].variable_defs

@@ -18,6 +18,7 @@ from konik.sdk.registration.tasks import TaskChange, has_only_jobs, task_change
 from konik.sdk.resources.machine_version import is_konik
 from konik.sdk.resources.schedules import list_schedules
 from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+from konik.sdk.values.notes import ambiguity
 
 log = logger(__name__)
 
@@ -37,6 +38,9 @@ class JobChange:
 
     @property
     def refusals(self) -> list[str]:
+        inputs = (each.annotation for each in self.task.parameters if not each.is_context)
+        if problem := next(filter(None, map(ambiguity, inputs)), None):
+            return [f"the job {self.task.name}: {problem}"]
         if self.signature is None or not self.signature.is_refused:
             return []
         if not self.has_only_jobs:

@@ -8,10 +8,11 @@ from typing import Any
 import msgspec
 
 from konik.api.programs.exchanges import Key
-from konik.api.programs.notes import BLANK, NOTES, OUTPUT, Note, Notes
+from konik.api.programs.notes import BLANK, INPUT_VALIDATIONS, NOTES, OUTPUT, VALIDATIONS, Note, Notes
 from konik.sdk.compiler.translation.module import Module
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.errors import TaskSignatureError, WorkflowError
+from konik.sdk.language.validation import Arrival, AutomaticValidation
 from konik.sdk.registration import declared_tasks
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values import schema
@@ -45,6 +46,10 @@ def _notes(exchanged: Mapping[Key, Any], to: Translator) -> Notes:
     for task in tasks:
         if not is_stub(task) and has_checks(note := reader.read(task.returns)):
             notes.values.setdefault(OUTPUT, Note()).parts[task.name] = note
+    for task in (each for each in tasks if isinstance(each, AutomaticValidation)):
+        notes.values.setdefault(VALIDATIONS, Note()).parts[task.name] = BLANK
+        if task.arrival is Arrival.INPUT:
+            notes.values.setdefault(INPUT_VALIDATIONS, Note()).parts[task.name] = BLANK
     for task in filter(is_stub, tasks):
         result = "any"
         with suppress(KeyError, TaskSignatureError, UnreadableAnnotation):

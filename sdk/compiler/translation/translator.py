@@ -235,6 +235,8 @@ class Translator:
     """Each expression with its type, by its `id`."""
     sites: dict[int, tuple[Expression, Annotation, Refuse]] = field(default_factory=dict)
     """Each expression outside `reveal` with its type and its line, by its `id`."""
+    name: str = ""
+    """The workflow's."""
     steps: int = 0
     numbers: "count[int]" = field(default_factory=lambda: count(1))
 

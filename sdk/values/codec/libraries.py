@@ -43,7 +43,7 @@ from konik.sdk.values.codec.shape import (
 from konik.sdk.values.codec.tags import UNSET, Tagged, as_set, is_unset, untagged
 from konik.sdk.values.codec.wrappers import Converted, Foreign, Unsupported
 from konik.sdk.values.narrowing import is_plain_dict, is_plain_list
-from konik.sdk.values.records import Field, record_of
+from konik.sdk.values.records import Field, alias_paths, record_of
 
 _STAND_INS: dict[str, type] = {
     "EmailStr": str,
@@ -393,7 +393,7 @@ class ModelShape(RecordShape):
         """The places at which validation looks for each field."""
         by_alias = self.kind.model_config.get("validate_by_alias", True)
         return {
-            name: _alias_paths(info.validation_alias if by_alias and info.validation_alias else name)
+            name: alias_paths(info.validation_alias if by_alias and info.validation_alias else name)
             for name, info in self.kind.model_fields.items()
         }
 
@@ -438,12 +438,6 @@ def _has_json_form(annotation: Any) -> bool:
     except pydantic.PydanticUserError:
         return False
     return True
-
-
-def _alias_paths(alias: Any) -> list[list[str | int]]:
-    if isinstance(alias, str):
-        return [[alias]]
-    return [alias.path] if hasattr(alias, "path") else [path for each in alias.choices for path in _alias_paths(each)]
 
 
 def _put(data: dict[Any, Any], path: list[str | int], value: Any) -> None:

@@ -215,6 +215,7 @@ class ValueCheck:
 
     def _fields(self, part: _Part, of: RecordType, given: dict[str, Document]) -> Iterator[_Part]:
         fields, notes = of.format.fields, self.notes.on_record(of.cls.id)
+        given = of.without_aliases(given, self.meter)
         for key, tag in of.format.tag.items():
             if bare(given.get(key, tag)) != tag:
                 self._refuse(pointer(part.path, key), str(tag))

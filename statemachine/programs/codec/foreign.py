@@ -129,6 +129,9 @@ class Completion:
         given = part.document if type(part.document) is dict else {}
         if type(tag := given.get(CLASS_KEY)) is str:
             of = of.subclasses.get(tag, of)
+        if given and of.format.aliases:
+            given = of.without_aliases(given, self.meter)
+            part = part._replace(document=given, written=of.without_aliases(part.written, self.meter))
         declared, dialect, fields = of.format.fields, of.inner_dialect(part.dialect), dict[str, _WantedField]()
         self.meter.spend(2 * len(declared))
         for key, each in declared.items():

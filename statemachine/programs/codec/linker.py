@@ -103,6 +103,8 @@ class Codec:
             format.fields[key] = WireField(
                 name, key, self.link(field.type), default, field.entry.get("default_tags"), factory
             )
+            if (aliases := field.entry.get("aliases")) and _are_paths(aliases):
+                format.aliases[key] = aliases
 
     def _link(self, node: Any, enclosing: dict[str, BackReference], depth: int) -> WireType:
         linked = self._link_node(node, enclosing, depth)
@@ -201,6 +203,13 @@ def _format(cls: RecordClass) -> RecordFormat:
         has_validator="validator" in entry,
         has_dump_hook=option(entry, "dump_hook"),
     )
+
+
+def _are_paths(aliases: Any) -> bool:
+    """Earlier language versions ignore a field's aliases, so malformed ones cannot be refused."""
+    if type(aliases) is not list or not all(type(path) is list and path for path in aliases):
+        return False
+    return all(type(step) in (str, int) for path in aliases for step in path)
 
 
 def _tag(value: Any) -> str | int:

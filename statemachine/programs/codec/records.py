@@ -73,6 +73,8 @@ class RecordFormat:
     """Whether pydantic's `model_dump` does more than copy the fields."""
     fields: dict[str, WireField] = field(default_factory=dict)
     """By key. It is filled once all classes are known."""
+    aliases: dict[str, list[list[str | int]]] = field(default_factory=dict)
+    """By key: the paths at which pydantic looks for the field, in order."""
 
 
 class RecordType(WireType):
@@ -98,6 +100,22 @@ class RecordType(WireType):
             return STRUCT if self.format.struct is not None else self._own_dialect or JSON
         return self._own_dialect or dialect
 
+    def without_aliases(self, document: dict[str, Document], meter: Meter) -> dict[str, Document]:
+        """Returns the object with each field under its key. An alias comes first, unless it is another field's key."""
+        if not self.format.aliases or not version.FIELD_ALIASES.is_in(meter.language):
+            return document
+        fields, found, used = self.format.fields, dict[str, Document](), set[str | int]()
+        for key, paths in self.format.aliases.items():
+            meter.spend(2 * sum(map(len, paths)))
+            for path in paths:
+                is_of_field = path[0] in fields and path != [key]
+                if not (is_of_field and key in document) and (item := _at(document, path)) is not NO_DEFAULT:
+                    found[key] = item
+                    used.add(path[0])
+                    break
+        meter.spend(len(document))
+        return {key: item for key, item in document.items() if key in fields or key not in used} | found
+
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         fields, tags = self.format.fields, self.format.tag
         meter.spend(CONTAINER_COST + 2 * len(fields))
@@ -111,6 +129,8 @@ class RecordType(WireType):
             return self.read_other(document, meter, dialect, tolerance)
         elif CLASS_KEY in document:
             return self._read_subclass(document, meter, dialect, tolerance)
+        elif self.format.aliases:
+            document = self.without_aliases(document, meter)
         is_other_class = tags and any(_given(document.get(key, tag), meter) != tag for key, tag in tags.items())
         if is_other_class or (tolerance == EXACT and self.distance(document, meter) != (0, 0)):
             raise type_error(f"{self.name} is expected, and this dict has other fields")
@@ -263,3 +283,13 @@ def within(refusal: Raised, place: str, meter: Meter) -> Raised:
             meter.spend(20 + (len(place) + len(text)) // 4)
             refusal.error.arguments = [f"{place}: {text}"]
     return refusal
+
+
+def _at(document: Document, path: list[str | int]) -> Document:
+    """Returns NO_DEFAULT if the document has nothing at the path."""
+    for step in path:
+        is_item = type(document) is list and type(step) is int and -len(document) <= step < len(document)
+        if not is_item and not (type(document) is dict and step in document):
+            return NO_DEFAULT
+        document = document[step]
+    return document

@@ -1,19 +1,31 @@
-"""The functions that tell who has started the run, and who has answered a form."""
+"""The functions that tell who has started the run, who has answered a form, and who has validated a value."""
 
 from datetime import UTC
 from itertools import takewhile
 
+from konik.api.programs.notes import VALIDATED
 from konik.statemachine import version
 from konik.statemachine.programs.errors import value_error
 from konik.statemachine.programs.library.tables import function
 from konik.statemachine.programs.operations.text import charged
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.values.kinds import Tuple
+from konik.statemachine.values.value import is_null
 
 
 @function("konik.started_by", since=version.FORM_OPTIONS)
 def _started_by(runtime: Runtime, /) -> str:
     return charged(runtime, runtime.host.started_by())
+
+
+@function("konik.is_validated", since=version.VALIDATION_STEPS)
+def _is_validated(runtime: Runtime, name: str | None, /) -> bool:
+    """Returns whether an input, or else the output of the last step, needs no worker to apply the rules of its type."""
+    runtime.spend(100)
+    value = runtime.host.output(0) if name is None else runtime.host.variable(0, name)
+    if value is None or is_null(value) or value.claim == VALIDATED:
+        return True
+    return name is not None and runtime.host.is_default(name, value)
 
 
 @function("konik.answered", since=version.FORM_OPTIONS)

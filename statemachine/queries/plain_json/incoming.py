@@ -224,6 +224,7 @@ class Conversion:
                 if type(each) is not str:
                     document[index] = self._respelt(each, place.inner(index), f"{path}/{index}")
         elif kind is dict:
+            document = place.without_aliases(document)
             self._check_spelling(document, fields := place.fields, path)
             document |= dict.fromkeys(place.omitted_nones(document) if len(document) < len(fields) else ())
             for key, each in document.items():

@@ -6,6 +6,7 @@ from typing import Final
 
 from konik.api.programs.exchanges import UNKNOWN
 from konik.api.programs.tree import Json
+from konik.statemachine import version
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
@@ -14,6 +15,7 @@ from konik.statemachine.programs.codec.records import CLASS_KEY, RecordType, Wir
 from konik.statemachine.programs.codec.scalars import DecimalType, FloatType, IntType, NullType
 from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
 from konik.statemachine.programs.codec.wire_type import WireType
+from konik.statemachine.programs.meter import Meter
 from konik.statemachine.values import work
 from konik.statemachine.values.work import WorkMeter
 
@@ -80,6 +82,16 @@ class Place:
         kinds = {type(of.base) if type(of) is LiteralType else type(of) for of in self.types}
         has_int_enum = any(type(of) is EnumType and of.cls.mixin == "int" for of in self.types)
         return (IntType in kinds or has_int_enum) and kinds.isdisjoint((FloatType, DecimalType, AnyType))
+
+    def without_aliases(self, given: dict[str, Json]) -> dict[str, Json]:
+        """In a union, the codec applies the aliases of the member that it chooses."""
+        match self.types:
+            case [RecordType() as of] if of.format.aliases:
+                meter = Meter(language=version.FIELD_ALIASES.version)
+                found = of.without_aliases(given, meter)
+                self._meter.spend(meter.used)
+                return found
+        return given
 
     def omitted_nones(self, given: Mapping[str, Json]) -> list[str]:
         """Returns the required keys that the object lacks, if they all allow None, and it has no unknown key."""

@@ -117,7 +117,7 @@ def test_a_value_passes_through_a_task_and_a_child_and_is_nowhere_in_the_state(k
     run = cluster.start(parent, value)
 
     assert run.result == run.variables["given"] == value
-    assert cluster.calls == [("same", value)] * 2
+    assert [call for call in cluster.calls if call[0] != "child-validate-input-given"] == [("same", value)] * 2
     assert_hidden(cluster, objects)
 
 

@@ -1,6 +1,5 @@
 """What callers in Java and Go send, and what their generators need."""
 
-import logging
 from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
 from typing import Literal
@@ -11,6 +10,7 @@ from konik.sdk import ChildNotStarted, Failure, InvalidArgument, RunFailed, rest
 from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.registration.workflows import fingerprints
 from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
 from tests.workflows.schemas.test_openapi import classes, document_of, operations, reference, taking
 from tests.workflows.schemas.test_verdicts import Booking, Bounded, Period
 
@@ -72,10 +72,9 @@ def test_head_is_a_get(kit, http):
     assert http.request("HEAD", "/v1/forms", b"", {}).status == 200
 
 
-def test_members_that_look_alike_are_refused_in_json_and_named_by_the_deploy(kit, http, caplog):
-    with caplog.at_level(logging.WARNING):
+def test_json_refuses_members_that_look_alike_in_a_version_of_0_7(kit, http):
+    with unchecked_values():
         kit.deploy(takes := taking("takes", Approved | Rejected))
-    assert "nothing tells Approved from Rejected" in caplog.text
     assert "tells Approved from Rejected" in http.post("/v1/workflows/takes", {"value": {"by": "ada"}}).wrong["/value"]
     assert kit.start(takes, Approved("ada")).result is None
 
@@ -140,7 +139,8 @@ def test_strict_makes_no_new_version():
 
 
 @workflow
-def days(period: Period) -> int:
+def days(period: Period, earlier: int = 0) -> int:
+    period.end -= earlier
     try:
         return validate(period).end - period.start
     except ValueError:
@@ -149,7 +149,7 @@ def days(period: Period) -> int:
 
 def test_validate_raises_a_value_error_in_a_run_and_locally(kit, http):
     kit.deploy(days)
-    http.post("/v1/workflows/days?id=a", {"period": {"start": 2, "end": 1}})
+    http.post("/v1/workflows/days?id=a", {"period": {"start": 1, "end": 2}, "earlier": 2})
     kit.skip(timedelta())
     (wrong := Period(1, 2)).end = 0
     assert (kit.run(days, "a").result, days(wrong), days(Period(1, 3))) == (-1, -1, 2)

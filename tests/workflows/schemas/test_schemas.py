@@ -175,9 +175,9 @@ def test_a_deploy_names_the_fields_that_the_cluster_cannot_check(caplog):
 
     Cluster().deploy(asking(Transfer), reviewed)
     assert caplog.messages[:1] == [
-        "the cluster accepts answers to the form transfer without checking Transfer.iban (pattern), "
-        "Transfer.note (Sealed), Payee.share (a constraint inside a union), "
-        "Payee (__post_init__), Transfer.purpose (the validator is_legal)"
+        "asks needs a Python worker, which checks Transfer.iban (pattern), Payee.share (a constraint inside a union), "
+        "Payee (__post_init__), Transfer.purpose (the validator is_legal) in the values of other callers. "
+        "Run `konik worker` for it"
     ]
 
 

@@ -1,4 +1,4 @@
-"""Each kind of rule, by each route, for each receiver: the class's verdict, or a difference that a deploy names."""
+"""Each kind of rule, by each route, for each receiver: the class's verdict."""
 
 import json
 import logging
@@ -11,7 +11,7 @@ import msgspec
 import pytest
 from google.protobuf.empty_pb2 import Empty
 from msgspec import Meta
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import AliasChoices, AliasPath, BaseModel, ConfigDict, Field
 
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
@@ -19,7 +19,7 @@ from konik.api.pb.runs_pb2 import PutRequestRequest
 from konik.api.pb.schemas_pb2 import CheckEventRequest
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.api.pb.values_pb2 import VariableValue
-from konik.sdk import Event, KonikError, Request, ask, interrupt, task, validate, wait_until, workflow
+from konik.sdk import Event, KonikError, Request, ask, interrupt, task, wait_until, workflow
 from konik.sdk.cli.commands.start import request_of
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.inputs import event_content
@@ -75,6 +75,17 @@ class Closed(BaseModel):
     is_dry_run: bool = False
 
 
+class Aliased(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+    is_trial: bool = Field(False, validation_alias="dryRun")
+    limit: int = Field(1, ge=0, validation_alias=AliasChoices("max", AliasPath("limits", 0)))
+
+
+class Trimmed(BaseModel):
+    model_config = ConfigDict(str_strip_whitespace=True)
+    name: str
+
+
 class Charge(BaseModel):
     kind: Literal["charge"] = "charge"
     cents: int
@@ -103,6 +114,9 @@ RULES = {
     "no tag": (Booking, {"movement": {"cents": 5}}),
     "extra": (Closed, {"dry_run": True}),
     "validator": (Period, {"start": 2, "end": 1}),
+    "alias": (Aliased, {"dryRun": True, "limits": [7]}),
+    "bound of an alias": (Aliased, {"max": -1}),
+    "setting": (Trimmed, {"name": " Ada "}),
     "pattern": (Patterned, {"code": "a"}),
 }
 ROUTES = {
@@ -129,7 +143,6 @@ def receiving(receiver, kind):
     """Returns the workflow or the job, which gives back what it has got."""
     event, request, attempts = Event("given", kind), Request("given", kind), []
     form = make_dataclass("Given", [("value", kind)])
-    checked = validate if kind in (Period, Patterned) else unchanged
 
     @task(name="takes", retries=1)
     def job(value: kind) -> kind:
@@ -139,10 +152,10 @@ def receiving(receiver, kind):
         return value
 
     def by_input(value: kind) -> kind:
-        return checked(value)
+        return value
 
     def by_event() -> kind:
-        return checked(event.wait("key"))
+        return event.wait("key")
 
     def by_request() -> kind:
         got: list[kind] = []
@@ -152,18 +165,14 @@ def receiving(receiver, kind):
             got.append(value)
 
         wait_until(lambda: len(got) > 0)
-        return checked(got[0])
+        return got[0]
 
     def by_form() -> kind:
-        return checked(ask(form, group="clerks").value)
+        return ask(form, group="clerks").value
 
     bodies = {"workflow": by_input, "event": by_event, "request": by_request, "form": by_form}
     taker = job if receiver == "job" else workflow(name="takes")(bodies[receiver])
     return taker, {"event": event, "request": request, "form": form}.get(receiver), attempts
-
-
-def unchanged(value):
-    return value
 
 
 class Cell:
@@ -274,8 +283,8 @@ def test_every_route_has_the_verdict_of_the_class(rule, receiver, caplog):
     is_named, expected = kind.__name__ in caplog.text, verdict(kind, document)
     outcomes = {route: cell.outcome(route, document) for route in ROUTES[receiver]}
     different = {route: each for route, each in outcomes.items() if each != expected}
-    assert not different or (receiver == "job" and rule == "pattern" and is_named), f"{expected} is expected"
-    if rule not in ("validator", "pattern"):
-        assert outcomes["json"] == expected
+    if (receiver, rule) == ("job", "alias"):  # The command line knows only the keys of a job's signature.
+        assert different.pop("command line") == REFUSED
+    assert not different, f"{expected} is expected"
     if receiver == "job" and rule == "factory":
         assert cell.attempts[0].id == cell.attempts[1].id

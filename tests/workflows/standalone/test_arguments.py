@@ -151,12 +151,12 @@ def test_an_argument_that_the_worker_could_not_read_is_refused_at_the_start(kind
     assert not cluster.runs(echo)
 
 
-def test_a_declaration_only_warns_because_its_worker_may_accept_more(caplog):
+def test_a_declaration_refuses_an_argument_even_if_its_worker_accepts_more():
     @task
     def echo(value: str) -> str | None: ...
 
-    assert Cluster(tasks=[echo_of(str | None)]).start(echo, None).result is None
-    assert "does not fit the declared type" in caplog.text
+    with pytest.raises(ValueConversionError, match="str is expected"):
+        Cluster(tasks=[echo_of(str | None)]).start(echo, None)
 
 
 @pytest.mark.parametrize("define", [task, workflow])

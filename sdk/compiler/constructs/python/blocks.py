@@ -18,7 +18,7 @@ from konik.sdk.compiler.constructs.common import functions, names
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_syntax
 from konik.sdk.compiler.constructs.common.refusals import instead_of_block, refusal_of
 from konik.sdk.compiler.constructs.python import exceptions, statements
-from konik.sdk.compiler.constructs.steps import concurrency, deadlines, permits, tasks, waits
+from konik.sdk.compiler.constructs.steps import arrivals, concurrency, deadlines, permits, tasks, waits
 from konik.sdk.compiler.source import body_of, parameters_of
 from konik.sdk.compiler.translation.masking import is_masked_whole
 from konik.sdk.compiler.translation.operands import Known
@@ -148,7 +148,8 @@ def _interrupt(
         scope, body = functions.new_scope(context.scope.source, node, context.scope, thread), ir.Inlined()
         for content in map(scope.variable, parameters):
             names.declare(content, event.content, to)
-            to.assign(content, to.code(tasks.output(event.content, node, to), node))
+            sent = arrivals.checked_event(tasks.output(event.content, node, to), event.content, event.name, node, to)
+            to.assign(content, to.code(sent, node))
         if reply is not NoneType:
             to.check_round_trip(reply, event_node)
             to.definitions.annotations.append(reply)

@@ -17,12 +17,13 @@ from typing import Any
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, saved
-from konik.sdk.compiler.constructs.steps import waits
+from konik.sdk.compiler.constructs.steps import tasks, waits
 from konik.sdk.compiler.constructs.steps.deadlines import due, shorten
 from konik.sdk.compiler.translation.operands import Computed, Known, Operand, is_none
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import generic
 from konik.sdk.language.primitives import UP_TO_ERROR, Event, NotInTime
+from konik.sdk.language.validation import Arrival
 
 
 def collect(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
@@ -61,7 +62,9 @@ def collect(event: Event[Any], node: ast.Call, to: Translator) -> Operand:
             to.emit(tree.Do(ir.method(batch, "append", code)))
         to.emit(ir.Try(attempt, [ir.Handler([to.exception_name(NotInTime, node)], None, [tree.Break()])]))
     to.emit(ir.While(tree.Compare("<", ir.call("len", batch), up_to), body))
-    return Computed(batch, generic(list, event.content))
+    # The engine recognises the loop only without further steps, so a worker validates the whole batch afterwards.
+    listed = generic(list, event.content)
+    return tasks.validated(Computed(batch, listed), listed, Arrival.EVENTS, event.name, node, to)
 
 
 def _due(time: Operand, node: ast.AST, to: Translator) -> tree.Expression:

@@ -2,7 +2,7 @@
 
 import ast
 import inspect
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, fields
 from datetime import timedelta
 from types import FunctionType
@@ -14,7 +14,7 @@ from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, bind_for_step, for_step
-from konik.sdk.compiler.constructs.steps import deadlines, tasks, waits
+from konik.sdk.compiler.constructs.steps import arrivals, deadlines, tasks, waits
 from konik.sdk.compiler.translation.masking import Shown
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator
@@ -23,12 +23,14 @@ from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language import primitives
 from konik.sdk.language import votes as vote_code
 from konik.sdk.language.forms import Answer, Assignment, Comment, CommentedAnswer, Escalation, form_definition
-from konik.sdk.values import marked_fields, schema, shown_values
+from konik.sdk.language.validation import Arrival
+from konik.sdk.values import marked_fields, rules, schema, shown_values
 from konik.sdk.values.records import is_record
 
 T = TypeVar("T")
 
 
+_REFUSED: Final = "Your answer was not accepted."
 _COMMENTS: Final = "%comments"
 _COLLECTIONS: Final = (list, tuple, set, frozenset, dict)
 
@@ -54,7 +56,68 @@ class _Listed:
 
 
 def ask(node: ast.Call, to: Translator) -> Operand:
-    return _ask(bind_for_step(primitives.ask, node, to), node, to)
+    return _valid_answer(bind_for_step(primitives.ask, node, to), node, to, _ask)
+
+
+def _valid_answer(
+    given: Mapping[str, Operand],
+    node: ast.Call,
+    to: Translator,
+    asked: Callable[[Mapping[str, Operand], ast.Call, Translator], Operand],
+) -> Operand:
+    """Asks the same person again, with the reason and their values, until the form's class accepts the answer."""
+    form: Any = given["form"].value if isinstance(given["form"], Known) else None
+    if not is_record(form) or not rules.needing_python(form):
+        return asked(given, node, to)
+    given = {name: _kept(name, operand, node, to) for name, operand in given.items()}
+    answer, value, user, is_valid = to.temporary(), to.temporary(form), to.temporary(str), to.temporary(bool)
+    reason = to.temporary(str)
+
+    def take(arguments: Mapping[str, Operand]) -> Annotation:
+        found = asked(arguments, node, to)
+        to.assign(answer, to.code(found, node))
+        to.assign(value, answer if asked is _ask else tree.Attribute(answer, "value"))
+        to.assign(user, tree.Item(ir.call("konik.answered"), 0))
+        to.assign(is_valid, arrivals.is_output_validated())
+        return type_of(found)
+
+    kind = take(given)
+    with to.collecting(is_conditional=True) as body:
+        with to.collecting() as attempt:
+            built = tasks.validated(Computed(value, form), form, Arrival.FORM, form.__name__, node, to)
+            to.assign(value, to.code(built, node))
+            to.emit(tree.Break())
+        refusal = to.temporary()
+        has_masks = schema.is_masked(form)  # The reason could quote them.
+        with to.collecting() as refused:
+            to.assign(reason, _REFUSED if has_masks else tree.BinaryOp("+", f"{_REFUSED} ", ir.call("str", refusal)))
+        to.emit(ir.Try(attempt, [ir.Handler([to.exception_name(ValueError, node)], refusal, refused)]))
+        again = {"user": Computed(user, str), "notes": _with_notes(reason, given["notes"], node, to), "distinct": NONE}
+        if not has_masks:
+            again["initial"] = Computed(value, form)
+        if not is_none(given["distinct"]):  # A colleague who took it over could answer twice.
+            again["group"] = NONE
+        take(given | again)
+    to.emit(ir.While(tree.Compare("is", is_valid, False), body))
+    if asked is _ask:
+        return Computed(value, form)
+    names = [each.name for each in fields(_answer_class(given["comments"]))]
+    parts = {name: value if name == "value" else tree.Attribute(answer, name) for name in names}
+    return Computed(tree.New(to.class_id(_answer_class(given["comments"]), node), parts), kind)
+
+
+def _kept(name: str, operand: Operand, node: ast.AST, to: Translator) -> Operand:
+    """A form that is asked again has the arguments of the first, and ends when that would have."""
+    if name in ("deadline", "due") and not is_none(operand):
+        operand = Computed(deadlines.due(operand, node, to))
+    return to.save(operand)
+
+
+def _with_notes(reason: ir.Variable, notes: Operand, node: ast.AST, to: Translator) -> Operand:
+    if is_none(notes):
+        return Computed(reason, str)
+    own = tree.OrOp([to.code(notes, node), ""])
+    return Computed(tree.BinaryOp("+", tree.BinaryOp("+", reason, "\n\n"), own), str)
 
 
 def _ask(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operand:
@@ -64,6 +127,7 @@ def _ask(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operan
     if is_none(given["user"]) and is_none(given["group"]):
         raise to.refuse(node, "ask() needs the user or the group that gets the form. Pass user=, group= or both")
     to.check_round_trip(form, node)
+    tasks.require_distinct(form, node, to)
     with to.refusing(node, TaskSignatureError):
         definition = form_definition(form)
     if to.definitions.forms.setdefault(definition.name, definition) != definition:
@@ -88,6 +152,10 @@ def answer(node: ast.Call, to: Translator) -> Operand:
     given = bind_for_step(primitives.ask, node, to)
     if not isinstance(given["comments"], Known):
         raise to.refuse(node, "comments must be True or False, because it decides the class of the answer")
+    return _valid_answer(given, node, to, _answer)
+
+
+def _answer(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operand:
     value, answered = _ask(given, node, to), to.local()
     parts = {
         "value": to.code(value, node),

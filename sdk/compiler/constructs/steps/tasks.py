@@ -32,11 +32,13 @@ from konik.sdk.language.primitives import Callee, CurrentVersion
 from konik.sdk.language.rehearsal import NOT_IN_AN_ID, InvalidChildId, problem_of_child_id
 from konik.sdk.language.retries import CLASS_LISTS, InvalidOption
 from konik.sdk.language.tasks import StartOptions, StepOptions, Task, write_options
+from konik.sdk.language.validation import Arrival, AutomaticValidation, automatic_task
 from konik.sdk.registration.standalone import public_default
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.source_files import declares_workflow
-from konik.sdk.values import schema
+from konik.sdk.values import rules, schema
 from konik.sdk.values.codec.messages import without_unset
+from konik.sdk.values.notes import ambiguity
 from konik.sdk.values.records import is_record
 
 _ID_TYPES = "the id of a child workflow is a string or a UUID. Write str(…)"
@@ -157,6 +159,8 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
     node.task_def_id.name = task.name
     if is_stub(task):
         to.describe(task.returns, at)  # The cluster needs its classes even if no code reads the result.
+        for annotation in task.types:
+            require_distinct(annotation, at, to)
     with to.refusing(at, InvalidOption):
         write_options(task, node, to.module.exception_name, are_retries_computed=configured.retries is not None)
     to.show(configured.retries, None, at, f"the retries of {task.name}")
@@ -179,6 +183,12 @@ def fill(step: ir.Step, node: TaskNode, call: TaskCall, at: ast.AST, to: Transla
         to.hide(code, annotation, at, f"{name!r} of {task.name}")
         _pass(step, node.variables.add(), code, annotation, at, to)
     step.node.default_digests.extend(_default_digests(task, len(call.arguments) - call.defaults))
+
+
+def require_distinct(annotation: Annotation, node: ast.AST, to: Translator) -> None:
+    """For a value that a program in another language can send."""
+    if (problem := ambiguity(annotation)) is not None:
+        raise to.refuse(node, problem)
 
 
 def _default_digests(task: Task[Any], passed: int) -> Iterator[int]:
@@ -229,7 +239,9 @@ def output(
 
 def call_task(called: Task[Any] | Configured, node: ast.Call, to: Translator) -> Operand:
     arguments = task_arguments(node, to, task=called.task if isinstance(called, Configured) else called)
-    return _step(task_call(called, arguments, node, to), node, to)
+    call = task_call(called, arguments, node, to)
+    result, task = _step(call, node, to), call.configured.task
+    return validated(result, task.returns, Arrival.RESULT, task.name, node, to) if is_stub(task) else result
 
 
 def validate(node: ast.Call, to: Translator) -> Operand:
@@ -238,6 +250,26 @@ def validate(node: ast.Call, to: Translator) -> Operand:
     if not is_record(kind := class_of(type_of(given))):
         raise to.refuse(node, validation.RECORDS_ONLY)
     return _step(task_call(validation.task_for(kind), arguments, node, to), node, to)
+
+
+def validated(value: Operand, annotation: Any, arrival: Arrival, name: str, node: ast.AST, to: Translator) -> Operand:
+    """Emits a step that validates the value, if the type has rules that need Python. It raises ValueError."""
+    if not rules.needing_python(annotation):
+        return value
+    code = to.code(to.save(value), node)
+    task = _validation_task(annotation, arrival, name, to)
+    step = to.step(task.name, Node(task=TaskNode()), node)
+    fill(step, step.node.task, TaskCall(Configured(task), [code]), node, to)
+    return output(annotation, node, to, [marked(code, annotation)])
+
+
+def _validation_task(annotation: Any, arrival: Arrival, name: str, to: Translator) -> AutomaticValidation:
+    """Its name has the workflow's, because another workflow can have another class of the same name."""
+    task = automatic_task(annotation, to.name, arrival, name)
+    known = to.definitions.tasks.setdefault(task.name, task)
+    if isinstance(known, AutomaticValidation) and known.annotation == annotation:
+        return known
+    return _validation_task(annotation, arrival, f"{name}-again", to)
 
 
 def _step(call: TaskCall, node: ast.Call, to: Translator) -> Operand:

@@ -15,7 +15,7 @@ from konik.api.pb.wf_spec_pb2 import Node, SleepNode, WaitForConditionNode
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import arguments_of, bind, bind_for_step, bind_syntax
-from konik.sdk.compiler.constructs.steps import tasks
+from konik.sdk.compiler.constructs.steps import arrivals, tasks
 from konik.sdk.compiler.constructs.steps.deadlines import due
 from konik.sdk.compiler.translation.asyncio_objects import Future
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none
@@ -120,6 +120,7 @@ def _content_type(content: Annotation, node: ast.AST, to: Translator) -> ReturnT
 
 def define(event: primitives.Event[Any], node: ast.AST, to: Translator) -> None:
     """Adds the event to the workflow's definitions."""
+    tasks.require_distinct(event.content, node, to)
     config = CorrelatedEventConfig(delete_after_first_correlation=True, queue_limit=event.queue)
     definition = PutExternalEventDefRequest(name=event.name, content_type=_content_type(event.content, node, to))
     definition.hides_content = definition.content_type.return_type.masked
@@ -152,7 +153,8 @@ def wait_for_event(event: primitives.Event[Any], node: ast.Call, to: Translator)
     given = bind_for_step(event.wait, node, to)
     if event.content is NoneType:
         warn_if_used(node, _CATCH_TIMEOUT, to)
-    return take_event(event, given["key"], given["timeout"], node, to)[1]
+    _, content = take_event(event, given["key"], given["timeout"], node, to)
+    return arrivals.checked_event(content, event.content, event.name, node, to)
 
 
 def take_event(

@@ -2,6 +2,7 @@
 
 from functools import partial
 
+from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.repairs_pb2 import Finding
 from konik.api.pb.retracing_pb2 import TraceCursor
@@ -57,6 +58,8 @@ def _match(
             raise Untraceable("it has reached its end")
         raise findings.would_fail(cursor.failure)
     request = _request(tracer, record, node)
+    if (is_matched := _without_validation(tracer, record, cursor, request, may_cut=may_cut)) is not None:
+        return is_matched
     difference = None
     if not _is_same(tracer, record, node, request, reference):
         difference = alignment.explain(tracer.plan, node, record)
@@ -97,6 +100,33 @@ def _match(
     del cursor.alarms[:]
     cursor.alarms.extend(request.alarms)
     return True
+
+
+def _without_validation(
+    tracer: Tracer, record: PastStep, cursor: TraceCursor, request: Request, *, may_cut: bool
+) -> bool | None:
+    """Like `_match`, for a validation that only the code or only the run has. Returns None for any other step.
+
+    It has no effect outside the run, so it needs no consent. A value that the run has used already stays as it is.
+    """
+    if not version.VALIDATION_STEPS.is_active(tracer.run.context.txn) or request.failure is not None:
+        return None
+    node = tracer.node(cursor)
+    is_asked = tracer.plan.programs.is_validation(node.node)
+    is_taken = record.version.programs.is_validation(record.plan.node)
+    if is_asked and label(node.node) != label(record.plan.node):
+        value = request.arguments[0]
+        assert isinstance(value, VariableValue), "the argument of a task is no value"
+        tracer.host.load_output = lambda: value
+        cursor.node = node.edges[0].sink
+        tracer.advance(record.thread, cursor)
+        return False
+    if not is_taken or is_asked:
+        return None
+    if may_cut:
+        cursor.cut.position = cursor.cut.through = record.position
+        return True
+    return True if record.node_run.status == COMPLETED else None
 
 
 def _stands_in_retry(tracer: Tracer, record: PastStep, request: Request, reference: Request | None) -> bool:

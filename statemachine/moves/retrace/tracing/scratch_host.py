@@ -49,6 +49,9 @@ class ScratchHost(RunHost):
         is_input = name in self._plan.programs.module.definitions.inputs
         return outcomes.first_input(self._run, self._plan, name) if is_input else None
 
+    def is_default(self, name: str, value: VariableValue) -> bool:
+        return self._plan.programs.is_default(name, value)
+
     def output(self, thread: int) -> VariableValue | None:
         return self.load_output()
 

@@ -56,6 +56,9 @@ class MemoryHost:
     def now_ms(self):
         return NOW_MS
 
+    def is_default(self, name, value):
+        return False
+
     def started_by(self):
         return "anonymous"
 

@@ -10,6 +10,7 @@ are sent before its start or while it has failed.
 from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.wf_run_pb2 import INTERRUPT, Interrupted, ThreadHaltReason, ThreadRun
+from konik.api.programs.notes import INPUT_VALIDATIONS
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import handler_failures
 from konik.statemachine.engines.python.live.scheduling import threads, turns, wakeups
@@ -64,6 +65,8 @@ def start_handlers(run: Run) -> list[int]:
     """Starts the queued handlers whose turn it is and for which there is capacity, and returns their numbers."""
     main, queue, started = run.threads[0], run.wf_run.pending_interrupts, []
     while (queue or run.wf_run.has_stored_interrupts) and has_capacity(run) and not is_restarting(run):
+        if is_validating(run):
+            break
         if not queue:
             _queue_stored(run, in_turn=True)
             continue
@@ -91,6 +94,14 @@ def is_restarting(run: Run) -> bool:
         return False
     node_run = run.node_run(run.threads[0])
     return run.node_plan(node_run).node.exit.HasField("restart") and not node_run.failures
+
+
+def is_validating(run: Run) -> bool:
+    """Returns whether a worker still checks an input. The body has not yet bound the variables that handlers use."""
+    if not version.VALIDATION_STEPS.is_active(run.context.txn):
+        return False
+    main = run.threads[0]
+    return run.plan_of(main).programs.is_validation(run.node_plan(run.node_run(main)).node, INPUT_VALIDATIONS)
 
 
 def replies(run: Run, handler: ThreadRun) -> bool:

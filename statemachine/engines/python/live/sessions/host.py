@@ -76,6 +76,9 @@ class ReadOnlyHost:
     def started_by(self) -> str:
         return ""
 
+    def is_default(self, name: str, value: VariableValue) -> bool:
+        return False
+
     def form(self) -> UserTaskRun | None:
         return None
 
@@ -154,6 +157,9 @@ class RunHost(ReadOnlyHost):
 
     def started_by(self) -> str:
         return self._run.wf_run.started_by
+
+    def is_default(self, name: str, value: VariableValue) -> bool:
+        return self._run.plan.programs.is_default(name, value)
 
     def form(self) -> UserTaskRun | None:
         if (step := self._last_step()) is None or not step.user_task.HasField("user_task_run_id"):

@@ -9,6 +9,7 @@ from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.exchanges import UNKNOWN
+from konik.api.programs.notes import VALIDATED
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.sessions import checks
 from konik.statemachine.engines.python.live.steps import answer_parts
@@ -97,6 +98,8 @@ def _joined(results: Mapping[str, VariableValue], is_exact: bool) -> VariableVal
             unset |= (int.from_bytes(results[name].unset, "little") & ((1 << count) - 1)) << start
             start += count
         value.unset = unset.to_bytes(start // 8 + 1, "little")
+    if results and all(results[name].claim == VALIDATED for name in fields):
+        value.claim = VALIDATED
     return value
 
 

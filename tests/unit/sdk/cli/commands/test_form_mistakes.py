@@ -11,6 +11,7 @@ from pydantic import BaseModel, EmailStr, Field, SecretStr, model_validator
 
 from konik.sdk import Assignment, InvalidArgument, Var, ask, task, workflow
 from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.test_inbox import bank, login
 
@@ -94,8 +95,10 @@ def test_an_email_address_has_its_format(cluster, id):
 
 
 @pytest.mark.parametrize("repair", ["set", "rewind"])
-def test_a_run_whose_task_cannot_read_an_answer_recommends_repairs_that_work(cluster, repair):
-    run = cluster.start(rate.options(id="run"))
+def test_a_run_whose_task_cannot_read_an_answer_recommends_repairs_that_work(monkeypatch, repair):
+    with unchecked_values():  # Otherwise the answer returns to its person.
+        cluster = connect(monkeypatch, Cluster(flow := workflow(rate.function)))
+    run = cluster.start(flow.options(id="run"))
     konik("answer", "run", "risk=2")
     page = konik("show", "run").stdout
     assert "Rating refuses its fields: Value error, too risky" in page

@@ -1,0 +1,342 @@
+"""The step that applies validators and patterns, and the unions that a workflow cannot receive."""
+
+import json
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import Enum
+from typing import Annotated, Literal
+from unittest.mock import patch
+from uuid import UUID
+
+import pytest
+from msgspec import Meta
+
+from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
+from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.user_task_pb2 import UserTaskRun
+from konik.api.pb.wf_run_pb2 import WfRun
+from konik.sdk import (
+    Event,
+    Masked,
+    RunFailed,
+    Stored,
+    ValueConversionError,
+    WorkflowSyntaxError,
+    ask,
+    interrupt,
+    sleep,
+    task,
+    to_value,
+    workflow,
+)
+from konik.sdk.client.deployment import jobs
+from konik.sdk.client.open_forms import FormId
+from konik.sdk.values import rules
+from konik.statemachine.context import Reader
+from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*have the same JSON")
+
+DAY = timedelta(days=1)
+GOOD, BAD = {"start": 1, "end": 3}, {"start": 3, "end": 1}
+
+
+@dataclass
+class Period:
+    start: int
+    end: int
+
+    def __post_init__(self):
+        if self.end < self.start:
+            raise ValueError("it ends before it starts")
+
+
+moved = Event("moved", Period)
+booked = Event("booked", Period, queue=10)
+
+
+def days(period: Period) -> int:
+    sleep(DAY)
+    return period.end - period.start
+
+
+def start(cluster, flow, **inputs):
+    """Starts a run as a program in another language does."""
+    variables = {name: to_value(each) for name, each in inputs.items()}
+    started = cluster.engine.call("RunWf", RunWfRequest(wf_spec_name=flow.name, variables=variables), WfRun)
+    cluster.skip(timedelta(seconds=1))
+    return cluster.run(flow, started.id.id)
+
+
+def validations(cluster, run):
+    steps = cluster.engine.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=run.id), NodeRunList).results
+    return sum(step.HasField("task") for step in steps)
+
+
+def version_of(cluster, run):
+    return cluster.engine.get("GetWfRun", run.id, WfRun).wf_spec_id
+
+
+def answer(cluster, values, user="ada"):
+    form = cluster.forms()[0]
+    cluster.sync_client().answer(form.run, values, user, id=form.id)
+
+
+def test_only_a_value_from_the_sdk_of_a_deployer_skips_the_step(caplog):
+    cluster = Cluster()
+    cluster.deploy(flow := workflow(days))
+    assert "days needs a Python worker, which checks Period (__post_init__)" in caplog.text
+    runs = [cluster.start(flow, Period(1, 3)), start(cluster, flow, period=GOOD)]
+    with patch.object(Reader, "allows", lambda *_: False):
+        runs.append(cluster.start(flow, Period(1, 3)))
+    cluster.skip(DAY)
+    assert [(run.result, validations(cluster, run)) for run in runs] == [(2, 0), (2, 1), (2, 1)]
+
+
+def test_the_sdk_refuses_an_instance_that_was_changed():
+    period = Period(1, 3)
+    period.end = 0
+    with pytest.raises(ValueConversionError, match="it ends before it starts"):
+        Cluster(flow := workflow(days)).start(flow, period)
+
+
+@pytest.mark.parametrize(
+    ("kind", "wrong", "right"),
+    [
+        (list[Period], [GOOD, BAD], [GOOD]),
+        (Period | None, BAD, GOOD),
+        (dict[str, Annotated[str, Meta(pattern="^a")]], {"x": "b"}, {"x": "a"}),
+        (list[Annotated[int, Meta(ge=0)] | str], [-1], [1, "x"]),
+    ],
+)
+def test_a_rule_applies_at_any_depth(kind, wrong, right):
+    @workflow
+    def takes(value: kind) -> str:
+        return "taken"
+
+    cluster = Cluster(takes)
+    assert start(cluster, takes, value=right).result == "taken"
+    with pytest.raises(RunFailed, match="ValueError"):
+        _ = start(cluster, takes, value=wrong).result
+
+
+def test_a_default_needs_no_step():
+    @workflow
+    def coded(code: Annotated[str, Meta(pattern="^a")] = "none") -> str:
+        return code
+
+    run = (cluster := Cluster(coded)).start(coded)
+    assert (run.result, validations(cluster, run)) == ("none", 0)
+
+
+@pytest.mark.parametrize("wrong", [{"start": -1, "end": 1}, {"start": None, "end": None}])
+def test_the_sdk_refuses_wrong_fields_inside_a_stored_value(wrong):
+    @dataclass
+    class Plain:
+        start: Annotated[int, Meta(ge=0)]
+        end: int
+
+    with pytest.raises(ValueConversionError, match="start"):
+        rules.sent(Plain(**wrong), Annotated[Plain, Stored()], "the input")
+
+
+def test_a_handler_starts_only_after_the_inputs_are_validated():
+    @workflow
+    def extends(period: Period) -> int:
+        total = period.end
+
+        @interrupt(moved)
+        def on_moved(other: Period) -> None:
+            nonlocal total
+            total += other.end
+
+        sleep(DAY)
+        return total
+
+    cluster = Cluster(extends)
+    cluster.sync_client().wait_for(cluster.sync_client().client.put_external_event("early", "moved", GOOD))
+    request = RunWfRequest(wf_spec_name="extends", id="early", variables={"period": {"json_obj": json.dumps(GOOD)}})
+    cluster.engine.call("RunWf", request)
+    cluster.skip(timedelta(seconds=1))
+    cluster.skip(DAY)
+    assert cluster.run(extends, "early").result == 6
+
+
+def test_a_batch_and_a_declared_result_are_validated():
+    @task
+    def propose() -> Period: ...
+
+    @workflow
+    def collects() -> int:
+        return len(booked.collect("k", up_to=1))
+
+    @workflow
+    def proposes() -> int:
+        return propose().end
+
+    cluster = Cluster(collects, proposes)
+    cluster.replace(propose, lambda: BAD)
+    runs = cluster.start(collects), cluster.start(proposes)
+    cluster.send(Event("booked", dict), "k", BAD)
+    for run in runs:
+        with pytest.raises(RunFailed, match="it ends before it starts"):
+            _ = run.result
+
+
+def test_a_refused_answer_returns_to_its_person_with_the_reason_and_the_values():
+    @workflow
+    def leave() -> tuple[str, int]:
+        given = ask.answer(Period, group="staff", notes="Whole days.", deadline=2 * DAY)
+        return given.user, given.value.end
+
+    cluster = Cluster(leave)
+    run = cluster.start(leave)
+    answer(cluster, BAD)
+    (form,) = cluster.forms()
+    initial = cluster.engine.get("GetUserTaskRun", FormId.parse(form.id).task, UserTaskRun).initial
+    assert (form.user, form.group, {name: each.int for name, each in initial.items()}) == ("ada", "staff", BAD)
+    assert "it ends before it starts" in form.notes and form.notes.endswith("Whole days.")
+    answer(cluster, GOOD)
+    assert run.result == ("ada", 3)
+
+    late = cluster.start(leave)
+    cluster.skip(DAY)
+    answer(cluster, BAD)
+    cluster.skip(DAY)
+    with pytest.raises(RunFailed, match="not answered in time"):
+        _ = late.result
+
+
+def test_a_masked_value_is_validated_and_its_refusal_is_not_shown():
+    @dataclass
+    class Login:
+        name: str
+        pin: Annotated[Masked[str], Meta(pattern="^[0-9]+$")]
+
+    @workflow
+    def logs_in(first: Login) -> str:
+        return first.name + ask(Login, group="staff").name
+
+    cluster = Cluster(logs_in)
+    run = start(cluster, logs_in, first={"name": "a", "pin": "1"})
+    answer(cluster, {"name": "b", "pin": "hunter2"})
+    assert [form.notes for form in cluster.forms()] == ["Your answer was not accepted."]
+    answer(cluster, {"name": "c", "pin": "2"})
+    assert run.result == "ac"
+
+
+def test_a_refused_vote_keeps_its_seat():
+    @workflow
+    def votes() -> list[str]:
+        return [each.user for each in ask.several(Period, count=2, group="staff")]
+
+    cluster = Cluster(votes)
+    run = cluster.start(votes)
+    answer(cluster, BAD)
+    for form in cluster.forms():
+        cluster.sync_client().answer(form.run, GOOD, form.user or "bob", id=form.id)
+    assert sorted(run.result) == ["ada", "bob"]
+
+
+def by_input(period: Period) -> int:
+    ask(Period, group="staff")
+    sleep(DAY)
+    return period.end - period.start
+
+
+def by_event(period: Period) -> int:
+    other = moved.wait("k")
+    sleep(DAY)
+    return other.end - other.start
+
+
+@pytest.mark.parametrize("body", [by_input, by_event])
+@pytest.mark.parametrize("is_added", [True, False])
+def test_a_migration_needs_no_consent_for_the_step(body, is_added):
+    with unchecked_values():
+        (without := workflow(name="flow")(body)).compile()
+        cluster = Cluster(without) if is_added else Cluster()
+    if not is_added:
+        cluster.deploy(workflow(name="flow")(body))
+    run = start(cluster, without, period=GOOD)
+    answer(cluster, GOOD) if body is by_input else cluster.send(Event("moved", dict), "k", GOOD)
+    before = version_of(cluster, run)
+    cluster.deploy(workflow(name="flow")(body) if is_added else without, migrate=True)
+    assert version_of(cluster, run) != before
+    cluster.skip(DAY)
+    assert run.result == 2
+
+
+def test_a_run_of_0_7_finishes_without_the_step():
+    with unchecked_values():
+        cluster = Cluster(flow := workflow(days))
+    run = start(cluster, flow, period=BAD)
+    cluster.deploy(workflow(days))
+    cluster.skip(DAY)
+    assert run.result == -2
+
+
+@dataclass
+class Approved:
+    id: str
+
+
+@dataclass
+class Rejected:
+    id: str
+
+
+@dataclass
+class Deferred:
+    id: str
+    note: str | None = None
+
+
+@dataclass
+class Tagged:
+    id: str
+    kind: Literal["tagged"]
+
+
+Color, Mood = Enum("Color", {"BLUE": "blue"}), Enum("Mood", {"SAD": "blue"})
+
+
+@pytest.mark.parametrize("kind", [Approved | Rejected, list[Approved | Deferred], Color | Mood, list[str | UUID]])
+def test_a_union_of_twins_is_refused_where_another_language_can_send_it(kind):
+    event = Event("decided", kind)
+
+    @task
+    def decide() -> kind: ...
+
+    @task
+    def record(value: kind) -> None:
+        pass
+
+    def takes(value: kind) -> None:
+        pass
+
+    def waits() -> None:
+        event.wait("k")
+
+    def calls() -> None:
+        decide()
+
+    for body in (takes, waits, calls):
+        with pytest.raises(WorkflowSyntaxError, match="have the same JSON"):
+            workflow(body).compile()
+    client = Cluster().sync_client()
+    (change,) = client.wait_for(jobs.plan(client.client, [record], ()))
+    assert "have the same JSON" in change.refusals[0]
+
+
+def test_twins_can_pass_between_python_tasks_and_a_tag_tells_records_apart():
+    @task
+    def decide() -> Approved | Rejected:
+        return Rejected("a")
+
+    @workflow
+    def loan(value: Approved | Tagged) -> bool:
+        return isinstance(decide(), Rejected)
+
+    assert Cluster(loan).start(loan, Approved("a")).result
