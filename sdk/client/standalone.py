@@ -20,7 +20,7 @@ from konik.sdk.logs import logger
 from konik.sdk.names import TASK_OPTIONS, TASK_PREFIX
 from konik.sdk.registration import standalone
 from konik.sdk.registration.specs import latest_version
-from konik.sdk.registration.tasks import is_stub, register_call
+from konik.sdk.registration.tasks import is_stub, register_call, task_change
 from konik.sdk.registration.workflows import _register_structs  # pyright: ignore[reportPrivateUsage]
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.schedules import Repeated, Timing
@@ -163,8 +163,12 @@ async def register(client: "MetadataClient", task: Task[Any], *, force: bool = F
     workflow, latest = _workflow_of(task.plain), None
     with suppress(PermissionDenied):
         latest = await latest_version(client, workflow.name, workflow.fingerprint)
-        if workflow.is_stub and latest is None and (other := await latest_version(client, workflow.name)) is not None:
-            standalone.warn_of_change(task, other)
+        if workflow.is_stub and (other := await latest_version(client, workflow.name)) is not None:
+            # A declaration may leave out what a Python worker has defaults for. The cluster checks each start.
+            if other.id.major_version and await task_change(client, task) is not None:
+                return
+            if latest is None:
+                standalone.warn_of_change(task, other)
     if latest is not None and latest.id.major_version:  # A worker's registration stays.
         return
     await _register_structs(client, structs_in(task.types), unless_known=True)

@@ -218,6 +218,12 @@ def test_a_declaration_gets_the_latest_version_that_takes_its_arguments():
     assert site.start(with_copies, "ada", by="anonymous") == (1, 10, ["ada"])
 
 
+def test_a_declaration_can_leave_out_a_parameter_that_its_python_worker_has_a_default_for():
+    site = Site()
+    site.serve(new())
+    assert site.start(send, "ada", by="anonymous") == (1, 10, ["ada", 1])
+
+
 def test_an_old_worker_gets_a_struct_without_its_new_field():
     def served(*fields):
         kind = struct(name="mail")(make_dataclass("Mail", [("to", str), *fields], frozen=True))
