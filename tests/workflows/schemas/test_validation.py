@@ -212,7 +212,10 @@ def test_a_masked_value_is_validated_and_its_refusal_is_not_shown():
     @dataclass
     class Login:
         name: str
-        pin: Annotated[Masked[str], Meta(pattern="^[0-9]+$")]
+        pin: Masked[str]
+
+        def __post_init__(self):
+            int(self.pin)
 
     @workflow
     def logs_in(first: Login) -> str:
