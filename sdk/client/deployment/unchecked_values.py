@@ -8,8 +8,6 @@ from konik.sdk.language.validation import AutomaticValidation
 from konik.sdk.logs import logger
 from konik.sdk.values import rules
 from konik.sdk.values.notes import NoteReader
-from konik.sdk.values.records import record_of
-from konik.sdk.values.schema import has_constant_default
 
 log = logger(__name__)
 
@@ -30,19 +28,6 @@ def warn_of_workflow(name: str, exchanged: Mapping[tuple[str, str], Any], tasks:
 
 
 def warn_of_job(task: Task[Any]) -> None:
-    incoming = _read(each.annotation for each in task.parameters if not each.is_context)
-    drawn = [
-        f"{kind.__name__}.{name}"
-        for kind in incoming.records
-        for name, field in record_of(kind).fields.items()
-        if field.factory is not None and not has_constant_default(field)
-    ]
-    if drawn and task.retries != 0:
-        log.warning(
-            "if a caller without the SDK leaves out %s, each attempt of the job %s computes another default. "
-            "Make the field required, or use the task's idempotency key",
-            *(", ".join(drawn), task.name),
-        )
     _warn_of_unions(task.name, _read(task.types))
 
 
