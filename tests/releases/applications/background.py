@@ -1,7 +1,7 @@
 """Leaves jobs and runs waiting in every way that 0.4.0 has added, and states their results."""
 
 from dataclasses import dataclass
-from typing import Annotated
+from typing import Annotated, Literal
 
 from konik.sdk import Limit, Rate, Sealed, Worker, run_id, task, task_context, workflow
 from tests.releases.applications.support import HOUR, WEEK, assert_equal, fail_once, go, until
@@ -52,15 +52,18 @@ def subscription(price):
 @dataclass
 class Charge:
     cents: int
+    kind: Literal["charge"] = "charge"
 
 
 @dataclass
 class Refund:
     cents: int
+    kind: Literal["refund"] = "refund"
 
 
 @workflow
 def tagged(entries: list[Charge | Refund]) -> list[str]:
+    """In the recordings up to 0.7.0, the classes have no `kind`, so only tags tell them apart."""
     return ["Refund" if isinstance(each, Refund) else "Charge" for each in entries]
 
 
