@@ -66,6 +66,7 @@ class WorkflowOptions(TypedDict, total=False):
     keep_steps: int | None
     hold_failures: timedelta | None
     from_now_on: bool
+    debug_logs: bool
     strict: Literal[True]
 
 
@@ -87,12 +88,15 @@ class WorkflowFunction(Callee, Generic[P, R]):
         keep_steps: int | None = None,
         hold_failures: timedelta | None = None,
         from_now_on: bool = False,
+        debug_logs: bool = False,
         strict: Literal[True] = True,
     ) -> None:
         if strict is not True:
             raise WorkflowError(f"the cluster checks the values of every workflow. Remove strict={strict!r}")
         if from_now_on not in (True, False):
             raise WorkflowError(f"from_now_on is True or False, not {from_now_on!r}")
+        if debug_logs not in (True, False):
+            raise WorkflowError(f"debug_logs is True or False, not {debug_logs!r}")
         if searchable is not None and not _is_list_of_strings(searchable):
             raise WorkflowError(f"searchable is a list of paths, such as ['order.customer'], not {searchable!r}")
         if deadline is not None and not _is_positive_timedelta(deadline):
@@ -108,6 +112,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
         self.deadline = deadline
         self.searchable = searchable
         self.from_now_on = from_now_on
+        self._debug_logs = debug_logs
         self._retention = retention_policy(retention, keep_steps, hold_failures)
         self._defining_thread, self._decimal_context = threading.get_ident(), decimal.getcontext()
 
@@ -132,6 +137,7 @@ class WorkflowFunction(Callee, Generic[P, R]):
                 self.deadline,
                 searchable=self.searchable,
                 retention=self._retention,
+                debug_logs=self._debug_logs,
             )
 
     @property
@@ -322,6 +328,8 @@ def workflow(function: Any = None, /, **options: Unpack[WorkflowOptions]) -> Any
 
     The cluster checks every input, event, request and answer against its whole type and its bounds, from every caller.
     `strict=True` only states that.
+
+    A run's history has its log lines from the level INFO up. With `debug_logs`, it has those of every level.
 
     With `from_now_on`, each deploy switches the live runs to the new code at the next round of a loop, unless it
     migrates them. `register` never does, nor does a worker without `--reload`.

@@ -99,6 +99,7 @@ def compiled(
     *,
     searchable: Sequence[str] | None = None,
     retention: WorkflowRetentionPolicy | None = None,
+    debug_logs: bool = False,
 ) -> Compiled:
     """Compiles a function. Raises WorkflowSyntaxError for code that the cluster cannot run.
 
@@ -108,7 +109,7 @@ def compiled(
 
     def compile_with(omissions: Omissions) -> Compiled:
         with compiling(function), decimal.localcontext(context), _refusing_crashes(source):
-            return compile_source(name, source, deadline, searchable, omissions)
+            return compile_source(name, source, deadline, searchable, omissions, debug_logs)
 
     omissions = Omissions()
     try:
@@ -145,10 +146,11 @@ def compile_source(
     deadline: timedelta | None = None,
     searchable: Sequence[str] | None = None,
     omissions: Omissions | None = None,
+    debug_logs: bool = False,
 ) -> Compiled:
     """Like `compiled`, but it stops at the first refusal, and lets an unexpected exception through."""
     omissions = Omissions() if omissions is None else omissions
-    to = _translate(name, source, deadline, omissions)
+    to = _translate(name, source, deadline, omissions, debug_logs)
     inputs = to.inputs
     add_guards(to)
     errors = [*members.visible_failures(to), *filter(is_exception_class, to.module.class_ids)]
@@ -211,7 +213,9 @@ def _exchanged(hints: Mapping[str, Any], to: Translator) -> dict[tuple[str, str]
     }
 
 
-def _translate(name: str, source: Source, deadline: timedelta | None, omissions: Omissions) -> Translator:
+def _translate(
+    name: str, source: Source, deadline: timedelta | None, omissions: Omissions, debug_logs: bool
+) -> Translator:
     """Translates the workflow. That is repeated only if later code disproves an assumption that is already in the IR.
 
     The assumptions are that branches share no objects, that no global object changes, that each exception class has a
@@ -220,7 +224,9 @@ def _translate(name: str, source: Source, deadline: timedelta | None, omissions:
 
     def translate(qualified: Container[str] = (), changing: Container[int] = ()) -> Translator:
         def attempt(is_shared: bool = False, added: Set[type] = frozenset()) -> Translator:
-            to = _translate_once(name, source, deadline, omissions, Module(qualified, changing, added), is_shared)
+            to = _translate_once(
+                name, source, deadline, omissions, Module(qualified, changing, added), is_shared, debug_logs
+            )
             used = ADDED_SUBCLASSES & to.module.class_ids.keys()
             must_share = to.assumes_no_sharing and to.has_shared_objects
             return attempt(is_shared or must_share, added | used) if must_share or used - added else to
@@ -252,6 +258,7 @@ def _translate_once(
     omissions: Omissions,
     module: Module,
     has_shared_objects: bool,
+    debug_logs: bool,
 ) -> Translator:
     syntax, hints = source.tree, _annotations(source, omissions)
     thread, body = ir.Thread(ENTRYPOINT), ir.Inlined()
@@ -262,6 +269,7 @@ def _translate_once(
     to = Translator(source.function, context, module, omissions=omissions, has_shared_objects=has_shared_objects)
     to.name = name
     to.has_awaitables = isinstance(syntax, ast.AsyncFunctionDef)
+    to.debug_logs = debug_logs
     to.threads.append(thread)
     with refusing_at_users_line(source, to.definitions.sources):
         _translate_workflow(source, deadline, hints, to)

@@ -43,6 +43,7 @@ CALLEES = {
             "retention": ("timedelta(days=30)", "timedelta(days=60)"),
             "keep_steps": ("500",),
             "hold_failures": _TIME,
+            "debug_logs": ("True",),
         },
     ),
     "WorkflowFunction.options": Callee(r"child_\d+\.options", {"id": ('"chosen"', None), "version": ('"current"',)}),

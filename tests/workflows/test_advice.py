@@ -54,7 +54,7 @@ GROUPS = "groups = defaultdict(list)\n"
         (f"stopped = {RACE.format('')}", "or True", RACE.format("")),
         ("while not stop.wait(n, DAY): double(n)", "TimeoutError", "while not named.wait(n, DAY): double(n)"),
         ("if wait_until(lambda: n, DAY): return", "TimeoutError", "wait_until(lambda: n, DAY)"),
-        (GROUPS + "logging.debug('%s', groups)", "dict(…)", GROUPS + "logging.debug('%s', dict(groups))"),
+        (GROUPS + "logging.info('%s', groups)", "dict(…)", GROUPS + "logging.info('%s', dict(groups))"),
         (GROUPS + "text = f'{groups}'", "dict(…)", GROUPS + "text = f'{groups[n]}'"),
         ("Line(count=n).model_dump()", "computed_field", "double(Line(count=n).twice)"),
     ],

@@ -4,7 +4,7 @@ import textwrap
 
 import pytest
 
-from konik.sdk import WorkflowSyntaxError
+from konik.sdk import WorkflowSyntaxError, workflow
 from konik.testing import Cluster
 from tests.workflows.python import locally, module_of
 
@@ -80,8 +80,8 @@ LINES = {
 }
 
 
-def flow_of(body):
-    return module_of(HEAD + textwrap.indent(body, "    ")).flow
+def flow_of(body, options=""):
+    return module_of(HEAD.replace("@workflow", f"@workflow({options})") + textwrap.indent(body, "    ")).flow
 
 
 def logs_of(flow):
@@ -103,7 +103,42 @@ def test_a_call_without_fields_stores_only_its_message():
 
 def test_each_method_has_its_level():
     body = "structured.warn('a')\nstructured.log(10, 'a')\nlogger.success('a')\nlogger.log('ERROR', 'a')"
-    assert [level for level, _ in logs_of(flow_of(body))] == ["WARNING", "DEBUG", "INFO", "ERROR"]
+    assert [level for level, _ in logs_of(flow_of(body, "debug_logs=True"))] == ["WARNING", "DEBUG", "INFO", "ERROR"]
+
+
+DEBUG_CALLS = [
+    "plain.debug('%s', {})",
+    "logging.debug(f'{{{}}}')",
+    "plain.log(15, 'a', extra={{'a': {}}})",
+    "structured.debug('a', a={})",
+    "structured.bind(a={}).debug('a')",
+    "await billing.adebug('a', **{{'a': {}}})",
+    "logger.trace('{{}}', {})",
+    "logger.log('DEBUG', {})",
+]
+
+
+@pytest.mark.parametrize("call", DEBUG_CALLS)
+def test_a_debug_line_is_stored_only_if_the_workflow_asks(call):
+    body = call.format("n * 12345")
+    run = (cluster := Cluster(flow := flow_of(body))).start(flow, 2, "")
+    assert (run.result, run.logs) == (None, []) and b"24690" not in b"".join(cluster.engine.view.pairs.values())
+    [(_, text)] = logs_of(flow_of(body, "debug_logs=True"))
+    assert "24690" in text
+
+
+@pytest.mark.parametrize("call", DEBUG_CALLS)
+def test_the_arguments_of_a_line_that_is_not_stored_are_evaluated(call):
+    failing = f"try:\n {call.format('left.pop()')}\nexcept IndexError:\n print('empty')"
+    assert logs_of(flow_of(f"left = [n]\n{call.format('left.pop()')}\n{failing}")) == [("INFO", "empty")]
+
+
+def test_the_level_of_a_logger_makes_no_version(caplog):
+    flow, requests = flow_of("plain.debug('%s', n)\nplain.info('%s', n)"), []
+    for level in ("DEBUG", "ERROR"):
+        with caplog.at_level(level), caplog.at_level(level, "shop"):
+            requests.append(workflow(flow.function).compile())
+    assert requests[0] == requests[1]
 
 
 def test_a_message_that_does_not_fit_its_arguments_does_not_fail_the_run():
@@ -133,6 +168,8 @@ def test_a_masked_field_stays_masked(body):
         "with logger.contextualize(n=n):\n pass",
         "logger.add('file.log')",
         "plain.isEnabledFor(10)",
+        "plain.log(plain.level, 'a')",
+        "if logging.root.level < 20:\n plain.info('a')",
         "(structured.bind(), n)[n].info('a')",
     ],
 )

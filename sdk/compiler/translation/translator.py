@@ -227,6 +227,8 @@ class Translator:
     """Whether the code so far lets concurrent branches change each other's objects. Read it with `shares_objects`."""
     assumes_no_sharing: bool = False
     """Whether some IR is right only if they cannot."""
+    debug_logs: bool = False
+    """Whether log lines below INFO are stored. No logger's level counts, because it differs between processes."""
     has_awaitables: bool = False
     """Whether coroutines, asyncio tasks and semaphores are values, as they are in an `async def` workflow."""
     warnings: set[tuple[str, int, str]] = field(default_factory=set)

@@ -3,6 +3,7 @@
 import ast
 import enum
 import inspect
+import logging
 import types
 from contextlib import suppress
 from typing import Any, Final, get_args, get_origin, get_type_hints
@@ -11,6 +12,7 @@ from konik.api.programs import tree
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.class_options import metaclass_method
 from konik.sdk.compiler.constructs.common import tables
+from konik.sdk.compiler.constructs.common.refusals import ONLY_LOG_CALLS
 from konik.sdk.compiler.source import parameters_of
 from konik.sdk.compiler.translation import secret_constants
 from konik.sdk.compiler.translation.masking import is_masked_whole
@@ -63,6 +65,9 @@ def _(node: ast.Attribute, to: Translator) -> Operand:
 
 
 def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Operand:
+    # Each process has its own log level, and would make another version.
+    if isinstance(owner, Known) and isinstance(owner.value, logging.Logger | logging.Handler) and name == "level":
+        raise to.refuse(node, f"Reading a log level {ONLY_LOG_CALLS}")
     # The compiler would read such a property once, and every run would get that value.
     if isinstance(owner, Known) and _varies(owner.value, name) and to.module.is_data(owner.value):
         owner = Computed(to.code(owner, node), type_of(owner))

@@ -15,8 +15,9 @@ ONLY_FOR_STARTS = (
 )
 
 ONLY_LOG_CALLS = (
-    "is not supported. A workflow logs to its run's history, with `logging`, structlog or loguru, and keeps every "
-    "level. Write `log.info('paid', extra={…})`, or `log = logger.bind(order=…)` and `log.info('paid')`"
+    "is not supported. A workflow logs to its run's history, with `logging`, structlog or loguru, whatever their "
+    "level is. Write `log.info('paid', extra={…})`, or `log = logger.bind(order=…)` and `log.info('paid')`. For debug "
+    "lines, write @workflow(debug_logs=True)"
 )
 
 _LOGGING = ("logging", "structlog", "loguru")

@@ -300,8 +300,14 @@ def _write(
     """`braces` has the fields that `str.format` gets, and is None for a message with `%`."""
     if not positional:
         raise to.refuse(node, f"a log call needs a message. Write {ast.unparse(node.func)}('…')")
-    to.use(Operation.TEXT, node, *map(type_of, positional), is_logged=True)
     message, *values = (_printable(to.code(each, node), to) for each in positional)
+    if level < logging.INFO and not to.debug_logs:
+        # Python evaluates the arguments of a disabled call too.
+        for code in (message, *values, *([tree.DictDisplay(entries)] if entries else [])):
+            if not ir.is_literal(code):
+                to.emit(tree.Do(code))
+        return
+    to.use(Operation.TEXT, node, *map(type_of, positional), is_logged=True)
     if not values and not entries:
         to.emit(tree.WriteLog(level, ir.call("str", message)))
         return
