@@ -1,7 +1,6 @@
 """Each kind of rule, by each route, for each receiver: the class's verdict."""
 
 import json
-import logging
 from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
 from typing import Annotated, Literal
@@ -276,11 +275,10 @@ class Cell:
     "receiver", [pytest.param(each, marks=[pytest.mark.slow] * (each != "workflow")) for each in ROUTES]
 )
 @pytest.mark.parametrize("rule", RULES)
-def test_every_route_has_the_verdict_of_the_class(rule, receiver, caplog):
+def test_every_route_has_the_verdict_of_the_class(rule, receiver):
     kind, document = RULES[rule]
-    with caplog.at_level(logging.WARNING):
-        cell = Cell(receiver, kind)
-    is_named, expected = kind.__name__ in caplog.text, verdict(kind, document)
+    cell = Cell(receiver, kind)
+    expected = verdict(kind, document)
     outcomes = {route: cell.outcome(route, document) for route in ROUTES[receiver]}
     different = {route: each for route, each in outcomes.items() if each != expected}
     if (receiver, rule) == ("job", "alias"):  # The command line knows only the keys of a job's signature.
