@@ -94,16 +94,18 @@ class SharedPoll(_message.Message):
     def __init__(self, worker: _Optional[bytes] = ..., excluded: _Optional[bytes] = ...) -> None: ...
 
 class PutCheckpointRequest(_message.Message):
-    __slots__ = ("task_run_id", "task_attempt", "value", "logs")
+    __slots__ = ("task_run_id", "task_attempt", "value", "logs", "masked")
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     LOGS_FIELD_NUMBER: _ClassVar[int]
+    MASKED_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
     task_attempt: int
     value: _values_pb2.VariableValue
     logs: str
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_attempt: _Optional[int] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., logs: _Optional[str] = ...) -> None: ...
+    masked: bool
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_attempt: _Optional[int] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., logs: _Optional[str] = ..., masked: bool = ...) -> None: ...
 
 class PutCheckpointResponse(_message.Message):
     __slots__ = ("flow_control_continue_type", "created_checkpoint")

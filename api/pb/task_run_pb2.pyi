@@ -232,13 +232,15 @@ class LHTaskException(_message.Message):
     def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., classes: _Optional[_Iterable[str]] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., masked: bool = ..., attributes: _Optional[str] = ..., causes: _Optional[_Iterable[_Union[ReportedCause, _Mapping]]] = ...) -> None: ...
 
 class Checkpoint(_message.Message):
-    __slots__ = ("id", "value", "logs", "created_at")
+    __slots__ = ("id", "value", "logs", "created_at", "masked")
     ID_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     LOGS_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
+    MASKED_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CheckpointId
     value: _values_pb2.VariableValue
     logs: str
     created_at: _timestamp_pb2.Timestamp
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CheckpointId, _Mapping]] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., logs: _Optional[str] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    masked: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CheckpointId, _Mapping]] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., logs: _Optional[str] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., masked: bool = ...) -> None: ...

@@ -372,6 +372,7 @@ export interface Checkpoint {
   value?: VariableValue;
   logs?: string;
   createdAt?: string;
+  masked?: boolean;
 }
 
 export interface CheckpointId {
@@ -1892,6 +1893,7 @@ export interface PutCheckpointRequest {
   taskAttempt?: number;
   value?: VariableValue;
   logs?: string;
+  masked?: boolean;
 }
 
 export interface PutCheckpointResponse {

@@ -48,7 +48,7 @@ from konik.sdk.values.codec.secrecy import is_unreadable, may_hide_sealed, retur
 from konik.sdk.values.conversion import from_value, to_value
 from konik.sdk.values.narrowing import class_of, is_subclass
 from konik.sdk.values.records import is_record, record_of
-from konik.sdk.values.schema import holds_envelope
+from konik.sdk.values.schema import holds_envelope, is_masked
 from konik.sdk.values.sealing import has_secret
 
 T = TypeVar("T")
@@ -321,12 +321,14 @@ class Parts:
         scheduled, sent_label, sent_value = self._scheduled, label, value
         if is_sealed := self._is_sealed or has_secret() or may_hide_sealed(part.returns):
             sent_label, sent_value = sealed_checkpoints.sealed(_shown_name(part), label, value)
+        types = [_returns(part)] if inferred is None else [_returns(part), inference.annotation(inferred)]
         answer = await self._checkpoints.put(
             PutCheckpointRequest(
                 task_run_id=scheduled.task_run_id,
                 task_attempt=scheduled.attempt_number,
                 value=sent_value,
                 logs=json.dumps(sent_label),
+                masked=any(map(is_masked, types)),
             )
         )
         if answer.flow_control_continue_type == PutCheckpointResponse.STOP_TASK:

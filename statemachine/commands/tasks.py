@@ -382,7 +382,7 @@ def put_checkpoint(context: Context, request: PutCheckpointRequest) -> PutCheckp
         raise invalid("there is no such TaskRun: was its WfRun deleted?")
     if not task.is_running(request.task_attempt):
         return PutCheckpointResponse(flow_control_continue_type=PutCheckpointResponse.STOP_TASK)
-    checkpoint = Checkpoint(logs=request.logs if request.HasField("logs") else None)
+    checkpoint = Checkpoint(logs=request.logs if request.HasField("logs") else None, masked=request.masked)
     checkpoint.id.task_run.CopyFrom(request.task_run_id)
     checkpoint.id.checkpoint_number = task.task_run.total_checkpoints
     try:

@@ -180,7 +180,7 @@ def _may_mislead(context: Context, id: WfRunId) -> bool:
 def _checkpoint(context: Context, table: Table[Any], raw: bytes) -> bytes:
     checkpoint = table.parse(raw)
     task_run = context.load(tables.TASK_RUNS, tables.task_run_key(context.tenant, checkpoint.id.task_run))
-    if task_run is not None and not task_run.masked:
+    if task_run is not None and not task_run.masked and not checkpoint.masked:
         return raw
     checkpoint.value.CopyFrom(MASK)
     if checkpoint.HasField("logs"):

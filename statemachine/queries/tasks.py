@@ -60,14 +60,14 @@ def search_task_run(reader: Reader, request: SearchTaskRunRequest) -> TaskRunIdL
 
 @query("GetCheckpoint", CheckpointId, (ACL_TASK, READ), "task_run")
 def get_checkpoint(reader: Reader, request: CheckpointId) -> Checkpoint:
-    """The checkpoint of a masked TaskRun is shown only to a caller that can be the worker of its running attempt.
+    """A masked checkpoint, or one of a masked TaskRun, is shown only to a possible worker of the running attempt.
 
     Raises FAILED_PRECONDITION if the worker of an attempt that has timed out could take the mask for the value.
     """
     require_natural(request.checkpoint_number)
     checkpoint = get(reader, CHECKPOINTS, checkpoint_key(reader.tenant, request))
     task_run = reader.load(TASK_RUNS, task_run_key(reader.tenant, request.task_run))
-    if task_run is None or not task_run.masked:
+    if task_run is None or not (task_run.masked or checkpoint.masked):
         return checkpoint
     if _may_run(reader, task_run):
         if task_run.status == TASK_RUNNING:

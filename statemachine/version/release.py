@@ -213,6 +213,7 @@ _ADDED_IN_7: Final = {
 _ADDED_IN_8: Final = {
     "PutPrincipalRequest": "credential",
     "VariableValue": "claim",
+    "PutCheckpointRequest": "masked",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

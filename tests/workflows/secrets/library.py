@@ -192,6 +192,16 @@ def resume(text: str) -> str:
     return saved
 
 
+def password() -> Secret:
+    return VALUE
+
+
+@task
+def log_in() -> None:
+    assert task_context().checkpoint(password) == VALUE
+    assert task_context().checkpoint(lambda: [Login("ada", VALUE)]) == [Login("ada", VALUE)]
+
+
 @task
 def pause() -> None: ...
 

@@ -16,7 +16,7 @@ PROGRAM = """
 import asyncio, uuid
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
-from typing import Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple, TypedDict
 from pydantic import BaseModel, SecretStr
 from konik.sdk import *
 
@@ -50,6 +50,10 @@ class Claim:
 class Pair(NamedTuple):
     user: str
     password: Masked[str]
+
+class Row(TypedDict):
+    name: str
+    pin: Masked[str]
 
 class Settings(BaseModel):
     host: str
@@ -121,7 +125,7 @@ def phrase() -> str:
     return PHRASE
 
 @workflow
-async def flow(given: str, card: Masked[str], claim: Claim, claims: list[Claim], pair: Pair) -> str:
+async def flow(given: str, card: Masked[str], claim: Claim, claims: list[Claim], pair: Pair, row: Row) -> str:
 {}
     return ""
 """
@@ -147,7 +151,7 @@ def refusal_of(body):
         ("return charge(card)", "receipt"),
         ("if card.startswith('4'): return 'visa'", "visa"),
         ("return f'{claim.name} {claim.total} {claim.label()} {describe(claim)}'", "ada 3 Ada the claim of ada"),
-        ("return pair.user", "ada"),
+        ("return pair.user + row['name']", "adaada"),
         ("found = load(1); found.add(2); return f'{found.name} {found.total}'", "ada 3"),
         ("claim.iban = card; return replace(claim, iban=card).name", "ada"),
         ("return str([len(claims), sorted(claims, key=lambda it: it.total)[0].name])", "[1, 'ada']"),
@@ -173,7 +177,9 @@ def refusal_of(body):
 def test_what_is_not_secret_can_be_shown(body, result):
     shop = program(body)
     claim = shop.Claim("ada", "DE00", [1, 2])
-    run = Cluster(shop.flow).start(shop.flow, "public", "42421881", claim, [claim], shop.Pair("ada", "x"))
+    run = Cluster(shop.flow).start(
+        shop.flow, "public", "42421881", claim, [claim], shop.Pair("ada", "x"), {"name": "ada", "pin": "1"}
+    )
     assert run.result == result
 
 
@@ -197,6 +203,8 @@ def test_a_form_can_have_a_record_with_masked_fields(body):
         ("return claim.country", "result"),
         ("return str(claims)", "result"),
         ("return pair[1]", "result"),
+        ("return row['pin']", "result"),
+        ("row['name'] = card; return row['name']", "result"),
         ("user, password = pair; return password", "result"),
         ("claim.misfile(); return claim.name", "result"),
         ("claim.extra = claims; return claim.extra[0].iban", "result"),
@@ -288,7 +296,7 @@ def test_one_deploy_names_every_line():
 def test_a_failure_inside_reveal_stays_masked():
     shop = program("stage(reveal(str(int(card))))")
     claim = shop.Claim("ada", "")
-    run = Cluster(shop.flow).start(shop.flow, "", "sesame", claim, [], shop.Pair("", ""))
+    run = Cluster(shop.flow).start(shop.flow, "", "sesame", claim, [], shop.Pair("", ""), {"name": "", "pin": ""})
     assert "ValueError" in str(run.read()) and "sesame" not in str(run.read())
 
 

@@ -115,6 +115,7 @@ ENDINGS = {
     "assert": "assert not IN, IN",
     "business error": "raise Declined(IN)",
     "masked content": "refuse()",
+    "masked checkpoints": "log_in()",
     "failed task": "crash(IN)",
     "declining task": "decline(IN)",
     "retrying task": "keep_crashing(IN)",

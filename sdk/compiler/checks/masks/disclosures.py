@@ -14,7 +14,7 @@ from konik.sdk.compiler import ir
 from konik.sdk.compiler.checks.sent_values import fields_set_by
 from konik.sdk.compiler.translation.masking import SECRET, Flow, Shown, is_masked_whole
 from konik.sdk.compiler.translation.translator import Translator
-from konik.sdk.compiler.types import Annotation, class_of, is_immutable, item_of
+from konik.sdk.compiler.types import Annotation, class_of, hints_of, is_immutable, item_of
 from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, record_of
@@ -215,6 +215,8 @@ class _Levels:
         match code:
             case tree.Item(tree.TupleDisplay([*_, last]), -1) if not isinstance(last, tree.Star):
                 return self.of(last)
+            case tree.Item(ir.Variable() as owner, str(key)) if key in (items := self._typed_items(owner)):
+                return level_of_type(items[key])
             case tree.Item(owner, index):
                 return max(self.of(owner), self._computed(index))
             case tree.Let(_, value) | tree.LambdaExpression(_, value):
@@ -239,6 +241,13 @@ class _Levels:
                 return self._computed(walker.children(code))
             case _:  # A literal, or a collection of expressions
                 return self._highest(walker.children([code]))
+
+    def _typed_items(self, variable: ir.Variable) -> Mapping[str, Annotation]:
+        """The types of a TypedDict's items, if only they put masked data into the variable."""
+        if not is_typeddict(kind := class_of(variable.type)) or is_masked_whole(variable.type):
+            return {}
+        is_declared = variable in self._masking.declared and self._masking.is_only_declared(variable)
+        return hints_of(kind) if is_declared and not self._variables.get(variable) else {}
 
     def _highest(self, parts: Iterable[walker.Code]) -> Level:
         return max(map(self.of, parts), default=Level.PLAIN)
