@@ -25,6 +25,7 @@ from konik.sdk.values.records import hints_of, is_record, record_of
 from konik.sdk.values.schema import holds_envelope
 
 _CACHED_MAX: Final = 4096
+_MISSES: Final = "does not match"
 
 _HOLDS: Final[dict[str, Callable[[Any, Any], object]]] = {
     "gt": operator.gt,
@@ -74,7 +75,12 @@ def is_as_built(value: object, declared: Any, subject: str) -> bool:
         shape = shape_of(declared, Dialect.VARIABLE)
         with setting(IS_PROBING, holds_envelope(declared)):  # Nothing is uploaded or sealed.
             document = shape.write(value)
-            require(built := shape.read(document, exact=False), declared)
+            problems = list(_problems(built := shape.read(document, exact=False), declared, "the value"))
+            for problem in problems:
+                if _MISSES in problem or IS_PROBING.get():
+                    raise ValueConversionError(problem)
+            if problems:  # The cluster refuses a broken bound itself, and names every wrong field.
+                return False
             # A probe lacks the key `$final`, with which the receiver restores what a validator changes again.
             return (IS_PROBING.get() and is_record(class_of(value))) or bool(shape.write(built) == document)
     except ValueConversionError as error:
@@ -130,4 +136,4 @@ def _broken(value: object, constraints: Mapping[str, Any], place: str) -> Iterat
     for name, bound in constraints.items():
         with suppress(TypeError):  # A constraint that does not apply to the value's class holds.
             if name in _HOLDS and not _HOLDS[name](value, bound):
-                yield f"{place} does not match {bound}" if name == "pattern" else f"{place} breaks {name}={bound}"
+                yield f"{place} {_MISSES} {bound}" if name == "pattern" else f"{place} breaks {name}={bound}"

@@ -64,7 +64,14 @@ class Stay:
             raise ValueError("no room has that rate")
 
 
-extended = Event("extended", Stay)
+@dataclass
+class Extension:
+    """It has no validator, because the last release's workers do not serve the step that today's SDK would add."""
+
+    nights: Annotated[int, Meta(ge=1)]
+
+
+extended = Event("extended", Extension)
 
 
 @task
@@ -95,7 +102,7 @@ def settling(claim: Claim) -> list[str]:
 @workflow(strict=True)
 def booking(stay: Stay) -> int:
     try:
-        return stay.nights + validate(extended.wait(run_id())).nights
+        return stay.nights + validate(Stay(extended.wait(run_id()).nights)).nights
     except ValueError:
         return 0
 
@@ -171,8 +178,8 @@ async def finish(client):
     await client.answer("voting", {"is_approved": True}, "colin", id=seat.id)
 
     with suppress(InvalidArgument):
-        await client.send(extended, "valid", Stay(0))
-    await client.send(extended, "valid", Stay(3))
+        await client.send(extended, "valid", Extension(0))
+    await client.send(extended, "valid", Extension(3))
     with _api(client) as api:
         api.correlate("invalid", "extended", {"nights": 13})
         call = json.loads(LEASED_CALL.read_text())

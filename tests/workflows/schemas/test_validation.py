@@ -17,6 +17,7 @@ from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import (
     Event,
+    InvalidArgument,
     Masked,
     RunFailed,
     Stored,
@@ -119,6 +120,18 @@ def test_a_rule_applies_at_any_depth(kind, wrong, right):
     assert start(cluster, takes, value=right).result == "taken"
     with pytest.raises(RunFailed, match="ValueError"):
         _ = start(cluster, takes, value=wrong).result
+
+
+def test_the_cluster_refuses_a_broken_bound_and_the_sdk_a_missed_pattern():
+    @workflow
+    def coded(code: Annotated[str, Meta(pattern="^a", max_length=2)]) -> None:
+        pass
+
+    cluster = Cluster(coded)
+    with pytest.raises(InvalidArgument, match="at most 2"):
+        cluster.start(coded, "abc")
+    with pytest.raises(ValueConversionError, match="does not match"):
+        cluster.start(coded, "b")
 
 
 def test_a_default_needs_no_step():
