@@ -21,6 +21,7 @@ NOT_IN_WORKFLOWS = {
     "TaskStart( RepeatedTask(",
     "it chooses how a deploy works, and is not compiled": "workflow(from_now_on)",
     "it states the default": "task(strict) workflow(strict)",
+    "it compiles to an assignment": "reveal(",
     "it compiles to the call of a task": "validate(",
     "a function with edits makes it": "Answer( Assignment( Comment( Escalation( Permit( Reminder( Task( "
     "WorkflowFunction(",

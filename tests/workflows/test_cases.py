@@ -217,12 +217,12 @@ class Accounts:
 @pytest.mark.parametrize("is_saved", [False, True])
 def test_nobody_reads_a_proposed_secret_and_its_mask_keeps_it(is_saved):
     @workflow
-    def corrected(login: Login) -> str:
-        answer = ask(Accounts, group="board", initial=Accounts(login, "4711"))
+    def corrected(login: Login, pin: Masked[str]) -> str:
+        answer = ask(Accounts, group="board", initial=Accounts(login, pin))
         return reveal(answer.login.password + answer.pin)
 
     kit = Cluster(corrected)
-    run, (form,) = kit.start(corrected, Login("b", "secret")), kit.forms()
+    run, (form,) = kit.start(corrected, Login("b", "secret"), "4711"), kit.forms()
     hidden = {"login": "*****", "pin": "*****", "tan": ""}
     with kit.called_by("ada"):
         assert kit.form(form.id).initial == kit.form(form.id).values == hidden
