@@ -124,6 +124,7 @@ class Tasks:
         self._waiting: list[bytes] = []
         self.opened = asyncio.Event()
         self.polled = asyncio.Event()
+        self.withdrawn = asyncio.Event()
         self.ended = asyncio.Event()
         self.code: grpc.StatusCode | None = None
         """What is answered to reports instead of taking them; None: they are taken."""
@@ -203,6 +204,7 @@ class Tasks:
                     await self._give(self._on_their_way.pop(0), context)
                 self._waiting = []
                 await self._write(WorkResponse(has_withdrawn=True), context)
+                self.withdrawn.set()
             if message.shared_polls:
                 self.polled.set()
             self._stirred.set()

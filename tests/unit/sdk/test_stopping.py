@@ -46,7 +46,7 @@ async def cancels(worker: Worker, running: asyncio.Task[None]) -> None:
 async def test_what_has_begun_is_finished_and_reported(
     nodes: list[Node], serve: Serve, way: Callable[..., Any]
 ) -> None:
-    streams, reports = serve(nodes[:1])
+    streams, _ = serve(nodes[:1])
     streams[0].put("t")
     work = Work()
     async with Client(nodes[0].address) as client:
@@ -54,22 +54,22 @@ async def test_what_has_begun_is_finished_and_reported(
         running = asyncio.create_task(worker.run())
         await asyncio.wait_for(work.begun.wait(), PATIENCE_S)
         await way(worker, running)
-        await asyncio.wait_for(streams[0].ended.wait(), PATIENCE_S)
+        await asyncio.wait_for(streams[0].withdrawn.wait(), PATIENCE_S)
         work.go.set()
-        assert (await reports[0].next()).output.str == "done"
+        assert (await streams[0].next()).output.str == "done"
         await asyncio.wait([running], timeout=PATIENCE_S)
         assert running.cancelled() == (way is cancels)
 
 
 async def test_leaving_the_context_finishes_what_has_begun(nodes: list[Node], serve: Serve) -> None:
-    streams, reports = serve(nodes[:1])
+    streams, _ = serve(nodes[:1])
     streams[0].put("t")
     work = Work()
     async with Client(nodes[0].address) as client:
         async with Worker(client, [work.task]):
             await asyncio.wait_for(work.begun.wait(), PATIENCE_S)
             asyncio.get_running_loop().call_later(0.05, work.go.set)
-        assert reports[0].came.get_nowait().output.str == "done"
+        assert streams[0].reports.get_nowait().output.str == "done"
 
 
 async def test_an_attempt_that_arrives_as_the_worker_stops_is_handed_back(nodes: list[Node], serve: Serve) -> None:
@@ -101,13 +101,13 @@ def endless() -> None:
 async def test_after_the_grace_period_what_still_runs_is_given_up_and_reported(
     nodes: list[Node], serve: Serve, target: Any
 ) -> None:
-    streams, reports = serve(nodes[:1])
+    streams, _ = serve(nodes[:1])
     streams[0].put("t")
     begun.clear()
     async with Client(nodes[0].address) as client:
         async with Worker(client, [target], grace_s=0.05):
             await asyncio.to_thread(begun.wait, PATIENCE_S)
-        report = reports[0].came.get_nowait()
+        report = streams[0].reports.get_nowait()
     assert report.status == TaskStatus.TASK_FAILED
     assert "its worker was stopped" in report.error.message
 
@@ -120,7 +120,7 @@ async def test_a_second_cancellation_ends_a_worker_at_once(nodes: list[Node], se
         running = asyncio.create_task(Worker(client, [work.task], grace_s=3600).run())
         await asyncio.wait_for(work.begun.wait(), PATIENCE_S)
         running.cancel()
-        await asyncio.wait_for(streams[0].ended.wait(), PATIENCE_S)
+        await asyncio.wait_for(streams[0].withdrawn.wait(), PATIENCE_S)
         running.cancel()
         await asyncio.wait([running], timeout=PATIENCE_S)
         assert running.cancelled()
