@@ -9,8 +9,7 @@ from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.values_pb2 import VariableValue
 from konik.sdk.errors import InvalidArgument, ValueConversionError, WorkflowError
 from konik.sdk.values import losses, rules
-from konik.sdk.values.annotations import bare
-from konik.sdk.values.conversion import from_value, require_readable, to_value
+from konik.sdk.values.conversion import from_value, require_readable
 from konik.sdk.values.schema import holds_envelope
 from konik.sdk.values.typedefs import task_type
 
@@ -24,7 +23,7 @@ class ArgumentType:
     def __init__(self, annotation: Any, subject: str) -> None:
         self._annotation = annotation
         self._subject = subject
-        self._is_untyped, self._holds_envelope = bare(annotation) in (Any, object), holds_envelope(annotation)
+        self._holds_envelope = holds_envelope(annotation)
         wire = task_type(annotation)
         self._case = (
             None if wire.is_any else "struct" if wire.HasField("struct_def_id") else _CASES[wire.primitive_type]
@@ -37,10 +36,6 @@ class ArgumentType:
         """
         if is_default:  # Python does not check a default, and the function fills in its own.
             return losses.sent(value, self._annotation, self._subject)
-        if self._is_untyped and not self._holds_envelope and type(value) not in losses.NATIVE:
-            to_value(value)  # It refuses a value that contains itself.
-            for loss in losses.losses_in(value, Any):
-                raise ValueConversionError(f"{self._subject} takes only JSON data: {loss}")
         message = losses.sent(value, self._annotation, self._subject)
         if isinstance(value, VariableValue) or (
             type(value) is self._annotation and self._annotation in losses.JSON_SCALARS

@@ -11,7 +11,6 @@ from konik.api.pb.user_task_pb2 import (
 )
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.notes import VALIDATED
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.names import dashed
 from konik.sdk.values import losses, rules
@@ -135,7 +134,7 @@ def form_results(answer: object, asked: UserTaskDef | None = None) -> dict[str, 
                 first, *rest = results[key].unset or [0]
                 results[key].unset = bytes([first | 1, *rest])
             if is_valid:
-                results[key].claim = VALIDATED
+                results[key].claim = rules.VALIDATED
     return results
 
 

@@ -12,17 +12,19 @@ from types import NoneType
 from typing import Annotated, Any, Final
 
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.notes import VALIDATED
 from konik.sdk.context_variables import setting
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import losses
 from konik.sdk.values.annotations import is_union, resolved
+from konik.sdk.values.codec.classes import FINAL_KEY
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import IS_PROBING, Dialect, type_name
 from konik.sdk.values.narrowing import class_of
-from konik.sdk.values.notes import NoteReader, constraints_in
 from konik.sdk.values.records import hints_of, is_record, record_of
 from konik.sdk.values.schema import holds_envelope
+
+VALIDATED: Final = FINAL_KEY
+"""The `VariableValue.claim` of a value that needs no worker to validate it."""
 
 _CACHED_MAX: Final = 4096
 _MISSES: Final = "does not match"
@@ -49,6 +51,8 @@ def needing_python(annotation: Any) -> tuple[str, ...]:
 
 @lru_cache(_CACHED_MAX)
 def _needing_python(annotation: Any) -> tuple[str, ...]:
+    from konik.sdk.values.notes import NoteReader  # It imports msgspec, which defining a workflow does not need.
+
     reader = NoteReader(str, opens_envelopes=False)
     reader.read(annotation)
     return tuple(f"{place} ({rule})" if place else rule for place, rule in reader.unchecked.items())
@@ -100,6 +104,8 @@ def _problems(value: Any, annotation: Any, place: str) -> Iterator[str]:
     annotation = resolved(annotation)
     kind, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
     if kind is Annotated:
+        from konik.sdk.values.notes import constraints_in
+
         yield from _broken(value, constraints_in(arguments[1:]), place)
         yield from _problems(value, arguments[0], place)
     elif is_union(annotation):

@@ -173,6 +173,11 @@ class Programs:
         tasks = {name: DeclaredTask(types[name], "", True, self.notes.on_value("input", name)) for name in names}
         return {name: self._linked(task) for name, task in tasks.items()}
 
+    @cached_property
+    def may_have_sealed(self) -> bool:
+        """False only if no type of the module has a `Sealed` part."""
+        return 'sealed"' in self._spec.module
+
     def is_default(self, name: str, value: VariableValue) -> bool:
         """Returns whether the value is the default of that input."""
         variables = self._spec.thread_specs[self._spec.entrypoint_thread_name].variable_defs

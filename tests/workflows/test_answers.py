@@ -15,7 +15,7 @@ from konik.api.pb.forms_pb2 import AnswerList, ListAnswersRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
-from konik.sdk import PermissionDenied, Var, ask, workflow
+from konik.sdk import PermissionDenied, Var, ask, task, workflow
 from konik.sdk.cli.commands import answers as commands
 from konik.sdk.client import answers
 from konik.statemachine import limits
@@ -45,9 +45,14 @@ class Login:
     pin: Annotated[str, Var(masked=True)]
 
 
+@task
+def login_with(is_valid: bool) -> Login:
+    return Login(is_valid, "1111" if is_valid else "2222")
+
+
 @workflow
 def verify() -> bool:
-    given = ask(Login, group="credit", show=Login(True, "1111"), initial=Login(False, "2222"))
+    given = ask(Login, group="credit", show=login_with(True), initial=login_with(False))
     return given.is_valid
 
 

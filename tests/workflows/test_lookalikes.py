@@ -38,7 +38,8 @@ def booking(days):
         return entry
 
     @workflow
-    def books(entry: Charge | Refund) -> Charge | Refund:
+    def books(cents: int) -> Charge | Refund:
+        entry = book(Refund(cents))
         sleep(days * DAY)
         return book(entry)
 
@@ -47,17 +48,29 @@ def booking(days):
 
 def test_an_unchanged_union_refuses_no_deploy():
     cluster = Cluster(flow := booking(1))
-    run = cluster.start(flow, Refund(1))
+    run = cluster.start(flow, 1)
     cluster.deploy(booking(2), migrate=True)
     cluster.skip(2 * DAY)
     assert run.result == Refund(1)
 
 
 def test_an_input_that_is_passed_to_a_replay_keeps_its_class():
-    cluster = Cluster(flow := booking(0))
-    run = cluster.start(flow, Refund(1))
-    cluster.skip(DAY)
-    assert replay(flow, recorded(cluster, run), entry=Refund(1)) == []
+    @dataclass
+    class Entry:
+        cents: int
+
+    @dataclass
+    class Rebate(Entry):
+        pass
+
+    @workflow
+    def tells(entry: Entry) -> bool:
+        return isinstance(entry, Rebate)
+
+    cluster = Cluster(tells)
+    run = cluster.start(tells, Rebate(1))
+    assert replay(tells, recorded(cluster, run), entry=Rebate(1)) == []
+    assert replay(tells, recorded(cluster, run), entry=Entry(1)) != []
 
 
 @workflow

@@ -28,7 +28,7 @@ from konik.sdk.values.codec.tags import UNSET, Tagged, tagged_class
 from konik.sdk.values.codec.wrappers import Converted, unwrapped
 from konik.sdk.values.narrowing import is_plain_dict
 
-_UNTAGGED = "the command line, other languages and releases before 0.4.0"
+_UNTAGGED = "the command line and other languages"
 
 
 class Alternatives(Shape):

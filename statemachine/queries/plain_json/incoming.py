@@ -151,7 +151,7 @@ class Conversion:
         A refusal lists all wrong parts. The command cannot see lost digits, nor that an object has come without the
         label of its class. Plain text in place of a `Sealed` value must not reach the log.
         """
-        may_seal = self._plan is not None and 'sealed"' in self._plan.spec.module
+        may_seal = self._plan is not None and self._plan.programs.may_have_sealed
         return bool(self.wrong or self._rounded) or self._has_met_union or may_seal
 
     def _convert(self, document: Json, declared: TypeDefinition, place: Place, path: str) -> VariableValue:

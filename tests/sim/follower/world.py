@@ -100,6 +100,10 @@ class Place:
         self._request("read")
         return [each.split("/")[1] for each, files in self._store.folders.items() if each and files]
 
+    def names(self):
+        """It has no single backups."""
+        return []
+
     def scan(self, pattern, after=""):
         self._request("read")
         return (name for name in reversed(self.files) if name > after and pattern.fullmatch(name))

@@ -150,7 +150,8 @@ def test_registering_a_sender_needs_the_permission_to_send_its_event():
 
 
 def test_masked_content_arrives_and_no_answer_shows_it():
-    body = "hidden.send(1, card)\nhidden.send(2, card)\nhidden.interrupt('other', card)\nreturn hidden.wait(1) == card"
+    body = "hidden.send(1, card)\nhidden.send(2, card)\nhidden.interrupt('other', card)\n"
+    body += "return reveal(hidden.wait(1) == card)"
     cluster = Cluster(flow := flow_of(body, "card: Secret"))
     run = cluster.start(flow, "4111-1111")
     assert run.result is True
