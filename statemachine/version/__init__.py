@@ -518,6 +518,8 @@ SECRET_FIELDS: Final = Change(8)
 """Every masked field of a form is secret. The compiler of an earlier language version lists only `Masked` ones."""
 SHOWN_REPLIES: Final = Change(8)
 """In this language version, a reply is meant to be read, like a result. The compiler refuses a secret in it."""
+MASKED_DESCENDANTS: Final = Change(8)
+"""In this language version, a run that is masked as a whole masks each child to which it passes a record."""
 VALIDATION_STEPS: Final = Change(8)
 """A program can tell whether a sender has validated a value. A move adds or drops a validation without a consent."""
 FIELD_ALIASES: Final = Change(8)

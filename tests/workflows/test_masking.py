@@ -27,6 +27,7 @@ from konik.sdk import (
     workflow,
 )
 from konik.testing import Cluster
+from tests.workflows.secrets.reader import answers
 
 Secret = Annotated[str, Var(masked=True)]
 VALUE = "made-up-value"
@@ -263,3 +264,30 @@ def test_a_mask_on_the_items_of_a_helpers_result_masks(helper):
         _tokens = helper(reveal(given))
 
     assert Cluster(flow).start(flow, VALUE).variables["_tokens"] == "*****"
+
+
+@workflow
+def greets(login: Login) -> str:
+    return login.user
+
+
+@task
+def login_of(user: str) -> Login:
+    return Login(user, "")
+
+
+@workflow
+def unaware(text: str) -> None:
+    greets(login_of(text))
+
+
+@workflow
+def entrusts(secret: Secret) -> None:
+    unaware(secret)
+
+
+def test_a_run_that_is_masked_as_a_whole_hides_the_unmasked_fields_that_it_passes_to_a_child():
+    cluster = Cluster(entrusts)
+    assert cluster.start(entrusts, VALUE).status == "COMPLETED"
+    (grandchild,) = cluster.runs(greets)
+    assert VALUE not in str(list(answers(cluster.engine, grandchild.id)))

@@ -1,6 +1,7 @@
 """RUN_CHILD_WF starts a child workflow, and WAIT_FOR_CHILD_WF waits for it to finish."""
 
 from collections.abc import Callable, Mapping
+from copy import deepcopy
 from typing import Final
 
 from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION
@@ -41,7 +42,7 @@ def start_child(
     node, started, scope = at.plan.node.run_child_wf, at.node_run.run_child_wf, Scope(at.run, at.thread)
     inputs = {}
     for name in sorted(node.inputs):
-        inputs[name] = evaluate(node.inputs[name], scope)
+        inputs[name] = _without_claim(evaluate(node.inputs[name], scope))
         started.inputs[name].CopyFrom(inputs[name])
     at.run.save_node_run(at.node_run)
     plan = _plan(at, scope) if choose is None else choose(at, _plan(at, scope), inputs)
@@ -68,6 +69,14 @@ def start_child(
     )
     started.child_wf_run_id.CopyFrom(id)
     started.wf_spec_id.CopyFrom(plan.spec.id)
+
+
+def _without_claim(value: VariableValue) -> VariableValue:
+    """A builder workflow passes on what its caller has sent, who need not be allowed to deploy the child."""
+    if value.claim:
+        value = deepcopy(value)
+        value.ClearField("claim")
+    return value
 
 
 def _check_inputs(at: At, plan: Plan, inputs: Mapping[str, VariableValue]) -> None:

@@ -11,6 +11,7 @@ from uuid import UUID
 import pytest
 from msgspec import Meta
 
+from konik.api.pb.enums_pb2 import JSON_OBJ
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.user_task_pb2 import UserTaskRun
@@ -30,6 +31,7 @@ from konik.sdk import (
     to_value,
     workflow,
 )
+from konik.sdk.builder import Workflow
 from konik.sdk.client.deployment import jobs
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.values import rules
@@ -356,3 +358,16 @@ def test_twins_can_pass_between_python_tasks_and_a_tag_tells_records_apart():
         return isinstance(decide(), Rejected)
 
     assert Cluster(loan).start(loan, Approved("a")).result
+
+
+def test_a_builder_workflow_does_not_pass_a_claim_on_to_its_child():
+    def build(thread):
+        child = thread.run_wf("days", {"period": thread.add_variable("period", JSON_OBJ)})
+        thread.complete(thread.wait_for_child_wf(child))
+
+    cluster, claimed = Cluster(workflow(days), Workflow("parent", build)), to_value(BAD)
+    claimed.claim = rules.VALIDATED
+    run = cluster.run_wf("parent", {"period": claimed})
+    cluster.skip(2 * DAY)
+    with pytest.raises(RunFailed, match="it ends before it starts"):
+        _ = run.result

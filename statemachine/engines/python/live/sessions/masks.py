@@ -2,6 +2,8 @@
 
 from collections.abc import Iterable
 
+from konik.api.pb.enums_pb2 import JSON_ARR, JSON_OBJ
+from konik.api.pb.values_pb2 import TypeDefinition
 from konik.statemachine.plan import disclosures, mask_tables
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.value_flows import Source
@@ -13,10 +15,14 @@ from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.version.released.helper_masks import may_show_helper
 
 
-def protect(run: Run, inputs: Iterable[str]) -> None:
-    """Masks a starting run as a whole, unless it declares all of these inputs masked and so protects them itself."""
+def protect(run: Run, inputs: Iterable[str], *, hides_fields: bool = False) -> None:
+    """Masks a starting run as a whole, unless it declares all of these inputs masked and so protects them itself.
+
+    With `hides_fields`, any field of a record may be secret. The mask of such an input may cover only some of them.
+    """
     declared = run.plan.entrypoint.variables
-    if all(declared[name].var_def.type_def.masked for name in inputs if name in declared):
+    types = [declared[name].var_def.type_def for name in inputs if name in declared]
+    if all(type_def.masked and not (hides_fields and _may_have_fields(type_def)) for type_def in types):
         return
     run.wf_run.masked = True
     for name in declared:
@@ -24,6 +30,10 @@ def protect(run: Run, inputs: Iterable[str]) -> None:
         if variable is not None:
             variable.masked = True  # It is not flushed yet, so it has no index entries.
     indexed_inputs.update(run)
+
+
+def _may_have_fields(type_def: TypeDefinition) -> bool:
+    return not type_def.HasField("primitive_type") or type_def.primitive_type in (JSON_OBJ, JSON_ARR)
 
 
 def require_unmasked(run: Run, action: str) -> None:

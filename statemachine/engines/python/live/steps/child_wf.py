@@ -39,7 +39,7 @@ def _start(at: At) -> None:
             started.ClearField("inputs")
     context.fuel += limits.FUEL_PER_NODE
     if masked and (child := wf_runs.find(context, started.child_wf_run_id)) is not None:
-        masks.protect(child, masked)
+        masks.protect(child, masked, hides_fields=at.run.wf_run.masked and version.MASKED_DESCENDANTS.is_in(language))
 
 
 def _version(at: At, pinned: Plan, inputs: Mapping[str, VariableValue]) -> Plan:
