@@ -54,7 +54,7 @@ def losses_in(value: object, declared: Any) -> Iterator[str]:
 
 
 def lost_class(kind: type) -> str:
-    advice = "Declare it, or convert the value"
+    advice = 'Declare it, or send plain data, such as `member.value` or `model.model_dump(mode="json")`'
     return f"a value of class {kind.__name__} would arrive as plain JSON, because its type is not declared. {advice}"
 
 

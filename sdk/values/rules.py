@@ -2,6 +2,7 @@
 
 import operator
 import re
+import sys
 import typing
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
@@ -27,6 +28,7 @@ VALIDATED: Final = FINAL_KEY
 """The `VariableValue.claim` of a value that needs no worker to validate it."""
 
 _CACHED_MAX: Final = 4096
+_VALIDATORS: Final = ("AfterValidator", "BeforeValidator", "PlainValidator", "WrapValidator")
 _MISSES: Final = "does not match"
 
 _HOLDS: Final[dict[str, Callable[[Any, Any], object]]] = {
@@ -100,13 +102,15 @@ def require(value: object, declared: Any) -> None:
 
 
 def _problems(value: Any, annotation: Any, place: str) -> Iterator[str]:
-    """No problem quotes the value or a key, which may be masked."""
+    """Only a validator's own message can quote the value or a key, which may be masked."""
     annotation = resolved(annotation)
     kind, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
     if kind is Annotated:
         from konik.sdk.values.notes import constraints_in
 
         yield from _broken(value, constraints_in(arguments[1:]), place)
+        for note in (note for note in arguments[1:] if type(note).__name__ in _VALIDATORS):
+            yield from _refused(value, Annotated[Any, note], place)
         yield from _problems(value, arguments[0], place)
     elif is_union(annotation):
         members = [each for each in arguments if each is not NoneType and shape_of(each, Dialect.JSON).fits(value)]
@@ -115,6 +119,8 @@ def _problems(value: Any, annotation: Any, place: str) -> Iterator[str]:
     elif value is None:
         if kind in (bool, int, float, str, bytes, list, dict) or is_record(kind):
             yield f"{place} is None, and not of the type {type_name(annotation)}"
+    elif _is_only_an_annotation(kind) and not isinstance(value, kind):
+        yield from _refused(value, kind, place)
     elif is_record(kind := class_of(value)):
         yield from _of_fields(value, kind)
     elif typing.is_typeddict(typing.get_origin(annotation) or annotation):
@@ -128,6 +134,24 @@ def _problems(value: Any, annotation: Any, place: str) -> Iterator[str]:
         is_fixed = typing.get_origin(annotation) is tuple and arguments[-1] is not ...
         for item, hint in zip(value, arguments if is_fixed else repeat(arguments[0]), strict=False):
             yield from _problems(item, hint, f"an item of {place}")
+
+
+def _is_only_an_annotation(kind: Any) -> bool:
+    """Whether it is one of pydantic's types such as `EmailStr`, whose values have another class."""
+    return isinstance(kind, type) and hasattr(kind, "__get_pydantic_core_schema__") and not is_record(kind)
+
+
+def _refused(value: object, annotation: Any, place: str) -> Iterator[str]:
+    """Outside a pydantic model, Python would not change the value, so only the verdict counts."""
+    try:
+        _adapter(annotation).validate_python(value)
+    except sys.modules["pydantic"].ValidationError as error:
+        yield f"{place} {_MISSES} its validator: {error.errors(include_input=False)[0]['msg']}"
+
+
+@lru_cache(_CACHED_MAX)
+def _adapter(annotation: Any) -> Any:
+    return sys.modules["pydantic"].TypeAdapter(annotation)
 
 
 def _of_fields(value: object, kind: type) -> Iterator[str]:

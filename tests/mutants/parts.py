@@ -385,7 +385,7 @@ _APPLYING = (
     Mutant(
         "entries are applied in slices",
         "konik.cluster.applier",
-        "if self._clock.monotonic() >= until:",
+        "if self._clock.monotonic() >= until and not self._is_founding:",
         "if False:",
         APPLIER + "test_a_long_entry_is_applied_in_slices_and_counts_only_when_it_is_done",
     ),

@@ -54,7 +54,7 @@ MUTANTS = (
         "konik.statemachine.queries.form_masks",
         'if x.HasField("saved")',
         "if False",
-        "workflows/test_form_masks.py::test_a_caller_that_only_views_a_form_gets_no_masked_value",
+        "workflows/test_form_masks.py::test_no_other_caller_gets_a_masked_value_of_a_form",
     ),
     Mutant(
         "VIEW admits no poll",

@@ -23,6 +23,7 @@ from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client import environment
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment import families
+from konik.sdk.errors import KonikError, PermissionDenied
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.tasks import Task
 from konik.sdk.outbox.base import BaseOutbox
@@ -244,7 +245,10 @@ def _work(options: _Options) -> None:
                 before = await _current_versions(client, workflows)
                 registration = partial(_register_after_upgrade, client, workflows, before, options)
             else:
-                await _register(client, workflows, options)
+                try:
+                    await _register(client, workflows, options)
+                except PermissionDenied as error:
+                    raise KonikError(f"{error}. To serve workflows that are deployed, pass --no-register") from None
         doing = [f"working on {', '.join(x.name for x in tasks)}"] if tasks else []
         if outboxes:
             doing.append("relaying the outbox")

@@ -8,6 +8,7 @@ import pytest
 from konik.sdk import Event, Interceptor, workflow
 from konik.sdk.errors import KonikError
 from konik.testing import Cluster
+from tests.earlier_versions import unchecked_values
 from tests.integrations.outbox.applications import application
 
 pytestmark = pytest.mark.parametrize(("library", "database"), [("sqlalchemy", "sqlite")], indirect=["database"])
@@ -64,7 +65,9 @@ SLOW_CALLS = {
 
 
 @pytest.mark.parametrize("name", [*CALLS, *(pytest.param(name, marks=pytest.mark.slow) for name in SLOW_CALLS)])
+@unchecked_values()
 def test_the_call_refuses_what_the_cluster_would(app, database, name):
+    """The outbox knows the limits of a request, and not the fuel that a check of its types would need."""
     call = (CALLS | SLOW_CALLS)[name]
     with pytest.raises(KonikError):
         call(app, database, 1)

@@ -10,6 +10,7 @@ from uuid import UUID
 
 import pytest
 from msgspec import Meta
+from pydantic import AfterValidator, BaseModel, Field, PastDate, SecretStr
 
 from konik.api.pb.enums_pb2 import JSON_OBJ
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
@@ -38,6 +39,7 @@ from konik.sdk.values import rules
 from konik.statemachine.context import Reader
 from konik.testing import Cluster
 from tests.earlier_versions import unchecked_values
+from tests.workflows.secrets.reader import answers
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*have the same JSON")
 
@@ -371,3 +373,66 @@ def test_a_builder_workflow_does_not_pass_a_claim_on_to_its_child():
     cluster.skip(2 * DAY)
     with pytest.raises(RunFailed, match="it ends before it starts"):
         _ = run.result
+
+
+@pytest.mark.parametrize(("contents", "result"), [([BAD, BAD, GOOD], 3), ([BAD], None)])
+def test_a_wait_drops_a_refused_event_and_keeps_its_timeout(contents, result):
+    @workflow
+    def waits() -> int | None:
+        try:
+            return booked.wait("k", timeout=3 * DAY).end
+        except TimeoutError:
+            return None
+
+    cluster = Cluster(waits)
+    run = cluster.start(waits)
+    for content in contents:
+        cluster.skip(0.9 * DAY)
+        cluster.send(Event("booked", dict), "k", content)
+    cluster.skip(2.2 * DAY)
+    assert run.result == result
+    assert str(run.logs).count("An event booked was dropped") == contents.count(BAD)
+
+
+def even(number):
+    if number % 2:
+        raise ValueError("it is odd")
+    return number
+
+
+@dataclass
+class Pairs:
+    counts: list[Annotated[int, AfterValidator(even)]]
+
+
+@pytest.mark.parametrize(
+    "wrong", [{"count": 3}, {"pairs": {"counts": [2, 3]}}, {"day": "2999-01-01"}], ids=lambda wrong: str(*wrong)
+)
+def test_pydantics_validators_apply_outside_its_models(wrong):
+    @workflow
+    def counted(count: Annotated[int, AfterValidator(even)], pairs: Pairs, day: PastDate) -> int:
+        return count
+
+    cluster, right = Cluster(counted), {"count": 2, "pairs": {"counts": [2]}, "day": "2001-01-01"}
+    assert start(cluster, counted, **right).result == 2
+    with pytest.raises(RunFailed, match="its validator"):
+        _ = start(cluster, counted, **right | wrong).result
+    with pytest.raises(ValueConversionError, match="its validator"):
+        cluster.start(counted, **right | wrong)
+
+
+class Account(BaseModel):
+    name: str = Field(pattern="^[a-z]+$")
+    token: SecretStr
+
+
+def test_the_step_leaves_the_unmasked_fields_of_an_input_readable():
+    @workflow
+    def opens(account: Account) -> None:
+        ask(Period, group="staff", title=account.name)
+
+    cluster = Cluster(opens)
+    run = start(cluster, opens, account={"name": "ada", "token": "open-sesame"})
+    assert validations(cluster, run) == 1 and cluster.forms()[0].title == "ada"
+    assert [each.id for each in cluster.runs(opens, where={"account.name": "ada"})] == [run.id]
+    assert "open-sesame" not in str(list(answers(cluster.engine, run.id)))

@@ -7,7 +7,9 @@ The cluster checks types and bounds. A rule that needs Python gets a step, unles
 """
 
 import ast
-from typing import Final
+import logging
+from collections.abc import Callable
+from typing import Any, Final
 
 from konik.api.programs import tree
 from konik.sdk.compiler import ir
@@ -15,6 +17,7 @@ from konik.sdk.compiler.constructs.steps import tasks
 from konik.sdk.compiler.translation.operands import Computed, Operand
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation
+from konik.sdk.language.primitives import Event
 from konik.sdk.language.validation import Arrival
 from konik.sdk.values import rules
 
@@ -28,13 +31,15 @@ def check_input(variable: ir.Variable, node: ast.AST, to: Translator) -> None:
             value = tasks.validated(
                 Computed(variable, variable.type), variable.type, Arrival.INPUT, variable.name, node, to
             )
-            to.assign(variable, to.code(value, node))
+            built = to.temporary(variable.type)
+            to.assign(built, to.code(value, node))
+            to.assign(variable, ir.Revealed(built))  # It has the masks of the input's type, and no further ones.
         to.emit(ir.If(ir.call(_IS_VALIDATED, variable.name), [], block))
         to.require_thread().has_steps = False  # The engine starts no interrupt handler during this step.
 
 
 def checked_event(content: Operand, annotation: Annotation, event: str, node: ast.AST, to: Translator) -> Operand:
-    """`content` is the output of the step that was just emitted."""
+    """For a handler. `content` is the output of the step that was just emitted."""
     if not rules.needing_python(annotation):
         return content
     held = to.temporary(annotation)
@@ -44,6 +49,31 @@ def checked_event(content: Operand, annotation: Annotation, event: str, node: as
         to.assign(held, to.code(value, node))
     to.emit(ir.If(is_output_validated(), [], block))
     return Computed(held, annotation)
+
+
+def first_valid(take: Callable[[], Operand], event: Event[Any], node: ast.AST, to: Translator) -> Operand:
+    """Emits the wait that `take` emits, and repeats it after each event that its class refuses.
+
+    The sender has got its answer already, and its mistake must not fail the run. The failed step has the reason.
+    """
+    held = to.temporary(event.content)
+    is_valid = to.temporary(bool)
+
+    def take_next() -> None:
+        to.assign(held, to.code(take(), node))
+        to.assign(is_valid, is_output_validated())
+
+    take_next()
+    with to.collecting(is_conditional=True) as body:
+        with to.collecting() as attempt:
+            built = tasks.validated(Computed(held, event.content), event.content, Arrival.EVENT, event.name, node, to)
+            to.assign(held, to.code(built, node))
+            to.emit(tree.Break())
+        note = tree.WriteLog(logging.WARNING, f"An event {event.name} was dropped, because its class has refused it")
+        to.emit(ir.Try(attempt, [ir.Handler([to.exception_name(ValueError, node)], None, [note])]))
+        take_next()
+    to.emit(ir.While(tree.Compare("is", is_valid, False), body))
+    return Computed(held, event.content)
 
 
 def is_output_validated() -> tree.Expression:

@@ -23,7 +23,7 @@ from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.types import Annotation
 from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language import primitives
-from konik.sdk.values import schema
+from konik.sdk.values import rules, schema
 from konik.sdk.values.codec.compiler import shape_of
 from konik.sdk.values.codec.shape import Dialect
 from konik.sdk.values.typedefs import type_definition
@@ -153,8 +153,12 @@ def wait_for_event(event: primitives.Event[Any], node: ast.Call, to: Translator)
     given = bind_for_step(event.wait, node, to)
     if event.content is NoneType:
         warn_if_used(node, _CATCH_TIMEOUT, to)
-    _, content = take_event(event, given["key"], given["timeout"], node, to)
-    return arrivals.checked_event(content, event.content, event.name, node, to)
+    key, timeout = given["key"], given["timeout"]
+    if not rules.needing_python(event.content):
+        return take_event(event, key, timeout, node, to)[1]
+    key = to.save(key)
+    timeout = timeout if is_none(timeout) else to.save(Computed(due(timeout, node, to)))
+    return arrivals.first_valid(lambda: take_event(event, key, timeout, node, to)[1], event, node, to)
 
 
 def take_event(
