@@ -24,7 +24,7 @@ FUNCTIONS = LIBRARY.functions.keys() - {
     "konik.has_own",
     "konik.is_validated",
 }
-"""The explorer generates the first three, with its forms. test_reflection.py compares the last with Python."""
+"""The explorer generates the first three, with its forms. test_reflection.py and test_validation.py have the others."""
 
 
 @pytest.fixture(scope="module")

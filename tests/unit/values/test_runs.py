@@ -4,7 +4,8 @@ from datetime import timedelta
 
 import pytest
 
-from konik.sdk import sleep, task, workflow
+from konik.sdk import ValueConversionError, sleep, task, workflow
+from konik.sdk.values.schema import is_masked
 from konik.testing import Cluster
 from tests.earlier_versions import unchecked_values
 from tests.samples import sample
@@ -36,4 +37,9 @@ def test_a_value_passes_through_a_run(annotation, value):
         cluster = Cluster(relay)
     run = cluster.start(relay, value)
     cluster.skip(timedelta(seconds=1))
-    assert list(map(details, [*seen, run.result])) == [details(value)] * 3
+    assert list(map(details, seen)) == [details(value)] * 2
+    if is_masked(annotation):
+        with pytest.raises(ValueConversionError, match="is masked"):
+            _ = run.result
+    else:
+        assert details(run.result) == details(value)
