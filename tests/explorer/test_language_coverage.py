@@ -16,6 +16,7 @@ from tests.workflows.generated.writer import written
 NO_BEHAVIOUR = {
     "it is the type of what a function returns, and code need not name it": "Answer Comment Escalation Reminder Permit",
     "it compiles to the call of a task": "validate",
+    "it returns its argument, and only tells the deploy that readers may see it": "reveal",
     "it chooses what a search finds": "Words",
     "it wraps the calls of a client or a worker": "Interceptor Interceptor.around_start Interceptor.around_task "
     "Interceptor.around_process",

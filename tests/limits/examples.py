@@ -145,7 +145,7 @@ def world():
     cluster.put_event_def("ask")
     for name, node in [("wf", TASK), ("forms", FORM), ("waiting", WAIT), ("unused", WAIT)]:
         cluster.call("PutWfSpec", builder(node, name=name))
-    spec = python(specs.task("work", 1), name="python", handler="side", threads={"side": []})
+    spec = python(specs.task("work", 1), name="python", handler="side", threads={"side": []}, inputs=("k",))
     spec.thread_specs["main"].interrupt_defs.add(
         external_event_def_id={"name": "ask"}, handler_spec_name="side", replies=True
     )
@@ -196,7 +196,7 @@ def world():
     examples += [(f"{verb}WfRun", {"wf_run_id": PYTHON_RUN}) for verb in ("Stop", "Resume", "Abort", "Terminate")]
     examples += [("RunWf", {"wf_spec_name": "wf", "variables": {name: each}}) for name, each in values.items()]
     examples += [
-        ("RunWf", {"wf_spec_name": "python", "variables": {"n": {"int": 1}}, "event_def_id": {"name": "moved"}}),
+        ("RunWf", {"wf_spec_name": "python", "variables": {"k": {"int": 1}}, "event_def_id": {"name": "moved"}}),
         ("ScheduleWf", {**schedule, "id": "new", "variables": {"n": {"int": 1}}}),
         ("BackfillSchedule", {"id": SCHEDULE, "start": {"seconds": 1}}),
         ("CancelBackfill", SCHEDULE),

@@ -627,6 +627,7 @@ class Twins(enum.Enum):
     ],
     ids=str,
 )
+@unchecked_values()
 def test_such_a_signature_warns_and_a_value_arrives_as_it_was_sent(annotation, value):
     with pytest.warns(UserWarning) as warned:
 

@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 from typer.testing import CliRunner
 
-from konik.sdk import Var, restart, spawn, task, workflow
+from konik.sdk import Var, restart, reveal, spawn, task, workflow
 from konik.sdk.cli.main import app
 from konik.statemachine import version
 from konik.testing import Cluster
@@ -175,14 +175,14 @@ def test_a_mask_follows_a_renamed_input():
     def with_token(masked):
         def flow(token: Annotated[str, Var(masked=masked)]) -> str:
             paid.wait("key")
-            return token
+            return reveal(token)
 
         return flow
 
     def with_secret(masked):
         def flow(secret: Annotated[str, Var(masked=masked)]) -> str:
             paid.wait("key")
-            return secret
+            return reveal(secret)
 
         return flow
 
