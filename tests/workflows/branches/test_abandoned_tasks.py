@@ -90,7 +90,10 @@ def test_a_task_ends_with_its_block_where_asyncio_ends_it_too(name):
 
 @pytest.mark.parametrize("error", ["KeyError(card)", "ValueError(card)"])
 def test_a_masked_exception_of_a_task_stays_masked(error):
-    cluster = Cluster(flow := flow_of(body_of(error, GATHERS, CATCHES), "card: Secret"))
+    """The times are in one tuple with the secret, so they count as masked."""
+    body = body_of(error, GATHERS, CATCHES).replace("work(n, value)", "work(reveal(n), value)")
+    body = body.replace("after(seconds, value)", "after(reveal(seconds), value)").replace("return log", "return None")
+    cluster = Cluster(flow := flow_of(body, "card: Secret"))
     run = cluster.start(flow, "4242-4242")
     cluster.skip(timedelta(minutes=1))
     assert run.status == "ERROR" and "4242-4242" not in str(run.read())
