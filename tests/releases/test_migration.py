@@ -3,6 +3,7 @@
 `tests/migrations/` compares many more such runs with their oracles, on this code with the earlier version active.
 """
 
+import json
 import re
 import subprocess
 import sys
@@ -47,6 +48,13 @@ def migrate(api, name):
     return verdicts
 
 
+def drop_class_tags(value):
+    """The new code also shows the classes of a variable's parts, and of its keys."""
+    tags = [tag for tag in json.loads(value.pop("tags", "[]")) if tag[1] not in ("class", "key")]
+    if tags:
+        value["tags"] = json.dumps(tags, separators=(",", ":"))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("commit", newest(SINCE_0_2))
 def test_recorded_runs_move_or_stay_with_their_reason_and_finish_as_before(commit, tmp_path):
@@ -66,4 +74,7 @@ def test_recorded_runs_move_or_stay_with_their_reason_and_finish_as_before(commi
         outcomes = finishing.finish(api)
     with_new_code = {id for id, each in outcomes.items() if each.get("variables", {}).pop("0/is_revised", None)}
     assert with_new_code == moved & outcomes.keys()
+    for id in with_new_code:
+        for value in outcomes[id]["variables"].values():
+            drop_class_tags(value)
     assert outcomes == corrected(commit, stored.expected(commit, "directory")["outcomes"])
