@@ -25,6 +25,7 @@ from konik.sdk.export.relay import ExportError
 from tests.compat.asking import Server
 from tests.compat.deviations import everywhere
 from tests.compat.story import Story
+from tests.earlier_versions import unchecked_values
 from tests.integrations.export import broker, scenario, topics
 from tests.integrations.export.broker import Broker
 from tests.integrations.export.differences import DIFFERENCES
@@ -149,15 +150,16 @@ def test_batches_shrink_to_the_topics_limit_also_when_it_is_lowered(kafka, site)
 
 
 def test_the_largest_event_fits_a_topic_that_the_exporter_has_created(kafka, site):
-    big, key = Event("big", list[str]), "k" * 4_000
+    big, key = Event("big", str), "k" * 4_000
 
     @workflow
     def takes_big(key: str) -> int:
         return len(big.wait(key))
 
-    site.client.deploy(takes_big)
+    with unchecked_values():  # A check would refuse a string that is too long for a run to read.
+        site.client.deploy(takes_big)
     site.client.subscribe(NAME)
-    site.client.send(big, key, [noise(521_000), noise(521_000)])
+    site.client.send(big, key, noise(1_042_000))
     exporter = site.export("kafka", NAME, kafka.address)
     site.catch_up(NAME)
     assert [len(each.value) > 1_042_000 for each in consumed(kafka, site, key)] == [True]
