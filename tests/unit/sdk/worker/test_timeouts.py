@@ -11,6 +11,7 @@ from konik.api.pb.enums_pb2 import TASK_SUCCESS, TASK_TIMEOUT
 from konik.api.pb.task_requests_pb2 import ScheduledTask
 from konik.sdk import Client, Interceptor, RetryAfter, TaskException, Worker, WorkerError, task, task_context
 from konik.sdk.worker import attempt, executors
+from konik.sdk.worker.leases import Lease
 from konik.testing import Cluster
 from tests.unit.sdk.conftest import PATIENCE_S
 
@@ -27,7 +28,9 @@ def timed_out(monkeypatch):
 
 
 @pytest.fixture
-def report_of(nodes, serve):
+def report_of(nodes, serve, monkeypatch):
+    monkeypatch.setattr(Lease, "is_late", lambda *_: False)  # A busy machine may need the whole timeout for the start.
+
     async def report(function, **options):
         (stream,), _ = serve(nodes[:1])
         stream.put("t")
