@@ -149,7 +149,7 @@ def test_a_completed_run_has_its_result_and_variables(client):
 
 @pytest.mark.parametrize(
     ("lines", "status", "message"),
-    [([{"price": 101}], LHStatus.EXCEPTION, "over 100"), ([{"price": "NaN"}], LHStatus.ERROR, "InvalidOperation")],
+    [([{"price": 101}], LHStatus.EXCEPTION, "over 100"), ([{"price": "9e999"}] * 2, LHStatus.ERROR, "exponents")],
 )
 def test_a_failed_run_says_why(client, lines, status, message):
     run = client.ended(start(client, lines))
@@ -158,7 +158,7 @@ def test_a_failed_run_says_why(client, lines, status, message):
 
 
 def test_an_input_that_does_not_fit_starts_no_run(client):
-    with pytest.raises(grpc.RpcError, match="Line.price") as refused:
+    with pytest.raises(grpc.RpcError, match="lines/0/price") as refused:
         start(client, [{"amount": 1}])
     assert refused.value.code() is grpc.StatusCode.INVALID_ARGUMENT
 
