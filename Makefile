@@ -261,8 +261,10 @@ benchmark-json: setup ## Compare the CPU time of a start and of a worker over pl
 benchmark-uploads: setup ## Compare a job's latency with and without ten uploads
 	$(V)/python -m scripts.benchmark_uploads
 
-benchmark-dbos: comparison-setup ## Compare workflows with DBOS; POSTGRES is the folder with initdb; WRITE=--write updates docs/performance.md
-	.venv-comparison/bin/python -m scripts.benchmark_dbos "$(or $(POSTGRES),$(shell pg_config --bindir))" $(OPTIONS) $(WRITE)
+benchmark-peers: comparison-setup ## Compare an order's bytes, CPU and time with DBOS and Restate; needs root and npm; WRITE=--write updates docs/performance.md
+	@$(PYTHON) -m tests.programs initdb ip
+	npm install --prefix .venv-comparison --ignore-scripts --no-audit --no-fund $$(grep -v '^#' $(PINS)/comparison-npm.txt)
+	.venv-comparison/bin/python -m scripts.benchmark_peers $(OPTIONS) $(WRITE)
 
 benchmark-queues: comparison-setup ## Compare standalone tasks with Celery; WRITE as above
 	@$(PYTHON) -m tests.programs redis-server

@@ -15,7 +15,7 @@ from konik.bench.comparison.schedule import alternate
 from konik.bench.comparison.tables import Row
 from konik.bench.report import progress
 from scripts.benchmark import OUTPUT, write_manual
-from scripts.benchmark_dbos import in_new_process
+from scripts.peers.samples import in_new_process
 from scripts.queues import systems
 
 THROUGHPUT_RATIO_MIN = 1.3

@@ -6,6 +6,7 @@ import random
 import tempfile
 import time
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import partial
@@ -63,7 +64,11 @@ def cpu_s(pids: Sequence[int]) -> float:
     """Includes child processes, also those that have exited. PostgreSQL has one for each connection."""
     parents = [psutil.Process(pid) for pid in pids]
     processes = [*parents, *(child for parent in parents for child in parent.children(recursive=True))]
-    return sum(sum(process.cpu_times()[:4]) for process in processes)
+    seconds = 0.0
+    for process in processes:
+        with suppress(psutil.NoSuchProcess):  # A child can exit at any time, as a worker of autovacuum does.
+            seconds += sum(process.cpu_times()[:4])
+    return seconds
 
 
 def one_by_one(start: Callable[[str, float], Awaitable[Any]]) -> StartAll:

@@ -273,12 +273,14 @@ def _release_rows(results: Results) -> list[Row]:
         (results.million_instructions, INSTRUCTIONS, INSTRUCTIONS_RATIO_MAX),
         (results.key_writes, KEY_WRITES, KEY_WRITES_RATIO_MAX),
     ]
-    return [_row(rounds, metric, Subject.CHECKOUT, Subject.RELEASE, most) for rounds, metric, most in targets if rounds]
+    return [
+        compared(rounds, metric, Subject.CHECKOUT, Subject.RELEASE, most) for rounds, metric, most in targets if rounds
+    ]
 
 
 def _feature_rows(results: Results, metrics: Sequence[Metric] = (CPU, P50)) -> list[Row]:
     security = [
-        _row(results.tls, metric, subject, Subject.CHECKOUT, SECURITY_RATIO_MAX, suffix=f", with {subject}")
+        compared(results.tls, metric, subject, Subject.CHECKOUT, SECURITY_RATIO_MAX, suffix=f", with {subject}")
         for subject in (Subject.CERTIFICATES, Subject.TOKENS)
         for metric in metrics
         if results.tls
@@ -290,16 +292,18 @@ def _feature_rows(results: Results, metrics: Sequence[Metric] = (CPU, P50)) -> l
     ]
 
 
-def _row(
+def compared(
     rounds: Mapping[Any, Sequence[object]],
     metric: Metric,
     subject: str,
     baseline: str,
     ratio_max: float | None = None,
+    prefix: str = "",
     suffix: str = "",
 ) -> Row:
+    """Compares one metric of two subjects, whose results are in `rounds`."""
     values, base = (list(map(metric.read, rounds[each])) for each in (subject, baseline))
-    return Row(metric.name + suffix, metric.format, values, base, ratio_max)
+    return Row(prefix + metric.name + suffix, metric.format, values, base, ratio_max)
 
 
 def _failover(report: Report) -> str:
