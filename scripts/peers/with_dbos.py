@@ -102,7 +102,7 @@ def _postgres(directory: Path) -> Iterator[int]:
     programs = Path(require("initdb")).resolve().parent
 
     def run(program: str, *arguments: str) -> None:
-        command = (programs / program, "--pgdata", directory, *arguments)
+        command: list[str | Path] = [programs / program, "--pgdata", directory, *arguments]
         subprocess.run(command, user=USER, cwd=directory, check=True, stdout=subprocess.DEVNULL)
 
     shutil.chown(directory, USER)
