@@ -329,6 +329,7 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
         _assign(_thread_position(context, task), task, user, _group_of(task), "")
     form_masks.list_secrets(context, task)
     results = _ingest_results(context, deepcopy(form_secrets.restored(task, request.results)))
+    _drop_drafts(context, task, results)
     task.results.clear()
     saved = _add_event(context, task).saved
     saved.user_id = user
@@ -336,6 +337,24 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
         task.results[field].CopyFrom(value)
         saved.results[field].CopyFrom(value)
     return _save_with_reserve(context, task)
+
+
+def _drop_drafts(context: Context, task: UserTaskRun, results: Mapping[str, VariableValue]) -> None:
+    """Empties the earlier saves. Their events stay, because they record who has worked on the form.
+
+    A secret that is still in `results` stays in the first save that has it, which tells who may read it.
+    """
+    if not version.LATEST_DRAFTS.is_active(context.txn):
+        return
+    if not wf_runs.require(context, task.id.wf_run_id).plan.semantics.replaces_drafts:
+        return
+    secrets = {name: results[name] for name in task.secret_fields if name in results}
+    for draft in (event.saved.results for event in task.events if event.HasField("saved")):
+        for name in list(draft):
+            if secrets.get(name) == draft[name]:
+                del secrets[name]
+            else:
+                del draft[name]
 
 
 def _is_claimant(context: Context, task: UserTaskRun, user: str) -> bool:

@@ -109,6 +109,8 @@ class Semantics:
     """What a task makes from masked inputs is masked too."""
     ends_reminders: bool
     """A reminder starts no attempt after its form is closed."""
+    replaces_drafts: bool
+    """A form's events keep who has saved it and when, but only the values of the latest draft."""
     can_be_retraced: bool
     """Its runs can be migrated and repaired by running code over their histories."""
     supervises_attempts: bool
@@ -128,6 +130,7 @@ LITTLEHORSE: Final = Semantics(
     has_incarnations=False,
     follows_masks=False,
     ends_reminders=False,
+    replaces_drafts=False,
     can_be_retraced=False,
     supervises_attempts=False,
     has_codec=False,
@@ -142,6 +145,7 @@ PYTHON: Final = Semantics(
     has_incarnations=True,
     follows_masks=True,
     ends_reminders=True,
+    replaces_drafts=True,
     can_be_retraced=True,
     supervises_attempts=True,
     has_codec=True,

@@ -568,6 +568,8 @@ UNCONVERTED_INPUTS: Final = Change(8)
 """A start or a new schedule of a job or a strict workflow is refused if it has a number for a string."""
 DELETED_CHILDREN: Final = Change(8)
 """A caller's deletion of a `@workflow` run also deletes its awaited children, and a replacement the finished ones."""
+LATEST_DRAFTS: Final = Change(8)
+"""A save drops the values of the earlier drafts of a `@workflow`'s form."""
 
 
 class UnknownVersion(Exception):
