@@ -55,6 +55,8 @@ class Traits(NamedTuple):
     """Other actions on the same resource that admit the call. The handler decides what each of them allows."""
     filters_names: bool = False
     """The permission for any one name admits the call. The handler leaves out what the caller may not read."""
+    answers_with: Table[Any] | None = None
+    """The command's answer is a whole object of this table, which can grow. See `execution/short_results.py`."""
 
 
 _PLAIN = Traits()

@@ -30,7 +30,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.moves.handover import plan_checks
 from konik.statemachine.partitions import outbox
 from konik.statemachine.plan.checks.python import refuse_extensions
-from konik.statemachine.registry import StoredAnswer, command
+from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.runs import migration_reports, run_actions, wf_runs
 from konik.statemachine.runs.engine import engine_of
@@ -105,7 +105,13 @@ def delete_workflow_migration_plan(context: Context, request: DeleteWorkflowMigr
     return Empty()
 
 
-@command("ApplyWorkflowMigrationPlan", ApplyWorkflowMigrationPlanRequest, (ACL_WORKFLOW, RUN), "wfRun_id")
+@command(
+    "ApplyWorkflowMigrationPlan",
+    ApplyWorkflowMigrationPlanRequest,
+    (ACL_WORKFLOW, RUN),
+    "wfRun_id",
+    traits=Traits(answers_with=WF_RUNS),
+)
 def apply_workflow_migration_plan(context: Context, request: ApplyWorkflowMigrationPlanRequest) -> StoredAnswer:
     """Gives the plan to a WfRun. Each thread migrates when it reaches a node that the plan names.
 

@@ -9,7 +9,7 @@ from konik.api.pb.runs_pb2 import AbortWfRunRequest, FailWfRunRequest, RetryComp
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, REPAIR, RUN
 from konik.statemachine import version
 from konik.statemachine.context import Context
-from konik.statemachine.registry import StoredAnswer, command
+from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import failed_precondition, invalid
 from konik.statemachine.runs import run_actions, termination, wf_runs
 from konik.statemachine.runs.engine import engine_of
@@ -68,7 +68,9 @@ def terminate_wf_run(context: Context, request: TerminateWfRunRequest) -> Empty:
     return Empty()
 
 
-@command("RescueThreadRun", RescueThreadRunRequest, (ACL_WORKFLOW, RUN), "wf_run_id")
+@command(
+    "RescueThreadRun", RescueThreadRunRequest, (ACL_WORKFLOW, RUN), "wf_run_id", traits=Traits(answers_with=WF_RUNS)
+)
 def rescue_thread_run(context: Context, request: RescueThreadRunRequest) -> StoredAnswer:
     """Resumes a thread that ended with ERROR, and every thread that failed because of it.
 

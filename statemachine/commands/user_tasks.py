@@ -51,6 +51,7 @@ from konik.statemachine.values.ingest import ingest
 from konik.statemachine.values.value import is_null, kind
 
 _FOR_PEOPLE = Traits(alternatives=(ANSWER,))
+_WITH_FORM = _FOR_PEOPLE._replace(answers_with=USER_TASK_RUNS)
 
 
 @command(
@@ -308,7 +309,7 @@ def cancel_user_task_run(context: Context, request: CancelUserTaskRunRequest) ->
     SaveUserTaskRunProgressRequest,
     (ACL_USER_TASK, RUN),
     "user_task_run_id",
-    traits=_FOR_PEOPLE,
+    traits=_WITH_FORM,
 )
 def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgressRequest) -> UserTaskRun:
     """Replaces the task's saved results, without changing its assignee.
@@ -377,7 +378,7 @@ def _save_with_reserve(context: Context, task: UserTaskRun) -> UserTaskRun:
 
 
 @command(
-    "PutUserTaskRunComment", PutUserTaskRunCommentRequest, (ACL_USER_TASK, RUN), "user_task_run_id", traits=_FOR_PEOPLE
+    "PutUserTaskRunComment", PutUserTaskRunCommentRequest, (ACL_USER_TASK, RUN), "user_task_run_id", traits=_WITH_FORM
 )
 def put_user_task_run_comment(context: Context, request: PutUserTaskRunCommentRequest) -> UserTaskRun:
     """Adds a comment. Raises INVALID_ARGUMENT or NOT_FOUND."""
@@ -395,7 +396,7 @@ def put_user_task_run_comment(context: Context, request: PutUserTaskRunCommentRe
     EditUserTaskRunCommentRequest,
     (ACL_USER_TASK, RUN),
     "user_task_run_id",
-    traits=_FOR_PEOPLE,
+    traits=_WITH_FORM,
 )
 def edit_user_task_run_comment(context: Context, request: EditUserTaskRunCommentRequest) -> UserTaskRun:
     """Edits a comment. The old text stays in the events. Raises INVALID_ARGUMENT, NOT_FOUND or FAILED_PRECONDITION."""
@@ -414,7 +415,7 @@ def edit_user_task_run_comment(context: Context, request: EditUserTaskRunComment
     DeleteUserTaskRunCommentRequest,
     (ACL_USER_TASK, RUN),
     "user_task_run_id",
-    traits=_FOR_PEOPLE,
+    traits=_WITH_FORM,
 )
 def delete_user_task_run_comment(context: Context, request: DeleteUserTaskRunCommentRequest) -> UserTaskRun:
     """Deletes a comment. Its text stays in the events. Raises NOT_FOUND or FAILED_PRECONDITION."""

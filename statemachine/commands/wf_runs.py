@@ -64,7 +64,13 @@ from konik.statemachine.values.value import ancestors
 TRACE_PARENT: Final = re.compile(r"00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}")
 
 
-@command("RunWf", RunWfRequest, (ACL_WORKFLOW, RUN), "wf_spec_name", traits=Traits(adds_work=True, derives_id=True))
+@command(
+    "RunWf",
+    RunWfRequest,
+    (ACL_WORKFLOW, RUN),
+    "wf_spec_name",
+    traits=Traits(adds_work=True, derives_id=True, answers_with=WF_RUNS),
+)
 def run_wf(context: Context, request: RunWfRequest) -> StoredAnswer | WfRun:
     """Starts a WfRun, and advances it until it waits or finishes. `if_exists` decides about an id that is taken."""
     return start_or_use(context, request, is_id_generated=not request.HasField("id"), starter=context.principal)

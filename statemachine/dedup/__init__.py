@@ -35,6 +35,15 @@ _NUMBER_MAX = 2**64 - 1
 
 _PACKED_DONE = bytes([DONE.code]) + keys.number(0)
 
+_SHORT_CODE = 255
+"""Stands for the code of a ShortResult. No status has it."""
+
+
+class ShortResult(Result):
+    """A success whose body only identifies the answer's object. See `execution/short_results.py`."""
+
+    __slots__ = ()
+
 
 def _client_key(command: Command, id: ClientId) -> bytes:
     name = identity.name_in(command.principal)  # A repetition can have other groups.
@@ -51,7 +60,8 @@ def _pack(command: Command, result: Result) -> bytes:
     if result is DONE:
         return _digest(command) + _PACKED_DONE
     message = result.message.encode()
-    return _digest(command) + bytes([result.code]) + keys.number(len(message)) + message + result.body
+    code = _SHORT_CODE if isinstance(result, ShortResult) else result.code
+    return _digest(command) + bytes([code]) + keys.number(len(message)) + message + result.body
 
 
 def _unpack(command: Command, raw: bytes) -> Result:
@@ -59,6 +69,8 @@ def _unpack(command: Command, raw: bytes) -> Result:
         return refused(Code.INVALID_ARGUMENT, "this request id was used for another request; choose a new one")
     # `_pack` writes 8 bytes of digest, 1 of code and 4 of length, then the message and the body.
     end = 13 + int.from_bytes(raw[9:13], "big")
+    if raw[8] == _SHORT_CODE:
+        return ShortResult(Code.OK, "", raw[end:])
     return Result(Code(raw[8]), raw[13:end].decode(), raw[end:])
 
 

@@ -8,6 +8,7 @@ from google.protobuf.message import Message
 from konik.statemachine import dedup, version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.entry import Accepted, Command, Effect, Result, TransactionOutput, ok, rejected
+from konik.statemachine.execution import short_results
 from konik.statemachine.execution.deliveries import Deliveries
 from konik.statemachine.execution.transactions import EntryProgress, Transactions
 from konik.statemachine.queries.merging import merges
@@ -32,6 +33,11 @@ class CallRunner:
         self._audited = audit.audited(transactions.release.methods)
         self._internal = {
             name for name, each in transactions.release.methods.items() if each.kind is MethodKind.INTERNAL
+        }
+        self._answer_tables = {
+            name: table
+            for name, method in transactions.release.methods.items()
+            if (table := method.traits.answers_with)
         }
         self._read = Requests(transactions.release.fields).read
 
@@ -88,6 +94,8 @@ class CallRunner:
 
     def run(self, progress: EntryProgress, command: Command, results: dedup.Results) -> Iterator[TransactionOutput]:
         if (known := results.recall(command)) is not None:
+            if isinstance(known, dedup.ShortResult):
+                known = self._restored(progress, command, known)
             yield TransactionOutput(command.id, known, ())
             return
         if command.method in self._internal:
@@ -110,8 +118,29 @@ class CallRunner:
                 effects = (*effects, done)
         except Rejection as rejection:
             result = rejected(rejection)
-        results.remember(command, result)
+        results.remember(command, self._to_store(progress, command, result))
         yield TransactionOutput(command.id, result, effects)
+
+    def _to_store(self, progress: EntryProgress, command: Command, result: Result) -> Result:
+        table = self._answer_tables.get(command.method)
+        if table is None or not short_results.is_large(result):
+            return result
+        context = self._transactions.context(progress, command.tenant, command.principal)
+        return short_results.shortened(context, table, result)
+
+    def _restored(self, progress: EntryProgress, command: Command, short: dedup.ShortResult) -> Result:
+        """The command has succeeded, so the only refusal is the one that sends it on to its partition after a split."""
+
+        def restore(context: Context, command: Command) -> Result:
+            self.admit(command.method, command.tenant, command.principal, command.request, checks_slot=True)
+            return short_results.restored(context, self._answer_tables[command.method], short)
+
+        context = self._transactions.context(progress, command.tenant, command.principal)
+        try:
+            return self._transactions.run(progress, context, restore, command)
+        except Rejection as rejection:
+            refusal = rejected(rejection)
+            return ok(short.body) if routing.refused_slot(refusal) is None else refusal
 
     def _execute(self, progress: EntryProgress, context: Context, command: Command) -> bytes | StoredAnswer:
         method, context.command = self._method(command.method), command

@@ -540,6 +540,9 @@ CLIENT_ID_AHEAD_MS_MAX = 0
 IDEMPOTENCY_KEY_MS = 24 * 3_600_000
 """How long the `Idempotency-Key` of an HTTP request is kept after its success."""
 
+WHOLE_RESULT_BYTES_MAX = 512
+"""A larger form or run is not stored as the result of a command. See `execution/short_results.py`."""
+
 CLIENT_IDS_PER_TENANT_MAX = 100_000
 CLIENT_IDS_EXPIRED_PER_COMMAND = 4
 """A command adds at most one id and deletes up to this many, so a backlog shrinks."""

@@ -570,6 +570,8 @@ DELETED_CHILDREN: Final = Change(8)
 """A caller's deletion of a `@workflow` run also deletes its awaited children, and a replacement the finished ones."""
 LATEST_DRAFTS: Final = Change(8)
 """A save drops the values of the earlier drafts of a `@workflow`'s form."""
+SHORT_RESULTS: Final = Change(8)
+"""A command that answers with a large form or run stores only its ids, and a repeated request reads it again."""
 
 
 class UnknownVersion(Exception):

@@ -10,12 +10,15 @@ from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BulkJob, CreateBulkJob
 from konik.api.pb.enums_pb2 import COMPLETED, TASK_SCHEDULED
 from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.api.pb.forks_pb2 import AdvanceSplit, BeginSplit
+from konik.api.pb.forms_pb2 import FormList, ListFormsRequest
 from konik.api.pb.ids_pb2 import BulkJobId, WfRunId
 from konik.api.pb.internal_pb2 import LoseNode, ReturnAttempts, TicketRef, WithdrawTickets
 from konik.api.pb.queries_pb2 import Count, CountTaskRunRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.security_pb2 import PutTenantRequest
 from konik.api.pb.splits_pb2 import Split
+from konik.api.pb.user_task_pb2 import PutUserTaskRunCommentRequest
+from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.commands import bulk_jobs
@@ -145,6 +148,20 @@ def test_a_repeated_request_gets_its_first_result_from_the_child(group: Partitio
     first = group.partitions[0].answer("RunWf", request, id)
     assert first.code is Code.OK
     assert forked(group).child.answer("RunWf", request, id) == first
+
+
+def test_after_a_split_a_repetition_is_sent_on_to_the_partition_that_has_the_form(group: Partitioned) -> None:
+    parent = group.partitions[0]
+    parent.call("PutUserTaskDef", PutUserTaskDefRequest(name="report"))
+    parent.put_workflow(lambda wf: wf.assign_user_task("report", user_group="clerks"))
+    parent.start(MOVES, "wf")
+    (form,) = parent.get("ListForms", ListFormsRequest(), FormList).results
+    request = PutUserTaskRunCommentRequest(user_task_run_id=form.id, user_id="sam", comment="x" * 1_000)
+    arguments = "PutUserTaskRunComment", request, ClientId("once", parent.now_ms)
+    first = parent.answer(*arguments)
+    split = forked(group)
+    assert routing.refused_slot(split.parent.answer(*arguments)) is not None
+    assert split.child.answer(*arguments) == first
 
 
 def test_a_task_that_a_worker_has_is_not_repeated(group: Partitioned) -> None:
