@@ -13,7 +13,7 @@ from konik.api.pb.queries_pb2 import (
     UserTaskRunIdList,
     UserTaskRunList,
 )
-from konik.api.pb.user_task_pb2 import UserTaskRun
+from konik.api.pb.user_task_pb2 import ASSIGNED, UserTaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs.steps.forms import SEATS, folded
 from konik.sdk.client.open_forms import METHOD, OPEN, FormId, OpenForm, complete, not_found, summary
@@ -49,8 +49,21 @@ async def of_run(client: "ApiClient", run: WfRunId) -> list[UserTaskRun]:
 
 
 async def _search(client: "ApiClient", user: str | None, group: str | None) -> list[UserTaskRun]:
-    if user and await is_konik(client):  # Unlike LittleHorse's search, an inbox has every spelling of the name.
+    """Returns at least the open forms of that user and that group."""
+    if not await is_konik(client):
+        return await _search_littlehorse(client, user, group)
+    if user:  # Unlike LittleHorse's search, an inbox has every spelling of the name.
         return await every_page(client, "ListForms", ListFormsRequest(box="MINE", user_id=user), FormList)
+    # This refuses a caller that may read only some forms. An inbox would silently leave out the others.
+    await client.call("SearchUserTaskRun", SearchUserTaskRunRequest(status=ASSIGNED, limit=0), UserTaskRunIdList)
+    groups = [group] if group and group != "/" else []  # An inbox takes a lone slash for an empty name.
+    forms = await every_page(client, "ListForms", ListFormsRequest(user_groups=groups), FormList)
+    # An escalation between two pages lists a form again. Forms of the same age get the order of LittleHorse's search.
+    found = {f"{wf_run_id_text(form.id.wf_run_id)}/{form.id.user_task_guid}": form for form in forms}
+    return [found[id] for id in sorted(found, key=lambda id: (found[id].status, id))]
+
+
+async def _search_littlehorse(client: "ApiClient", user: str | None, group: str | None) -> list[UserTaskRun]:
     found: dict[bytes, UserTaskRun] = {}
     for status in OPEN:
         request = SearchUserTaskRunRequest(status=status, user_id=user, user_group=group)

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from typing import Annotated
+from unittest.mock import Mock
 
 import pytest
 
@@ -128,6 +129,37 @@ def office():
     opened(cluster, "direct", 3, None, "carol")
     opened(cluster, "colleague", 5, user="dave")
     return cluster
+
+
+@pytest.mark.parametrize(
+    ("group", "listed"),
+    [
+        (None, "undated foreign late slash terms claimed colleague direct"),
+        ("credit", "undated late terms claimed colleague"),
+        ("/credit", "slash"),
+        ("", ""),
+    ],
+)
+def test_the_forms_of_a_group_have_its_exact_name_and_the_oldest_comes_first(office, group, listed):
+    assert " ".join(form.run for form in office.forms(group=group)) == listed
+
+
+def test_listing_the_forms_of_a_group_makes_no_call_for_each(monkeypatch):
+    cluster = bank(vote)
+    for number in range(20):
+        opened(cluster, f"loan-{number}", group="/")
+    query = Mock(wraps=cluster.engine.machine.query)
+    monkeypatch.setattr(cluster.engine.machine, "query", query)
+    assert len(cluster.forms(group="/")) == 20
+    assert query.call_count <= 3
+
+
+@pytest.mark.parametrize("acl", [("ANSWER", ""), ("READ", "vote")])
+def test_a_caller_that_may_read_only_some_forms_gets_no_partial_list(acl):
+    cluster = bank(vote)
+    grant(cluster, "sam", acl)
+    with login(cluster, "sam"), pytest.raises(PermissionDenied):
+        cluster.forms(group="credit")
 
 
 def test_a_person_sees_their_own_boxes_with_the_most_urgent_form_first(office):
