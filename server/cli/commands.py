@@ -1,10 +1,8 @@
-"""The commands `konik server`, `konik check`, `konik restore`, `konik recover` and `konik dev`."""
+"""The commands `konik server`, `konik check`, `konik restore` and `konik recover`."""
 
-import asyncio
 import platform
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Annotated, Any
 
 import lmdb
@@ -23,9 +21,8 @@ from konik.cluster.recovery.recover import RecoveryRefused
 from konik.cluster.store.errors import StoreError
 from konik.server import process
 from konik.server.cli import recovery_report
-from konik.server.cli.dev import DevCluster
+from konik.server.cli.errors import CommandError
 from konik.server.telemetry import logs
-from konik.statemachine.topology.routing import PARTITIONS_MAX
 from konik.statemachine.version import UnknownVersion
 
 _USER_ERRORS = (
@@ -93,10 +90,10 @@ def server(
     }
     try:
         if bootstrap + join + bootstrap_or_join > 1:
-            raise _CommandError("a node either founds its cluster (--bootstrap) or joins it (--join): give one flag", 2)
+            raise CommandError("a node either founds its cluster (--bootstrap) or joins it (--join): give one flag", 2)
         settings = _settings(config, **flags)
         if removal.is_removed(settings):  # The systemd unit does not restart a node after exit code 2.
-            raise _CommandError(f"{settings.node} was removed from its cluster; {removal.advice(settings)}", 2)
+            raise CommandError(f"{settings.node} was removed from its cluster; {removal.advice(settings)}", 2)
         logs.configure(settings)
         for warning in settings.warnings:
             structlog.get_logger().warning(warning)
@@ -104,7 +101,7 @@ def server(
             make_node_directory(settings, BootstrapMode.JOINING if join else BootstrapMode.TOGETHER)
         process.run(settings, bootstrap_or_join=bootstrap_or_join)
     except _USER_ERRORS as error:
-        raise _CommandError(error, 1) from error
+        raise CommandError(error, 1) from error
 
 
 def check(
@@ -116,7 +113,7 @@ def check(
     the node cannot or must not start.
     """
     if platform.system() != "Linux":
-        raise _CommandError("a production node needs Linux; on this machine, use `konik dev`", 1)
+        raise CommandError("a production node needs Linux; on this machine, use `konik dev`", 1)
     from konik.server.cli.check import findings  # no other command needs its dependencies
 
     settings, prevented = _settings(config), False
@@ -167,7 +164,7 @@ def restore(
         settings = _settings(config, node=node, data_dir=data_dir, cluster_id=cluster_id)
         typer.echo(restore_node(settings, source, to, paused=paused, key_files=key_file or ()))
     except _USER_ERRORS as error:
-        raise _CommandError(error, 1) from error
+        raise CommandError(error, 1) from error
 
 
 def recover(
@@ -206,7 +203,7 @@ def recover(
                 typer.confirm(f"\nMake it the only member of cluster {settings.cluster_id}?", abort=True)
             last = left.found_cluster()
     except _USER_ERRORS as error:
-        raise _CommandError(error, 1) from error
+        raise CommandError(error, 1) from error
     typer.echo(
         f"\n{settings.data_dir}: node {settings.node} is the only member of cluster {settings.cluster_id}, from entry "
         f"{last.index} of term {last.term} on. Start it with `konik server`, without --bootstrap. For each other node: "
@@ -214,54 +211,8 @@ def recover(
     )
 
 
-def dev(
-    nodes: Annotated[int, typer.Option(min=1, max=9, help="How many nodes to run, each as a process.")] = 1,
-    port: Annotated[
-        int, typer.Option(min=1, max=65_535, help="The client port of the first node. Each further node adds 1.")
-    ] = 2023,
-    peer_port: Annotated[
-        int | None, typer.Option(min=1, max=65_535, help="The first port for other nodes; by default --port + 1000.")
-    ] = None,
-    http_port: Annotated[
-        int | None,
-        typer.Option(min=1, max=65_535, help="The first port for the console and metrics; by default --port + 2000."),
-    ] = None,
-    data_dir: Annotated[
-        Path | None,
-        typer.Option(file_okay=False, help="Keep the data here. By default it is deleted when the cluster stops."),
-    ] = None,
-    tls: Annotated[
-        bool, typer.Option("--tls", help="Require client certificates. Issues one and prints its directory.")
-    ] = False,
-    partitions: Annotated[
-        int, typer.Option(min=1, max=PARTITIONS_MAX, help="How many partitions a new cluster has, each as a process.")
-    ] = 1,
-) -> None:
-    """Run a cluster on this machine, for development.
-
-    Prints a line that starts with "ready" once every partition has a leader. Nodes that exit are restarted. Ctrl-C
-    stops it.
-    """
-    try:
-        with TemporaryDirectory(prefix="konik-dev-") if data_dir is None else nullcontext(data_dir) as place:
-            asyncio.run(DevCluster(nodes, port, Path(place), tls, peer_port, http_port, partitions).run())
-    except _USER_ERRORS as error:
-        raise _CommandError(error, 1) from error
-
-
-class _CommandError(typer.BadParameter):
-    """Ends a command with a message. Exit code 2 means invalid input, and 1 means that the operation failed."""
-
-    def __init__(self, message: object, exit_code: int) -> None:
-        super().__init__(str(message))
-        self.exit_code = exit_code
-
-    def format_message(self) -> str:
-        return self.message
-
-
 def _settings(file: Path | None, **flags: Any) -> Config:
     try:
         return load(file, **flags)
     except ConfigurationError as error:
-        raise _CommandError(error, 2) from error
+        raise CommandError(error, 2) from error

@@ -1,4 +1,7 @@
-"""`konik dev`: a cluster on this machine. Each node is a process that is restarted when it exits."""
+"""`konik dev`: a cluster on this machine. Each node is a process that is restarted when it exits.
+
+The nodes start only after this module is imported, so it imports neither the state machine nor the API server.
+"""
 
 import asyncio
 import json
@@ -6,22 +9,25 @@ import os
 import signal
 import sys
 import time
+from contextlib import nullcontext
 from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Annotated
 
 import grpc
+import lmdb  # noqa: F401  # Without the server's packages, the command must fail instead of each node.
+import typer
 from rich.console import Console
 
 from konik.api.inputs.documents import parse_json, read_text
 from konik.api.inputs.pem import read_certificates, read_key
-from konik.api.pb.cluster_pb2 import LEADER, NodeStatus, StatusRequest
+from konik.api.pb.cluster_pb2 import DESCRIPTOR, LEADER, NodeStatus, StatusRequest
 from konik.cluster.config import ConfigurationError
 from konik.cluster.config.address import PORT_MAX, Address
-from konik.cluster.data_directory import has_data_directory
 from konik.cluster.partitions.layout import PORT_STEP
 from konik.cluster.peers import removal
-from konik.server.grpc.admin import STATUS_PATH
-from konik.server.pki.ca import issue_for_client, issue_for_node
-from konik.server.supervisor.child import exit_reason
+from konik.server.cli.errors import CommandError
+from konik.statemachine.topology.routing import PARTITIONS_MAX
 
 RESTART_SECONDS = 1.0
 STOP_SECONDS_MAX = 10.0
@@ -35,6 +41,8 @@ PORTS = {"client": ("--port", "clients"), "peer": ("--peer-port", "peers"), "htt
 DIRECT = (("grpc.enable_http_proxy", 0),)
 """gRPC would send even a call to this machine through the proxy that the environment names."""
 
+STATUS_PATH = f"/{DESCRIPTOR.services_by_name['Cluster'].full_name}/Status"
+
 console = Console(highlight=False, markup=False)
 
 CERTIFICATES = "certificates"
@@ -42,6 +50,41 @@ CERTIFICATES = "certificates"
 
 PRINCIPAL = "dev"
 """The principal of the generated client certificate."""
+
+
+def dev(
+    nodes: Annotated[int, typer.Option(min=1, max=9, help="How many nodes to run, each as a process.")] = 1,
+    port: Annotated[
+        int, typer.Option(min=1, max=65_535, help="The client port of the first node. Each further node adds 1.")
+    ] = 2023,
+    peer_port: Annotated[
+        int | None, typer.Option(min=1, max=65_535, help="The first port for other nodes; by default --port + 1000.")
+    ] = None,
+    http_port: Annotated[
+        int | None,
+        typer.Option(min=1, max=65_535, help="The first port for the console and metrics; by default --port + 2000."),
+    ] = None,
+    data_dir: Annotated[
+        Path | None,
+        typer.Option(file_okay=False, help="Keep the data here. By default it is deleted when the cluster stops."),
+    ] = None,
+    tls: Annotated[
+        bool, typer.Option("--tls", help="Require client certificates. Issues one and prints its directory.")
+    ] = False,
+    partitions: Annotated[
+        int, typer.Option(min=1, max=PARTITIONS_MAX, help="How many partitions a new cluster has, each as a process.")
+    ] = 1,
+) -> None:
+    """Run a cluster on this machine, for development.
+
+    Prints a line that starts with "ready" once every partition has a leader. Nodes that exit are restarted. Ctrl-C
+    stops it.
+    """
+    try:
+        with TemporaryDirectory(prefix="konik-dev-") if data_dir is None else nullcontext(data_dir) as place:
+            asyncio.run(DevCluster(nodes, port, Path(place), tls, peer_port, http_port, partitions).run())
+    except ConfigurationError as error:
+        raise CommandError(error, 1) from error
 
 
 class DevNode:
@@ -60,8 +103,6 @@ class DevNode:
 
     async def start(self) -> None:
         arguments = ["server", "--config", str(self._configuration), "--node", self.name]
-        if not has_data_directory(self._configuration.parent / self.name):
-            arguments.append("--bootstrap")
         code = "from konik.server.cli.dev import run_node; run_node()"
         with self.log.open("ab") as output:
             self.process = await asyncio.create_subprocess_exec(
@@ -104,7 +145,11 @@ class DevCluster:
         }
         directory.mkdir(parents=True, exist_ok=True)
         self._check(members)
-        self._certificates = issue_for_client(directory / CERTIFICATES, PRINCIPAL) if tls else None
+        self._certificates: Path | None = None
+        if tls:
+            from konik.server.pki.ca import issue_for_client, issue_for_node
+
+            self._certificates = issue_for_client(directory / CERTIFICATES, PRINCIPAL)
         self.nodes = []
         for name, member in members.items():
             configuration = directory / f"{name}.toml"
@@ -145,6 +190,8 @@ class DevCluster:
             if node.is_removed:
                 console.print(f"{node.name} was removed from the cluster, and has stopped")
                 return
+            from konik.server.supervisor.child import exit_reason
+
             console.print(f"{node.name} ended ({exit_reason(code)}); starting it again (its log: {node.log})")
             await asyncio.sleep(RESTART_SECONDS)
             await node.start()
@@ -284,9 +331,16 @@ client_ca = {files["clients-ca.pem"]}
 
 
 def run_node() -> None:
-    """The entry point of a node's process: `konik server`, whose callers may choose who they are."""
+    """The entry point of a node's process: `konik server`, whose callers may choose who they are.
+
+    It founds the cluster if the node has no data directory.
+    """
+    from konik.cluster.data_directory import has_data_directory
     from konik.sdk.cli.main import main
     from konik.server.auth import visitors
 
+    *_, configuration, _, name = sys.argv
+    if not has_data_directory(Path(configuration).parent / name):
+        sys.argv.append("--bootstrap")
     visitors.are_allowed = True
     main()

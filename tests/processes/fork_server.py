@@ -174,7 +174,7 @@ def _import_for(command: list[str]) -> None:
     gc.disable()
     import_module("konik.sdk.cli.main")
     if command[1:3] != list(KONIK[1:]) or not load(command[3]):
-        for module in ("cli.commands", "cli.init", "supervisor.child", "supervisor.replica"):
+        for module in ("cli.commands", "cli.dev", "cli.init", "supervisor.child", "supervisor.replica"):
             import_module(f"konik.server.{module}")
     gc.freeze()
     gc.enable()

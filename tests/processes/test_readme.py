@@ -18,8 +18,7 @@ from typer.testing import CliRunner
 
 from konik.sdk import Client, ThreadBuilder, Workflow
 from konik.sdk.cli.main import app
-from konik.server.cli.commands import dev
-from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
+from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET, dev
 from tests.ports import free_ports
 from tests.processes.server_processes import STOP_SECONDS_MAX
 from tests.unit.sdk.cli.test_errors import commands as commands_of

@@ -1,6 +1,8 @@
 """What `konik dev` finds out before it starts a process."""
 
 import socket
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -47,3 +49,13 @@ def test_the_directory_may_have_any_name(tmp_path: Path) -> None:
 def test_the_peer_ports_of_further_partitions_must_be_free_too(tmp_path: Path) -> None:
     with pytest.raises(ConfigurationError, match=rf"{PORT} cannot be used for peers \(--port takes it too"):
         DevCluster(1, PORT, tmp_path, tls=False, peer_port=PORT - 20, partitions=3)
+
+
+@pytest.mark.slow
+def test_the_command_imports_no_server_before_it_starts_one() -> None:
+    heavy = ["konik.statemachine.context", "konik.server.process", "starlette", "structlog", "cryptography.x509"]
+    program = (
+        "import sys; from importlib.metadata import entry_points; entry_points(group='konik.commands')['dev'].load(); "
+        f"print([name for name in {heavy} if name in sys.modules])"
+    )
+    assert subprocess.check_output([sys.executable, "-P", "-c", program], text=True) == "[]\n"
