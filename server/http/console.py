@@ -9,6 +9,8 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from konik.server.http.resources import Resource
+
 KINDS = {
     "index.html": "text/html",
     "console.js": "text/javascript",
@@ -24,18 +26,17 @@ HEADERS = {
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     "x-content-type-options": "nosniff",
     "referrer-policy": "no-referrer",
-    "cache-control": "no-cache",
 }
 
 
 def routes() -> list[Route]:
     """Returns the routes of the console's files."""
     folder = files("konik.server") / "assets"
-    return [_file(name, kind, (folder / name).read_bytes()) for name, kind in KINDS.items()]
+    return [_file(name, Resource((folder / name).read_bytes(), kind)) for name, kind in KINDS.items()]
 
 
-def _file(name: str, kind: str, content: bytes) -> Route:
-    async def show(_: Request) -> Response:
-        return Response(content, headers=HEADERS, media_type=kind)
+def _file(name: str, resource: Resource) -> Route:
+    async def show(request: Request) -> Response:
+        return await resource.response(request, HEADERS)
 
     return Route("/" if name == "index.html" else f"/{name}", show)

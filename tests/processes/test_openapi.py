@@ -52,6 +52,14 @@ def test_the_document_is_valid(url):
     OpenAPIV31SpecValidator(requests.get(f"{url}/openapi.json").json()).validate()
 
 
+@pytest.mark.parametrize("path", ["/", "/console.js", "/console.css", "/openapi.json"])
+def test_the_document_and_the_console_are_compressed_and_sent_only_once(url, path):
+    first = requests.get(url + path)
+    assert first.headers["content-encoding"] == "gzip"
+    assert first.content == requests.get(url + path, headers={"accept-encoding": "identity"}).content
+    assert requests.get(url + path, headers={"if-none-match": first.headers["etag"]}).status_code == 304
+
+
 @pytest.mark.parametrize("examples", [15, pytest.param(150, marks=pytest.mark.fuzz(minutes=3))])
 def test_no_answer_is_a_server_error_or_contradicts_the_document(url, examples):
     import schemathesis  # Collecting the quick tests must not pay for it.

@@ -22,11 +22,11 @@ from konik.server.http import calls, openapi
 from konik.server.http.json_messages import ENCODING
 from konik.server.http.origins import Origins
 from konik.server.http.plain import files, forms, runs, tasks
-from konik.server.http.plain.exchange import HttpExchange, body_of
+from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.file_store import FileStore
 from konik.server.http.plain.responses import Problem
 from konik.server.responses import INTERNAL, RpcContext
-from konik.statemachine.entry import rejected
+from konik.statemachine.entry import Result, rejected
 from konik.statemachine.rejection import Code, Rejection, invalid, not_found
 
 Handler = Callable[[HttpExchange], Awaitable[Response]]
@@ -37,8 +37,10 @@ log = structlog.get_logger()
 
 
 async def _document(exchange: HttpExchange) -> Response:
-    result = await openapi.document(exchange.serving, exchange.by, exchange.query.get("prefix", ""))
-    return Response(body_of(result), headers=calls.HEADERS, media_type=JSON)
+    document = await openapi.document(exchange.serving, exchange.by, exchange.query.get("prefix", ""))
+    if isinstance(document, Result):
+        raise Problem(document)
+    return await document.response(exchange.request, calls.HEADERS)
 
 
 _HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (

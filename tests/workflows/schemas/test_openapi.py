@@ -172,16 +172,47 @@ def test_a_prefix_selects_workflows_and_jobs_within_the_limit(cluster, monkeypat
     assert not operations(document_of(cluster, "t"))
 
 
-def test_a_node_joins_the_pages_up_to_a_limit(cluster, monkeypatch):
-    class Node:
-        async def query(self, call, request, deadline_s):
-            return cluster.engine.machine.query(call.method, call.tenant, call.principal, request)
+class Node:
+    def __init__(self, cluster):
+        self.cluster = cluster
 
-    whole, by = document_of(cluster), Caller("default", "anonymous", None, False, False)
+    async def query(self, call, request, deadline_s):
+        return self.cluster.engine.machine.query(call.method, call.tenant, call.principal, request)
+
+    def document(self, principal="anonymous", prefix=""):
+        return asyncio.run(endpoint.document(self, Caller("default", principal, None, False, False), prefix))
+
+
+def test_a_node_joins_the_pages_up_to_a_limit(cluster, monkeypatch):
+    whole = document_of(cluster)
     monkeypatch.setattr(limits, "SCHEMA_PAGE_BYTES_MAX", 1)
-    assert json.loads(asyncio.run(endpoint.document(Node(), by)).body) == whole
+    assert json.loads(Node(cluster).document().content) == whole
     monkeypatch.setattr(endpoint, "SCHEMA_BYTES_MAX", 1000)
-    assert "too large" in asyncio.run(endpoint.document(Node(), by)).message
+    assert "too large" in Node(cluster).document().message
+
+
+def test_a_cached_document_follows_deploys_and_permissions():
+    node = Node(Cluster(taking("first", int)))
+    before = node.document()
+    assert node.document() is before
+    node.cluster.deploy(taking("second", int))
+    assert b"startSecond" in node.document().content
+    for name, hidden in (("first", b"startSecond"), ("second", b"startFirst")):
+        acl = {"resources": ["ACL_WORKFLOW"], "allowed_actions": ["RUN"], "name": name}
+        principal = PutPrincipalRequest(id="ada", per_tenant_acls={"default": {"acls": [acl]}}, overwrite=True)
+        node.cluster.engine.call("PutPrincipal", principal)
+        content = node.document("ada").content
+        assert f"start{name.title()}".encode() in content and hidden not in content
+
+
+def test_the_cache_drops_the_least_recently_used_document(monkeypatch):
+    node = Node(Cluster(*(taking(name, int) for name in "abc")))
+    first, second = node.document(prefix="a"), node.document(prefix="b")
+    monkeypatch.setattr(endpoint, "CACHED_BYTES_MAX", len(first.content) + len(second.content))
+    assert node.document(prefix="a") is first
+    node.document(prefix="c")
+    assert node.document(prefix="a") is first
+    assert node.document(prefix="b") is not second
 
 
 def test_a_deletion_between_two_pages_hides_no_workflow(monkeypatch):

@@ -28,7 +28,7 @@ def test_its_types_are_those_of_the_api() -> None:
 
 @pytest.mark.asyncio
 async def test_a_browser_may_load_nothing_from_elsewhere() -> None:
-    pages = {route.path: await route.endpoint(Request({"type": "http"})) for route in console.routes()}
+    pages = {route.path: await route.endpoint(Request({"type": "http", "headers": []})) for route in console.routes()}
     fonts = {f"/{font.name}" for font in (ROOT / "server" / "assets").glob("*.woff2")}
     assert pages.keys() == {"/", "/console.js", "/console.css", *fonts}
     for page in pages.values():
