@@ -30,6 +30,7 @@ from konik.api.pb import enums_pb2 as konik_dot_v1_dot_enums__pb2
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 from konik.api.pb import incidents_pb2 as konik_dot_v1_dot_incidents__pb2
 from konik.api.pb import queries_pb2 as konik_dot_v1_dot_queries__pb2
+from konik.api.pb import registrations_pb2 as konik_dot_v1_dot_registrations__pb2
 from konik.api.pb import run_requests_pb2 as konik_dot_v1_dot_run__requests__pb2
 from konik.api.pb import scheduled_wf_run_pb2 as konik_dot_v1_dot_scheduled__wf__run__pb2
 from konik.api.pb import schemas_pb2 as konik_dot_v1_dot_schemas__pb2
@@ -40,51 +41,51 @@ from konik.api.pb import user_task_pb2 as konik_dot_v1_dot_user__task__pb2
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/overview.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/calls.proto\x1a\x1akonik/v1/credentials.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/incidents.proto\x1a\x16konik/v1/queries.proto\x1a\x1bkonik/v1/run_requests.proto\x1a\x1fkonik/v1/scheduled_wf_run.proto\x1a\x16konik/v1/schemas.proto\x1a\x17konik/v1/security.proto\x1a\x19konik/v1/step_times.proto\x1a\x1ckonik/v1/task_requests.proto\x1a\x18konik/v1/user_task.proto\x1a\x15konik/v1/values.proto\"\xb2\x01\n\x06\x43\x61ller\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06groups\x18\x02 \x03(\t\x12\"\n\x04\x61\x63ls\x18\x03 \x01(\x0b\x32\x14.konik.v1.ServerACLs\x12\x0f\n\x07tenants\x18\x04 \x03(\t\x12\x10\n\x08is_login\x18\x05 \x01(\x08\x12\x14\n\x0cignores_case\x18\x06 \x01(\x08\x12-\n\ncredential\x18\xfa\x15 \x01(\x0e\x32\x18.konik.v1.CredentialKind\"\xf2\x03\n\nRunSummary\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12&\n\nwf_spec_id\x18\x02 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\"\n\x06status\x18\x03 \x01(\x0e\x32\x12.konik.v1.LHStatus\x12.\n\nstart_time\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x31\n\x08\x65nd_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampH\x00\x88\x01\x01\x12\x1a\n\rerror_message\x18\x06 \x01(\tH\x01\x88\x01\x01\x12$\n\x05steps\x18\x14 \x03(\x0b\x32\x15.konik.v1.CurrentStep\x12+\n\x06inputs\x18\x80\n \x03(\x0b\x32\x1a.konik.v1.IdentifyingInput\x12\x15\n\x0c\x66\x61ilure_name\x18\x81\n \x01(\t\x12\x32\n\rdelayed_until\x18\xc0\x0c \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12-\n\ncall_state\x18\xa4\r \x01(\x0e\x32\x18.konik.v1.OpenCall.State\x12\x0e\n\x05stage\x18\x8c\x15 \x01(\tB\x0b\n\t_end_timeB\x10\n\x0e_error_message\"T\n\x07RunList\x12%\n\x07results\x18\x01 \x03(\x0b\x32\x14.konik.v1.RunSummary\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"w\n\x0f\x46indRunsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04text\x18\x03 \x01(\t\x12\x14\n\x0cwf_spec_name\x18\x04 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"\xa1\x01\n\x08RunMatch\x12!\n\x03run\x18\x01 \x01(\x0b\x32\x14.konik.v1.RunSummary\x12)\n\x06source\x18\x02 \x01(\x0e\x32\x19.konik.v1.RunMatch.Source\x12\r\n\x05\x66ield\x18\x03 \x01(\t\x12\r\n\x05value\x18\x04 \x01(\t\")\n\x06Source\x12\x06\n\x02ID\x10\x00\x12\t\n\x05INPUT\x10\x01\x12\x0c\n\x08VARIABLE\x10\x02\"\x7f\n\x0cRunMatchList\x12#\n\x07results\x18\x01 \x03(\x0b\x32\x12.konik.v1.RunMatch\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\nincomplete\x18\x03 \x01(\x08\x12\x12\n\nunsearched\x18\x04 \x03(\tB\x0b\n\t_bookmark\"n\n\x14ListSchedulesRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x14\n\x0cwf_spec_name\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"i\n\x0bUpcomingRun\x12*\n\x08schedule\x18\x01 \x01(\x0b\x32\x18.konik.v1.ScheduledWfRun\x12.\n\nnext_start\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"Z\n\x0cScheduleList\x12&\n\x07results\x18\x01 \x03(\x0b\x32\x15.konik.v1.UpcomingRun\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\".\n\x16\x43ountRecentRunsRequest\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\"\xb8\x01\n\nRecentRuns\x12,\n\x07minutes\x18\x01 \x03(\x0b\x32\x1b.konik.v1.RecentRuns.Minute\x1a|\n\x06Minute\x12)\n\x05start\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07started\x18\x02 \x01(\x05\x12\x11\n\tcompleted\x18\x03 \x01(\x05\x12\x0e\n\x06\x66\x61iled\x18\x04 \x01(\x05\x12\x13\n\nexceptions\x18\x80\n \x01(\x05\"g\n\x15ListTaskQueuesRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04task\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"\xa0\x01\n\tTaskQueue\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07waiting\x18\x02 \x01(\x03\x12-\n\x07workers\x18\x03 \x03(\x0b\x32\x1c.konik.v1.TaskWorkerMetadata\x12&\n\x06queues\x18\x04 \x03(\x0b\x32\x16.konik.v1.QueueSummary\x12\x1d\n\x15workers_of_all_queues\x18\x05 \x03(\t\"\x97\x01\n\rTaskQueueList\x12$\n\x07results\x18\x01 \x03(\x0b\x32\x13.konik.v1.TaskQueue\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12(\n\x06paused\x18\x03 \x03(\x0b\x32\x18.konik.v1.QueueSelection\x12\x12\n\nincomplete\x18\x04 \x01(\x08\x42\x0b\n\t_bookmark\"h\n\tTaskTimes\x12\r\n\x05\x63ount\x18\x01 \x01(\x05\x12%\n\x06waited\x18\x02 \x01(\x0b\x32\x15.konik.v1.Percentiles\x12%\n\x06worked\x18\x03 \x01(\x0b\x32\x15.konik.v1.Percentiles\"=\n\x0bPercentiles\x12\x0e\n\x06p50_ms\x18\x01 \x01(\x03\x12\x0e\n\x06p95_ms\x18\x02 \x01(\x03\x12\x0e\n\x06p99_ms\x18\x03 \x01(\x03\"3\n\x0eMachineVersion\x12\x0e\n\x06\x61\x63tive\x18\x01 \x01(\r\x12\x11\n\tsupported\x18\x02 \x01(\r2\xad\x0c\n\x08Overview\x12=\n\x08ListRuns\x12\x1c.konik.v1.SearchWfRunRequest\x1a\x11.konik.v1.RunList\"\x00\x12?\n\x08\x46indRuns\x12\x19.konik.v1.FindRunsRequest\x1a\x16.konik.v1.RunMatchList\"\x00\x12\x44\n\nCountSteps\x12\x1b.konik.v1.CountStepsRequest\x1a\x17.konik.v1.StepCountList\"\x00\x12\x44\n\x0cGetStepTimes\x12\x1d.konik.v1.GetStepTimesRequest\x1a\x13.konik.v1.StepTimes\"\x00\x12I\n\rListIncidents\x12\x1e.konik.v1.ListIncidentsRequest\x1a\x16.konik.v1.IncidentList\"\x00\x12R\n\x10ListIncidentRuns\x12!.konik.v1.ListIncidentRunsRequest\x1a\x19.konik.v1.IncidentRunList\"\x00\x12I\n\rListSchedules\x12\x1e.konik.v1.ListSchedulesRequest\x1a\x16.konik.v1.ScheduleList\"\x00\x12K\n\x0f\x43ountRecentRuns\x12 .konik.v1.CountRecentRunsRequest\x1a\x14.konik.v1.RecentRuns\"\x00\x12L\n\x0eListTaskQueues\x12\x1f.konik.v1.ListTaskQueuesRequest\x1a\x17.konik.v1.TaskQueueList\"\x00\x12\x41\n\tListCalls\x12\x1a.konik.v1.ListCallsRequest\x1a\x16.konik.v1.OpenCallList\"\x00\x12:\n\x0cGetTaskTimes\x12\x13.konik.v1.TaskDefId\x1a\x13.konik.v1.TaskTimes\"\x00\x12\x43\n\x11GetWorkflowSchema\x12\x12.konik.v1.WfSpecId\x1a\x18.konik.v1.WorkflowSchema\"\x00\x12\x43\n\x0bListSchemas\x12\x1c.konik.v1.ListSchemasRequest\x1a\x14.konik.v1.SchemaList\"\x00\x12\x43\n\nCheckEvent\x12\x1b.konik.v1.CheckEventRequest\x1a\x16.google.protobuf.Empty\"\x00\x12I\n\rConvertInputs\x12\x1e.konik.v1.ConvertInputsRequest\x1a\x16.konik.v1.RunWfRequest\"\x00\x12H\n\x0c\x43onvertEvent\x12\x1d.konik.v1.ConvertEventRequest\x1a\x17.konik.v1.VariableValue\"\x00\x12W\n\rConvertAnswer\x12\x1e.konik.v1.ConvertAnswerRequest\x1a$.konik.v1.CompleteUserTaskRunRequest\"\x00\x12\x46\n\x0b\x43onvertCall\x12\x1c.konik.v1.ConvertCallRequest\x1a\x17.konik.v1.ConvertedCall\"\x00\x12J\n\rConvertReport\x12\x1e.konik.v1.ConvertReportRequest\x1a\x17.konik.v1.ReportTaskRun\"\x00\x12>\n\nGetOutcome\x12\x1b.konik.v1.GetOutcomeRequest\x1a\x11.konik.v1.Outcome\"\x00\x12G\n\x11GetMachineVersion\x12\x16.google.protobuf.Empty\x1a\x18.konik.v1.MachineVersion\"\x00\x12\x37\n\tGetCaller\x12\x16.google.protobuf.Empty\x1a\x10.konik.v1.Caller\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/overview.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/calls.proto\x1a\x1akonik/v1/credentials.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/incidents.proto\x1a\x16konik/v1/queries.proto\x1a\x1ckonik/v1/registrations.proto\x1a\x1bkonik/v1/run_requests.proto\x1a\x1fkonik/v1/scheduled_wf_run.proto\x1a\x16konik/v1/schemas.proto\x1a\x17konik/v1/security.proto\x1a\x19konik/v1/step_times.proto\x1a\x1ckonik/v1/task_requests.proto\x1a\x18konik/v1/user_task.proto\x1a\x15konik/v1/values.proto\"\xb2\x01\n\x06\x43\x61ller\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06groups\x18\x02 \x03(\t\x12\"\n\x04\x61\x63ls\x18\x03 \x01(\x0b\x32\x14.konik.v1.ServerACLs\x12\x0f\n\x07tenants\x18\x04 \x03(\t\x12\x10\n\x08is_login\x18\x05 \x01(\x08\x12\x14\n\x0cignores_case\x18\x06 \x01(\x08\x12-\n\ncredential\x18\xfa\x15 \x01(\x0e\x32\x18.konik.v1.CredentialKind\"\xf2\x03\n\nRunSummary\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12&\n\nwf_spec_id\x18\x02 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\"\n\x06status\x18\x03 \x01(\x0e\x32\x12.konik.v1.LHStatus\x12.\n\nstart_time\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x31\n\x08\x65nd_time\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampH\x00\x88\x01\x01\x12\x1a\n\rerror_message\x18\x06 \x01(\tH\x01\x88\x01\x01\x12$\n\x05steps\x18\x14 \x03(\x0b\x32\x15.konik.v1.CurrentStep\x12+\n\x06inputs\x18\x80\n \x03(\x0b\x32\x1a.konik.v1.IdentifyingInput\x12\x15\n\x0c\x66\x61ilure_name\x18\x81\n \x01(\t\x12\x32\n\rdelayed_until\x18\xc0\x0c \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12-\n\ncall_state\x18\xa4\r \x01(\x0e\x32\x18.konik.v1.OpenCall.State\x12\x0e\n\x05stage\x18\x8c\x15 \x01(\tB\x0b\n\t_end_timeB\x10\n\x0e_error_message\"T\n\x07RunList\x12%\n\x07results\x18\x01 \x03(\x0b\x32\x14.konik.v1.RunSummary\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"w\n\x0f\x46indRunsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04text\x18\x03 \x01(\t\x12\x14\n\x0cwf_spec_name\x18\x04 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"\xa1\x01\n\x08RunMatch\x12!\n\x03run\x18\x01 \x01(\x0b\x32\x14.konik.v1.RunSummary\x12)\n\x06source\x18\x02 \x01(\x0e\x32\x19.konik.v1.RunMatch.Source\x12\r\n\x05\x66ield\x18\x03 \x01(\t\x12\r\n\x05value\x18\x04 \x01(\t\")\n\x06Source\x12\x06\n\x02ID\x10\x00\x12\t\n\x05INPUT\x10\x01\x12\x0c\n\x08VARIABLE\x10\x02\"\x7f\n\x0cRunMatchList\x12#\n\x07results\x18\x01 \x03(\x0b\x32\x12.konik.v1.RunMatch\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\nincomplete\x18\x03 \x01(\x08\x12\x12\n\nunsearched\x18\x04 \x03(\tB\x0b\n\t_bookmark\"n\n\x14ListSchedulesRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x14\n\x0cwf_spec_name\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"i\n\x0bUpcomingRun\x12*\n\x08schedule\x18\x01 \x01(\x0b\x32\x18.konik.v1.ScheduledWfRun\x12.\n\nnext_start\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"Z\n\x0cScheduleList\x12&\n\x07results\x18\x01 \x03(\x0b\x32\x15.konik.v1.UpcomingRun\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\".\n\x16\x43ountRecentRunsRequest\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\"\xb8\x01\n\nRecentRuns\x12,\n\x07minutes\x18\x01 \x03(\x0b\x32\x1b.konik.v1.RecentRuns.Minute\x1a|\n\x06Minute\x12)\n\x05start\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07started\x18\x02 \x01(\x05\x12\x11\n\tcompleted\x18\x03 \x01(\x05\x12\x0e\n\x06\x66\x61iled\x18\x04 \x01(\x05\x12\x13\n\nexceptions\x18\x80\n \x01(\x05\"g\n\x15ListTaskQueuesRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12\x0c\n\x04task\x18\x03 \x01(\tB\x0b\n\t_bookmarkB\x08\n\x06_limit\"\xa0\x01\n\tTaskQueue\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07waiting\x18\x02 \x01(\x03\x12-\n\x07workers\x18\x03 \x03(\x0b\x32\x1c.konik.v1.TaskWorkerMetadata\x12&\n\x06queues\x18\x04 \x03(\x0b\x32\x16.konik.v1.QueueSummary\x12\x1d\n\x15workers_of_all_queues\x18\x05 \x03(\t\"\x97\x01\n\rTaskQueueList\x12$\n\x07results\x18\x01 \x03(\x0b\x32\x13.konik.v1.TaskQueue\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12(\n\x06paused\x18\x03 \x03(\x0b\x32\x18.konik.v1.QueueSelection\x12\x12\n\nincomplete\x18\x04 \x01(\x08\x42\x0b\n\t_bookmark\"h\n\tTaskTimes\x12\r\n\x05\x63ount\x18\x01 \x01(\x05\x12%\n\x06waited\x18\x02 \x01(\x0b\x32\x15.konik.v1.Percentiles\x12%\n\x06worked\x18\x03 \x01(\x0b\x32\x15.konik.v1.Percentiles\"=\n\x0bPercentiles\x12\x0e\n\x06p50_ms\x18\x01 \x01(\x03\x12\x0e\n\x06p95_ms\x18\x02 \x01(\x03\x12\x0e\n\x06p99_ms\x18\x03 \x01(\x03\"3\n\x0eMachineVersion\x12\x0e\n\x06\x61\x63tive\x18\x01 \x01(\r\x12\x11\n\tsupported\x18\x02 \x01(\r2\x80\r\n\x08Overview\x12=\n\x08ListRuns\x12\x1c.konik.v1.SearchWfRunRequest\x1a\x11.konik.v1.RunList\"\x00\x12?\n\x08\x46indRuns\x12\x19.konik.v1.FindRunsRequest\x1a\x16.konik.v1.RunMatchList\"\x00\x12\x44\n\nCountSteps\x12\x1b.konik.v1.CountStepsRequest\x1a\x17.konik.v1.StepCountList\"\x00\x12\x44\n\x0cGetStepTimes\x12\x1d.konik.v1.GetStepTimesRequest\x1a\x13.konik.v1.StepTimes\"\x00\x12I\n\rListIncidents\x12\x1e.konik.v1.ListIncidentsRequest\x1a\x16.konik.v1.IncidentList\"\x00\x12R\n\x10ListIncidentRuns\x12!.konik.v1.ListIncidentRunsRequest\x1a\x19.konik.v1.IncidentRunList\"\x00\x12I\n\rListSchedules\x12\x1e.konik.v1.ListSchedulesRequest\x1a\x16.konik.v1.ScheduleList\"\x00\x12K\n\x0f\x43ountRecentRuns\x12 .konik.v1.CountRecentRunsRequest\x1a\x14.konik.v1.RecentRuns\"\x00\x12L\n\x0eListTaskQueues\x12\x1f.konik.v1.ListTaskQueuesRequest\x1a\x17.konik.v1.TaskQueueList\"\x00\x12\x41\n\tListCalls\x12\x1a.konik.v1.ListCallsRequest\x1a\x16.konik.v1.OpenCallList\"\x00\x12:\n\x0cGetTaskTimes\x12\x13.konik.v1.TaskDefId\x1a\x13.konik.v1.TaskTimes\"\x00\x12\x43\n\x11GetWorkflowSchema\x12\x12.konik.v1.WfSpecId\x1a\x18.konik.v1.WorkflowSchema\"\x00\x12\x43\n\x0bListSchemas\x12\x1c.konik.v1.ListSchemasRequest\x1a\x14.konik.v1.SchemaList\"\x00\x12\x43\n\nCheckEvent\x12\x1b.konik.v1.CheckEventRequest\x1a\x16.google.protobuf.Empty\"\x00\x12I\n\rConvertInputs\x12\x1e.konik.v1.ConvertInputsRequest\x1a\x16.konik.v1.RunWfRequest\"\x00\x12H\n\x0c\x43onvertEvent\x12\x1d.konik.v1.ConvertEventRequest\x1a\x17.konik.v1.VariableValue\"\x00\x12W\n\rConvertAnswer\x12\x1e.konik.v1.ConvertAnswerRequest\x1a$.konik.v1.CompleteUserTaskRunRequest\"\x00\x12\x46\n\x0b\x43onvertCall\x12\x1c.konik.v1.ConvertCallRequest\x1a\x17.konik.v1.ConvertedCall\"\x00\x12J\n\rConvertReport\x12\x1e.konik.v1.ConvertReportRequest\x1a\x17.konik.v1.ReportTaskRun\"\x00\x12>\n\nGetOutcome\x12\x1b.konik.v1.GetOutcomeRequest\x1a\x11.konik.v1.Outcome\"\x00\x12Q\n\x16GetUnchangedDefinition\x12\x16.konik.v1.Registration\x1a\x1d.konik.v1.UnchangedDefinition\"\x00\x12G\n\x11GetMachineVersion\x12\x16.google.protobuf.Empty\x1a\x18.konik.v1.MachineVersion\"\x00\x12\x37\n\tGetCaller\x12\x16.google.protobuf.Empty\x1a\x10.konik.v1.Caller\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.overview_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_CALLER']._serialized_start=459
-  _globals['_CALLER']._serialized_end=637
-  _globals['_RUNSUMMARY']._serialized_start=640
-  _globals['_RUNSUMMARY']._serialized_end=1138
-  _globals['_RUNLIST']._serialized_start=1140
-  _globals['_RUNLIST']._serialized_end=1224
-  _globals['_FINDRUNSREQUEST']._serialized_start=1226
-  _globals['_FINDRUNSREQUEST']._serialized_end=1345
-  _globals['_RUNMATCH']._serialized_start=1348
-  _globals['_RUNMATCH']._serialized_end=1509
-  _globals['_RUNMATCH_SOURCE']._serialized_start=1468
-  _globals['_RUNMATCH_SOURCE']._serialized_end=1509
-  _globals['_RUNMATCHLIST']._serialized_start=1511
-  _globals['_RUNMATCHLIST']._serialized_end=1638
-  _globals['_LISTSCHEDULESREQUEST']._serialized_start=1640
-  _globals['_LISTSCHEDULESREQUEST']._serialized_end=1750
-  _globals['_UPCOMINGRUN']._serialized_start=1752
-  _globals['_UPCOMINGRUN']._serialized_end=1857
-  _globals['_SCHEDULELIST']._serialized_start=1859
-  _globals['_SCHEDULELIST']._serialized_end=1949
-  _globals['_COUNTRECENTRUNSREQUEST']._serialized_start=1951
-  _globals['_COUNTRECENTRUNSREQUEST']._serialized_end=1997
-  _globals['_RECENTRUNS']._serialized_start=2000
-  _globals['_RECENTRUNS']._serialized_end=2184
-  _globals['_RECENTRUNS_MINUTE']._serialized_start=2060
-  _globals['_RECENTRUNS_MINUTE']._serialized_end=2184
-  _globals['_LISTTASKQUEUESREQUEST']._serialized_start=2186
-  _globals['_LISTTASKQUEUESREQUEST']._serialized_end=2289
-  _globals['_TASKQUEUE']._serialized_start=2292
-  _globals['_TASKQUEUE']._serialized_end=2452
-  _globals['_TASKQUEUELIST']._serialized_start=2455
-  _globals['_TASKQUEUELIST']._serialized_end=2606
-  _globals['_TASKTIMES']._serialized_start=2608
-  _globals['_TASKTIMES']._serialized_end=2712
-  _globals['_PERCENTILES']._serialized_start=2714
-  _globals['_PERCENTILES']._serialized_end=2775
-  _globals['_MACHINEVERSION']._serialized_start=2777
-  _globals['_MACHINEVERSION']._serialized_end=2828
-  _globals['_OVERVIEW']._serialized_start=2831
-  _globals['_OVERVIEW']._serialized_end=4412
+  _globals['_CALLER']._serialized_start=489
+  _globals['_CALLER']._serialized_end=667
+  _globals['_RUNSUMMARY']._serialized_start=670
+  _globals['_RUNSUMMARY']._serialized_end=1168
+  _globals['_RUNLIST']._serialized_start=1170
+  _globals['_RUNLIST']._serialized_end=1254
+  _globals['_FINDRUNSREQUEST']._serialized_start=1256
+  _globals['_FINDRUNSREQUEST']._serialized_end=1375
+  _globals['_RUNMATCH']._serialized_start=1378
+  _globals['_RUNMATCH']._serialized_end=1539
+  _globals['_RUNMATCH_SOURCE']._serialized_start=1498
+  _globals['_RUNMATCH_SOURCE']._serialized_end=1539
+  _globals['_RUNMATCHLIST']._serialized_start=1541
+  _globals['_RUNMATCHLIST']._serialized_end=1668
+  _globals['_LISTSCHEDULESREQUEST']._serialized_start=1670
+  _globals['_LISTSCHEDULESREQUEST']._serialized_end=1780
+  _globals['_UPCOMINGRUN']._serialized_start=1782
+  _globals['_UPCOMINGRUN']._serialized_end=1887
+  _globals['_SCHEDULELIST']._serialized_start=1889
+  _globals['_SCHEDULELIST']._serialized_end=1979
+  _globals['_COUNTRECENTRUNSREQUEST']._serialized_start=1981
+  _globals['_COUNTRECENTRUNSREQUEST']._serialized_end=2027
+  _globals['_RECENTRUNS']._serialized_start=2030
+  _globals['_RECENTRUNS']._serialized_end=2214
+  _globals['_RECENTRUNS_MINUTE']._serialized_start=2090
+  _globals['_RECENTRUNS_MINUTE']._serialized_end=2214
+  _globals['_LISTTASKQUEUESREQUEST']._serialized_start=2216
+  _globals['_LISTTASKQUEUESREQUEST']._serialized_end=2319
+  _globals['_TASKQUEUE']._serialized_start=2322
+  _globals['_TASKQUEUE']._serialized_end=2482
+  _globals['_TASKQUEUELIST']._serialized_start=2485
+  _globals['_TASKQUEUELIST']._serialized_end=2636
+  _globals['_TASKTIMES']._serialized_start=2638
+  _globals['_TASKTIMES']._serialized_end=2742
+  _globals['_PERCENTILES']._serialized_start=2744
+  _globals['_PERCENTILES']._serialized_end=2805
+  _globals['_MACHINEVERSION']._serialized_start=2807
+  _globals['_MACHINEVERSION']._serialized_end=2858
+  _globals['_OVERVIEW']._serialized_start=2861
+  _globals['_OVERVIEW']._serialized_end=4525
 # @@protoc_insertion_point(module_scope)

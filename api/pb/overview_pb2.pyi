@@ -8,6 +8,7 @@ from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
 from konik.api.pb import queries_pb2 as _queries_pb2
+from konik.api.pb import registrations_pb2 as _registrations_pb2
 from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import scheduled_wf_run_pb2 as _scheduled_wf_run_pb2
 from konik.api.pb import schemas_pb2 as _schemas_pb2

@@ -2188,6 +2188,17 @@ export interface RegisterTaskWorkerResponse {
   isClusterHealthy?: boolean;
 }
 
+export interface Registration {
+  wfSpec?: PutWfSpecRequest;
+  taskDef?: PutTaskDefRequest;
+  standaloneTask?: PutStandaloneTaskRequest;
+  structDef?: PutStructDefRequest;
+  userTaskDef?: PutUserTaskDefRequest;
+  externalEventDef?: PutExternalEventDefRequest;
+  workflowEventDef?: PutWorkflowEventDefRequest;
+  limit?: PutLimitRequest;
+}
+
 export interface ReleaseTaskPermitRequest {
   id?: TaskBlockId;
   closesForMs?: string;
@@ -3451,6 +3462,10 @@ export interface UTActionTrigger_UTATask {
   mutations?: VariableMutation[];
 }
 
+export interface UnchangedDefinition {
+  response?: string;
+}
+
 export interface UpcomingRun {
   schedule?: ScheduledWfRun;
   nextStart?: string;
@@ -4199,6 +4214,7 @@ export interface Methods {
   "konik.v1.Overview/ConvertCall": [ConvertCallRequest, ConvertedCall];
   "konik.v1.Overview/ConvertReport": [ConvertReportRequest, ReportTaskRun];
   "konik.v1.Overview/GetOutcome": [GetOutcomeRequest, Outcome];
+  "konik.v1.Overview/GetUnchangedDefinition": [Registration, UnchangedDefinition];
   "konik.v1.Overview/GetMachineVersion": [Record<string, never>, MachineVersion];
   "konik.v1.Overview/GetCaller": [Record<string, never>, Caller];
   "konik.v1.Runs/AbortWfRun": [AbortWfRunRequest, Record<string, never>];

@@ -1,6 +1,7 @@
 """The check of code that is about to become current. A deploy and `register()` both use it."""
 
 from collections.abc import Collection, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
@@ -18,6 +19,7 @@ from konik.sdk.registration import (
     shared_types,
 )
 from konik.sdk.registration.compiled_workflows import CompiledWorkflow, input_types
+from konik.sdk.registration.concurrent_calls import concurrently
 from konik.sdk.registration.contracts import Contract
 from konik.sdk.registration.specs import nodes_of, required_inputs
 from konik.sdk.registration.tasks import TaskChange, is_stub, task_change
@@ -103,7 +105,8 @@ def _limits_of(workflows: Sequence[CompiledWorkflow]) -> limit_settings.Declarat
 async def _task_changes(client: ApiClient, versions: Sequence[Version]) -> list[TaskChange]:
     tasks = {task.function: task for each in versions for task in each.code.tasks}.values()
     replaced = [each.current for each in versions if each.current is not None]
-    return [change for task in tasks if (change := await task_change(client, task, replaced))]
+    changes = await concurrently(client, partial(task_change, client, replaced=replaced), tasks)
+    return [change for change in changes if change is not None]
 
 
 def _candidate(version: Version, every: Sequence[CompiledWorkflow], judged: Collection[str]) -> meanings.Candidate:

@@ -16,7 +16,7 @@ from konik.sdk.errors import DeployError, PermissionDenied, WorkflowError, abrid
 from konik.sdk.language.primitives import workflows_named
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.registration import task_limits
+from konik.sdk.registration import task_limits, unchanged
 from konik.sdk.registration.specs import Spec, asks_for, in_use, latest_version, nodes_of, task_calls
 from konik.sdk.resources import limits
 from konik.sdk.resources.modules import LIMITS
@@ -63,7 +63,7 @@ async def restore(client: ApiClient, workflow: str, limit: PutLimitRequest, *, f
             *(workflow, _text(limit.settings), limit.name, abridged(", ".join(others))),
         )
     else:
-        await client.call("PutLimit", limit, LimitDef)
+        await unchanged.put(client, "PutLimit", limit, LimitDef)
 
 
 async def refusals(client: ApiClient, declarations: Declarations, together: Collection[str]) -> list[str]:
@@ -131,7 +131,7 @@ async def put_for_tasks(client: ApiClient, declarations: Declarations, supersede
             )
         else:
             with suppress(PermissionDenied):
-                await client.call("PutLimit", change.limit, LimitDef)
+                await unchanged.put(client, "PutLimit", change.limit, LimitDef)
 
 
 async def _changes(client: ApiClient, declarations: Declarations) -> list[_Change]:
@@ -155,9 +155,9 @@ async def _changes(client: ApiClient, declarations: Declarations) -> list[_Chang
 async def declare(client: ApiClient, limit: PutLimitRequest) -> LimitSettings:
     """Creates the limit unless it exists with other settings. Returns its declared settings in the cluster."""
     request = PutLimitRequest(name=limit.name, settings=limit.settings, unless_known=True)
-    stored = (await client.call("PutLimit", request, LimitDef)).declared
+    stored = (await unchanged.put(client, "PutLimit", request, LimitDef)).declared
     if stored != limit.settings and _are_alike(stored, limit.settings):
-        return (await client.call("PutLimit", limit, LimitDef)).declared
+        return (await unchanged.put(client, "PutLimit", limit, LimitDef)).declared
     return stored
 
 
@@ -180,7 +180,7 @@ async def declare_for_start(client: ApiClient, task: str, limit: PutLimitRequest
                 f"{_text(active)}. Change it for all its users with `konik limit set`, or give it another name"
             )
         if _are_alike(active, limit.settings):
-            await client.call("PutLimit", limit, LimitDef)
+            await unchanged.put(client, "PutLimit", limit, LimitDef)
 
 
 def _overridden(declared: LimitSettings, override: LimitSettings) -> LimitSettings:

@@ -1,7 +1,7 @@
 """Finds the stored versions of workflows, and those of them that can still run."""
 
 from collections.abc import Collection, Iterator
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from dataclasses import dataclass
 from typing import Any, Final, cast
 
@@ -22,6 +22,7 @@ from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.transport.interfaces import ApiClient
 
 COUNTED_RUNS_MAX: Final = 1_000
+_LIVE: Final = (RUNNING, HALTED)
 
 Spec = PutWfSpecRequest | WfSpec
 
@@ -62,16 +63,21 @@ async def readable(client: ApiClient, id: WfSpecId) -> WfSpec | None:
 
 async def live_runs(client: ApiClient, name: str, version: WfSpecId | None = None) -> list[WfRunId]:
     """Returns the running and paused runs of a workflow, or of one version, up to COUNTED_RUNS_MAX."""
-    return await _runs(client, name, version, (RUNNING, HALTED), COUNTED_RUNS_MAX)
+    return await _runs(client, name, version, _LIVE, COUNTED_RUNS_MAX)
 
 
-async def has_runs(client: ApiClient, name: str) -> bool:
-    """Whether a run of the workflow is stored, with any status."""
-    return bool(await _runs(client, name, None, (None,), 1))
+async def has_runs(client: ApiClient, name: str, statuses: Collection[LHStatus] = ()) -> bool:
+    """Whether a run of the workflow is stored, with one of the statuses if any are given."""
+    request = SearchWfRunRequest(wf_spec_name=name, statuses=statuses, limit=1)
+    async with aclosing(pages(client, "SearchWfRun", request, WfRunIdList)) as found:
+        async for page in found:
+            if page.results:
+                return True
+    return False
 
 
 async def _runs(
-    client: ApiClient, name: str, version: WfSpecId | None, statuses: Collection[LHStatus | None], limit: int
+    client: ApiClient, name: str, version: WfSpecId | None, statuses: Collection[LHStatus], limit: int
 ) -> list[WfRunId]:
     found = list[WfRunId]()
     for status in statuses:
@@ -87,13 +93,13 @@ async def _runs(
 
 async def live_versions(client: ApiClient, name: str) -> list[tuple[WfSpecId, int]]:
     """Returns the versions of a workflow that have live runs, newest first, each with the number of `live_runs`."""
-    ids = await versions(client, name) if await live_runs(client, name) else []
+    ids = await versions(client, name) if await has_runs(client, name, _LIVE) else []
     return [(id, count) for id in reversed(ids) if (count := len(await live_runs(client, name, id)))]
 
 
 async def failed_versions(client: ApiClient, name: str) -> list[WfSpecId]:
     """Returns the versions of a workflow with runs that an error has failed. A rescue makes such a run live again."""
-    ids = await versions(client, name) if await _runs(client, name, None, [ERROR], limit=1) else []
+    ids = await versions(client, name) if await has_runs(client, name, [ERROR]) else []
     return [id for id in ids if await _runs(client, name, id, [ERROR], limit=1)]
 
 

@@ -26,8 +26,9 @@ from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Parameter, Task
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.registration import declared_tasks, limit_settings, task_limits
+from konik.sdk.registration import declared_tasks, limit_settings, task_limits, unchanged
 from konik.sdk.registration.added_limits import job_warnings
+from konik.sdk.registration.concurrent_calls import concurrently
 from konik.sdk.registration.job_types import types_of
 from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.specs import latest_version
@@ -48,13 +49,17 @@ async def register_for_worker(
     """Returns each task's version. Raises AlreadyExists if a live worker has a default name from another module."""
     versions = dict[str, WfSpec]()
     await limit_settings.require_agreement(client, task_limits.declarations(tasks))
-    for task, revision in zip(tasks, revisions, strict=True):
+
+    async def register(index: int) -> None:
+        task = tasks[index]
         for warning in await job_warnings(client, task):
             log.warning("%s", warning)
         try:
-            versions[task.name] = await put(client, task, revision, is_of_caller=False)
+            versions[task.name] = await put(client, task, revisions[index], is_of_caller=False)
         except (InvalidArgument, InvalidOption, ResourceExhausted) as error:  # Workflows may still be able to call it.
             log.warning("The task %s cannot be started without a workflow: %s", task.name, error)
+
+    await concurrently(client, register, range(len(tasks)))
     await _update_limits(client, tasks, {name for name, each in versions.items() if each.job.is_superseded})
     return versions
 
@@ -113,7 +118,7 @@ async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller
     for parameter in task.parameters:
         if not parameter.is_context:
             request.inputs.add(name=parameter.name, default_value=public_default(parameter))
-    return await client.call("PutStandaloneTask", request, WfSpec)
+    return await unchanged.put(client, "PutStandaloneTask", request, WfSpec)
 
 
 def require_same_meaning(task: Task[Any], latest: WfSpec) -> None:

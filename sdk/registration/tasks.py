@@ -25,7 +25,7 @@ from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import Arrival, AutomaticValidation
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.registration import compatibility
+from konik.sdk.registration import compatibility, unchanged
 from konik.sdk.registration.compatibility import Problem
 from konik.sdk.registration.contracts import called_signatures
 from konik.sdk.registration.descriptions import DetailedDescriber
@@ -108,7 +108,7 @@ async def register_task(
     await require_types(client, request)
     while True:
         with suppress(AlreadyExists):
-            stored = await client.call("PutTaskDef", request, TaskDef)
+            stored = await unchanged.put(client, "PutTaskDef", request, TaskDef)
             await _mark_forced(client, request, stored)
             if (revision := revision_of(stored, signature)) or not stored.revisions:
                 return revision
@@ -167,7 +167,7 @@ async def _mark_forced(client: ApiClient, accepted: PutTaskDefRequest, stored: T
         if each.signature and not each.is_forced and Signature.parse(each.signature).is_forced:
             request = copy.deepcopy(accepted)
             request.fingerprint, request.is_forced = each.fingerprint, True
-            await client.call("PutTaskDef", request, TaskDef)
+            await unchanged.put(client, "PutTaskDef", request, TaskDef)
 
 
 async def register_call(client: MetadataClient, task: Task[Any], *, force: bool, for_jobs: bool = False) -> int:
@@ -180,7 +180,8 @@ async def register_call(client: MetadataClient, task: Task[Any], *, force: bool,
         return await register_task(client, task, force=force, for_jobs=for_jobs)
     stored = await _stored(client, task)
     if stored is None or not stored.revisions and not task_def_differences(task.definition(), stored):
-        await client.put_task_def(task.definition())  # It also adds masks.
+        if stored is None or await unchanged.response(client, task.definition(), TaskDef) is None:
+            await client.put_task_def(task.definition())  # It also adds masks.
         return 0
     if (revision := _served_revision(task, stored)) is not None:
         return revision

@@ -11,15 +11,19 @@ import copy
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext, suppress
+from functools import partial
 from typing import Any
 
 from google.protobuf.message import Message
 
+from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.limits_pb2 import LimitDef, PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import NO_UPDATES, GetLatestWfSpecRequest, PutWfSpecRequest
+from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.user_task_pb2 import UserTaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
 from konik.api.programs.notes import NOTES
 from konik.api.programs.placeholders import PLACEHOLDER
 from konik.api.programs.steps.fields import ANNOTATIONS
@@ -34,8 +38,10 @@ from konik.sdk.registration import (
     limit_settings,
     standalone,
     superseded,
+    unchanged,
 )
 from konik.sdk.registration.compiled_workflows import CompiledWorkflow
+from konik.sdk.registration.concurrent_calls import concurrently
 from konik.sdk.registration.contracts import Contract, retention_of
 from konik.sdk.registration.signatures import Signature, digest
 from konik.sdk.registration.specs import (
@@ -68,19 +74,28 @@ _TABLES = (EXCEPTIONS, LOCALS, ZONES, MASKS, RESTARTS, FACTORIES, FACTORY_SYNTAX
 
 
 async def register_workflows(
-    client: MetadataClient, workflows: Sequence[CompiledWorkflow], *, is_deploy: bool = False, force: bool = False
+    client: MetadataClient,
+    workflows: Sequence[CompiledWorkflow],
+    *,
+    is_deploy: bool = False,
+    force: bool = False,
+    staying: Sequence[WfSpec] = (),
 ) -> list[WfSpec]:
     """Registers workflows, given with children before their parents. Returns the version that has each one's code.
 
     Code that the cluster already has becomes the current version again only if `is_deploy`. New code is checked,
-    unless `force` or a deploy has done so. A declaration gets the version that its owner has deployed.
+    unless `force` or a deploy has done so. A declaration gets the version that its owner has deployed. `staying`
+    has the current versions that a deploy has just read and found unchanged, so they are not read again.
     """
     await require_language(client)
     declared = await declarations.look_up(client, workflows)
     names = dict.fromkeys(each.request.name for each in workflows)
     workflows = [each for each in workflows if each.request.name not in declared.skipped]
     marks, specs = fingerprints(workflows), dict(declared.deployed)
-    versions = {} if is_deploy else await _known_versions(client, workflows, marks)
+    versions = dict[str, WfSpec | None]()
+    if not is_deploy:
+        versions, staying = await _known_versions(client, workflows, marks)
+    already_read = {each.id.name: each for each in staying}
     for child, refusal in declared.refusals.items():
         parents = (each.request.name for each in workflows if child in each.declared_children)
         # Code that the cluster has must still start, whatever the owner has forced since.
@@ -98,7 +113,9 @@ async def register_workflows(
     for workflow in workflows:
         name = workflow.request.name
         known = versions.get(name)
-        current = await _readable_version(client, name)
+        current = already_read.get(name)
+        if current is None or workflow.is_declaration:
+            current = await _readable_version(client, name)
         if workflow.is_declaration and current is not None and declarations.has_code(current):
             raise DeployError(f"another process has just deployed the code of {name}. Try again")
         if known is not None and current is not None and known.id != current.id:
@@ -120,9 +137,12 @@ async def register_workflows(
         if declarations.is_placeholder(workflow, workflows):
             request.module = json.dumps(json.loads(request.module) | {PLACEHOLDER: True})
         request.fingerprint = marks[name]
-        has_new_notes = known is None and current is not None and current.fingerprint == marks[name]
+        is_current = current is not None and current.fingerprint == marks[name]
+        has_new_notes = known is None and is_current
         request.unless_known = not is_deploy and not has_new_notes
-        specs[name] = await client.put_wf_spec(request)
+        # The node would check new code twice.
+        stored = await unchanged.response(client, request, WfSpec) if is_current else None
+        specs[name] = stored or await client.put_wf_spec(request)
         if declarations.is_placeholder(workflow, workflows):
             log.warning("%s is only declared, and cannot start until its code is deployed", name)
         elif workflow.is_declaration:
@@ -135,13 +155,17 @@ async def register_workflows(
 
 async def _known_versions(
     client: ApiClient, workflows: Sequence[CompiledWorkflow], marks: Mapping[str, str]
-) -> dict[str, WfSpec | None]:
-    """Returns the version that has each workflow's code, or None for new code."""
+) -> tuple[dict[str, WfSpec | None], list[WfSpec]]:
+    """Returns the version that has each workflow's code, or None for new code, and those of them that are current."""
     found = dict[str, WfSpec | None]()
+    staying = list[WfSpec]()
     replaced = dict[str, WfSpecId]()
-    for request in (each.request for each in workflows):
-        known = await _readable_version(client, request.name, marks[request.name])
-        current = await _readable_version(client, request.name)
+    requests = [workflow.request for workflow in workflows]
+    currents = await concurrently(client, partial(_readable_version, client), [request.name for request in requests])
+    for request, current in zip(requests, currents, strict=True):
+        known = current
+        if current is not None and current.fingerprint != marks[request.name]:
+            known = await _readable_version(client, request.name, marks[request.name])
         if known is not None and current is not None and known.id == current.id:
             known = await superseded.version_with_notes(client, request, current)
         elif known is None and current is not None:
@@ -150,7 +174,9 @@ async def _known_versions(
             if (known := await superseded.version_of(client, request, current, children)) is not None:
                 replaced[request.name] = known.id
         found[request.name] = known
-    return found
+        if known is not None and known is current:
+            staying.append(known)
+    return found, staying
 
 
 async def _check(
@@ -226,7 +252,7 @@ async def _register_events(
         definition = event
         with suppress(PermissionDenied) if force else nullcontext():
             definition = await event_retention.sufficient(client, event, declared, names)
-        await client.put_external_event_def(definition)
+        await unchanged.put(client, "PutExternalEventDef", definition, ExternalEventDef)
 
 
 async def register_served(client: MetadataClient, tasks: Sequence[Task[Any]]) -> list[int]:
@@ -238,7 +264,7 @@ async def register_worker(client: MetadataClient, tasks: Sequence[Task[Any]]) ->
     """Like `register_served`. It also returns the result of `standalone.register_for_worker`."""
     with suppress(PermissionDenied):  # A deploy registers them too, and the cluster refuses a task without its structs.
         await _register_structs(client, structs_in(each for task in tasks for each in task.types), unless_known=True)
-    revisions = [await register_unless_stored(client, task) for task in tasks]
+    revisions = await concurrently(client, partial(register_unless_stored, client), tasks)
     versions = await standalone.register_for_worker(client, tasks, revisions)
     client._on_tasks_registered(tasks, by_worker=True)  # pyright: ignore[reportPrivateUsage]
     return revisions, versions
@@ -248,7 +274,7 @@ async def _register_structs(client: MetadataClient, kinds: Sequence[type], *, un
     for kind in kinds:
         request = struct_definition(kind)
         request.unless_known = unless_known
-        await client.put_struct_def(request)
+        await unchanged.put(client, "PutStructDef", request, StructDef)
 
 
 async def _register_definitions(
@@ -258,12 +284,13 @@ async def _register_definitions(
     await _register_structs(client, workflow.structs, unless_known=is_known)
     revisions = {task.name: await register_call(client, task, force=force) for task in workflow.tasks}
     for thrown in workflow.thrown:
-        await client.put_workflow_event_def(thrown)
+        if await unchanged.response(client, thrown, WorkflowEventDef) is None:
+            await client.put_workflow_event_def(thrown)
     for form in workflow.forms:
-        await client.call("PutUserTaskDef", form, UserTaskDef)
+        await unchanged.put(client, "PutUserTaskDef", form, UserTaskDef)
     for limit in workflow.limits:
         request = PutLimitRequest(name=limit.name, settings=limit.settings, unless_known=is_known)
-        await client.call("PutLimit", request, LimitDef)
+        await unchanged.put(client, "PutLimit", request, LimitDef)
     return revisions
 
 

@@ -1,7 +1,7 @@
 """Reads searches and lists page by page, and finds runs by their workflow, status, inputs and start time."""
 
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from enum import Enum
@@ -70,7 +70,7 @@ class RunFilters(TypedDict, total=False):
 
 async def pages[Page: Message](
     client: "Caller", method: str, request: Any, page_type: type[Page]
-) -> AsyncIterator[Page]:
+) -> AsyncGenerator[Page]:
     """Yields each page. It starts at the first one, and overwrites `request.bookmark`."""
     request.ClearField("bookmark")
     while True:

@@ -100,7 +100,7 @@ class Connection:
     _long_poll_s = 60.0
     """How long one call waits for an answer that the node holds back."""
     _may_block = False
-    """Whether it transfers `Stored` values without a thread. The test kit's calls must never suspend."""
+    """Whether it works without threads and asyncio tasks. The test kit's calls must never suspend."""
 
     def __init__(
         self,

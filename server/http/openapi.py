@@ -65,7 +65,7 @@ async def _built(serving: Router, call: Call, prefix: str) -> Resource | Result:
 
 async def _cached(cache: dict[bytes, Resource], listed: SchemaList) -> Resource:
     key = blake2b(listed.SerializeToString(deterministic=True)).digest()
-    cache[key] = cache.pop(key, None) or await asyncio.to_thread(_encoded, listed)
+    cache[key] = cache.pop(key) if key in cache else await asyncio.to_thread(_encoded, listed)
     while len(cache) > 1 and sum(len(resource.content) for resource in cache.values()) > CACHED_BYTES_MAX:
         del cache[next(iter(cache))]
     return cache[key]

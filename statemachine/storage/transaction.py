@@ -55,6 +55,10 @@ class Transaction:
         self._sorted: list[bytes] | None = None  # the written keys; kept from the first scan on
         self._gaps: Gaps | None = None  # ranges that hold only deleted keys; created on demand
 
+    @property
+    def has_writes(self) -> bool:
+        return bool(self._writes)
+
     def get(self, key: bytes) -> bytes | None:
         if key in self._writes:
             return self._writes[key]

@@ -173,7 +173,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutWorkflowEventDef DeleteWorkflowEventDef SearchWorkflowEventDef PutLimit DeleteLimit
         PutTenant SearchTenant PutPrincipal DeletePrincipal SearchPrincipal PutQuota DeleteQuota SearchQuota
         RegisterTaskWorker GetTaskWorkerGroup ListQuotaUsageMetrics GetMachineVersion
-        PutSubscription DeleteSubscription PauseQueues CheckEvent ListSchemas
+        PutSubscription DeleteSubscription PauseQueues CheckEvent ListSchemas GetUnchangedDefinition
     """,
     # Reads of one definition, of which every partition has a copy.
     _always(ANY): """

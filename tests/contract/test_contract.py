@@ -46,6 +46,7 @@ ADDITIONS = {
     "overview_pb2",
     "permits_pb2",
     "recovery_pb2",
+    "registrations_pb2",
     "repairs_pb2",
     "retention_pb2",
     "retracing_pb2",

@@ -243,6 +243,7 @@ def world():
         ("ConvertInputs", {"wf_spec_name": "python"}),
         ("GetOutcome", {"wf_run_id": PYTHON_RUN}),
         ("ListSchemas", {}),
+        ("GetUnchangedDefinition", {"wf_spec": _python_spec()}),
         ("FindRuns", {"text": "a"}),
         ("GetWorkflowSchema", {"name": "python"}),
         ("AssignUserTaskRun", form),

@@ -279,6 +279,7 @@ OF_NO_OBJECT = (
     "GetTaskDefMetricsWindow",
     "GetWfSpecMetricsWindow",
     "GetRetention",
+    "GetUnchangedDefinition",
 )
 """A sum over no windows is 0, as a list of them is empty. A tenant's retention applies to every name."""
 

@@ -30,7 +30,8 @@ def upgraded(flow, release=7):
 
 def shown(cluster, flow, capsys):
     plan = run_blocking(plans.plan_deploy(client := cluster.client(), [flow]))
-    run_blocking(deploy._show_workflow(client, plan.changes[-1], plan, migrates=True))
+    live = run_blocking(deploy._live_versions(client, plan.changes[-1]))
+    run_blocking(deploy._show_workflow(client, plan.changes[-1], live, plan, migrates=True))
     return capsys.readouterr().out.splitlines()
 
 

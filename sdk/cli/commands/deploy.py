@@ -38,6 +38,7 @@ from konik.sdk.drawing import drawing
 from konik.sdk.errors import InvalidArgument, PermissionDenied, abridged
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration import added_limits, specs
+from konik.sdk.registration.concurrent_calls import concurrently
 from konik.sdk.registration.specs import nodes_of, task_calls, version_text
 from konik.sdk.registration.tasks import TaskChange
 from konik.sdk.registration.zone_rules import changed_zones
@@ -117,8 +118,9 @@ def deploy(
             typer.echo(f"{name} is only a declaration, so {version_text(spec.id)} stays current")
         for task in plan.tasks:
             _show_task(task)
-        for change in plan.changes:
-            await _show_workflow(client, change, plan, migrates=change.name in reached)
+        lives = await concurrently(client, partial(_live_versions, client), plan.changes)
+        for change, live in zip(plan.changes, lives, strict=True):
+            await _show_workflow(client, change, live, plan, migrates=change.name in reached)
         await _show_callers(client, plan.changes, "deploy")
         _show_warnings(await rollouts.deploy_warnings(client, plan, reached, migrates=migrate))
         called = {task.name for each in plan.workflows for task in each.compiled.tasks}
@@ -240,7 +242,7 @@ def rollback(
 
     async def show(client: Client) -> tuple[str, WorkflowChange]:
         target, change = await plans.plan_rollback(client, workflow, version, from_now_on=from_now_on)
-        await _show_workflow(client, change, None, migrates=from_now_on)
+        await _show_workflow(client, change, await _live_versions(client, change), None, migrates=from_now_on)
         await _show_needed_workers(client, change)
         await _show_callers(client, [change], "roll back")
         _show_warnings(await added_limits.warnings(client, [change.candidate], from_now_on=from_now_on))
@@ -340,15 +342,23 @@ def _show_job(job: JobChange) -> None:
     _show_notes(notes)
 
 
+async def _live_versions(client: Client, change: WorkflowChange) -> list[tuple[WfSpecId, int]]:
+    with suppress(PermissionDenied):
+        return [] if change.current is None else await specs.live_versions(client, change.name)
+    return []
+
+
 async def _show_workflow(
-    client: Client, change: WorkflowChange, plan: DeployPlan | None, *, migrates: bool = False
+    client: Client,
+    change: WorkflowChange,
+    live: list[tuple[WfSpecId, int]],
+    plan: DeployPlan | None,
+    *,
+    migrates: bool = False,
 ) -> None:
     if change.current is None:
         typer.echo(f"{change.name} is new")
         return
-    live = list[tuple[WfSpecId, int]]()
-    with suppress(PermissionDenied):
-        live = await specs.live_versions(client, change.name)
     # A worker may have made this code current already, and earlier deploys may have left runs behind.
     behind = [(id, count) for id, count in live if id != change.current.id]
     if change.is_changed:

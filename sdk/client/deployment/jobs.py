@@ -3,6 +3,7 @@
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from konik.api.pb.limits_pb2 import LimitDef
@@ -14,7 +15,8 @@ from konik.sdk.language.retries import InvalidOption
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.registration import limit_settings, specs, task_limits
+from konik.sdk.registration import limit_settings, specs, task_limits, unchanged
+from konik.sdk.registration.concurrent_calls import concurrently
 from konik.sdk.registration.tasks import TaskChange, has_only_jobs, task_change
 from konik.sdk.resources.machine_version import is_konik
 from konik.sdk.resources.schedules import list_schedules
@@ -63,12 +65,10 @@ async def plan(client: ApiClient, tasks: Sequence[Task[Any]], called: Collection
     """Changes nothing. It leaves out the tasks that are `called` by the deployed workflows and have no jobs."""
     changes = list[JobChange]()
     limit_settings.agreed(task_limits.declarations(tasks))
-    for task in tasks if tasks and await is_konik(client) else ():
-        name, current, has_jobs, live, schedules = TASK_PREFIX + task.name, None, False, 0, list[str]()
-        with suppress(PermissionDenied):
-            if (current := await specs.latest_version(client, name)) is not None:
-                has_jobs, live = await specs.has_runs(client, name), len(await specs.live_runs(client, name))
-                schedules = [each.id.id for each in await list_schedules(client, name)]
+    if not tasks or not await is_konik(client):
+        return changes
+    uses = await concurrently(client, partial(_use_of, client), tasks)
+    for task, (current, has_jobs, live, schedules) in zip(tasks, uses, strict=True):
         if has_jobs or schedules or task.name not in called:
             signature = await task_change(client, task)
             only_jobs = signature is not None and signature.is_refused and await has_only_jobs(client, task)
@@ -83,6 +83,17 @@ async def plan(client: ApiClient, tasks: Sequence[Task[Any]], called: Collection
     return changes
 
 
+async def _use_of(client: ApiClient, task: Task[Any]) -> tuple[WfSpec | None, bool, int, list[str]]:
+    """Returns the version for its jobs, whether it has any jobs, the number of live ones, and its schedules' ids."""
+    name, current, has_jobs, live, schedules = TASK_PREFIX + task.name, None, False, 0, list[str]()
+    with suppress(PermissionDenied):
+        if (current := await specs.latest_version(client, name)) is not None:
+            has_jobs = await specs.has_runs(client, name)
+            live = len(await specs.live_runs(client, name)) if has_jobs else 0
+            schedules = [each.id.id for each in await list_schedules(client, name)]
+    return current, has_jobs, live, schedules
+
+
 async def deploy(client: MetadataClient, changes: Sequence[JobChange]) -> list[JobChange]:
     """Returns the changes that were registered. The caller has dealt with their refusals."""
     registered = list[JobChange]()
@@ -95,5 +106,5 @@ async def deploy(client: MetadataClient, changes: Sequence[JobChange]) -> list[J
             registered.append(change)
     for limit in (limit for change in registered for limit in task_limits.declared_by(change.task)):
         with suppress(PermissionDenied):  # A start that lacks its limit is refused, and gives the reason.
-            await client.call("PutLimit", limit, LimitDef)
+            await unchanged.put(client, "PutLimit", limit, LimitDef)
     return registered

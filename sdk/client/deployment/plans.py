@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 import grpc
@@ -29,6 +30,7 @@ from konik.sdk.registration import (
     shared_types,
 )
 from konik.sdk.registration.compiled_workflows import CompiledWorkflow, input_types
+from konik.sdk.registration.concurrent_calls import concurrently
 from konik.sdk.registration.contracts import Contract
 from konik.sdk.registration.specs import (
     latest_version,
@@ -135,8 +137,7 @@ async def plan_deploy(
     changes = list[WorkflowChange]()
     checked = list[checks.Version]()
     refusals = list(declared.refusals.values())
-    for each in every:
-        current = await latest_version(client, each.name)
+    for each, current in zip(every, await concurrently(client, partial(latest_version, client), names), strict=True):
         request = planned_request(each.compiled, marks, current)
         is_changed = current is None or not has_same_code(current, request)
         is_changed |= current is not None and _pins_older_child(current, each.compiled, changes, declared.deployed)
@@ -182,7 +183,9 @@ async def _reverted_child(client: ApiClient, change: WorkflowChange, every: Sequ
 async def deploy(client: MetadataClient, plan: DeployPlan, *, force: bool = False) -> list[WfSpec]:
     """Returns the current version of each workflow of the plan. Raises DeployError if it has refusals."""
     refuse(plan.refusals, force)
-    return await register_workflows(client, [each.compiled for each in plan.workflows], is_deploy=True, force=force)
+    workflows = [each.compiled for each in plan.workflows]
+    staying = [change.current for change in plan.changes if change.current is not None and not change.is_changed]
+    return await register_workflows(client, workflows, is_deploy=True, force=force, staying=staying)
 
 
 def destinations(

@@ -21,7 +21,8 @@ from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, l
 from konik.statemachine.limits import DELETED_WF_SPEC_LOOK_MS
 from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.moves.switch import rules as switch_rules
-from konik.statemachine.plan.check import check
+from konik.statemachine.plan.check import check, normalised
+from konik.statemachine.plan.checks.python import check_use_of_definitions
 from konik.statemachine.plan.checks.references import dialect_for
 from konik.statemachine.plan.versions import copy_sources, succeed
 from konik.statemachine.registry import command, survey
@@ -29,7 +30,7 @@ from konik.statemachine.rejection import already_exists, not_found
 from konik.statemachine.runs.events import receivers
 from konik.statemachine.runs.tasks import job_versions
 from konik.statemachine.storage import counts
-from konik.statemachine.storage.encoding import milliseconds, set_timestamp
+from konik.statemachine.storage.encoding import milliseconds, same, set_timestamp
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, WF_SPECS, deleted_wf_spec_key, wf_spec_key
 from konik.statemachine.timing import timers
 
@@ -48,7 +49,7 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
     if protects_deploys and (earlier := registered_before(context, request)) is not None:
         return earlier
     spec = check(request, definitions, allows_fingerprint=protects_deploys, active=version.active(context.txn))
-    known = fingerprint_key(context, request.name, request.fingerprint) if request.unless_known else None
+    known = _known_key(context, request)
     key = known or latest_key(context, request.name)
     latest = None if key is None else context.load(WF_SPECS, key)
     successor = latest if known and latest else succeed(spec, latest, request.allowed_updates, definitions)
@@ -67,6 +68,31 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
     receivers.on_deployed(context, successor)
     declared_events.on_deployed(context, successor)
     return successor
+
+
+def _known_key(reader: Reader, request: PutWfSpecRequest) -> bytes | None:
+    return fingerprint_key(reader, request.name, request.fingerprint) if request.unless_known else None
+
+
+def identical(reader: Reader, request: PutWfSpecRequest) -> WfSpec | None:
+    """Returns the version that `put_wf_spec` would return, if it has the same programs and sources. Raises like it.
+
+    Linking the programs is most of that command's work, and they were linked when the version was stored.
+    """
+    key = _known_key(reader, request) or latest_key(reader, request.name)
+    if not request.module or key is None:
+        return None
+    stored = reader.load_existing(WF_SPECS, key)
+    definitions = StoredDefinitions(reader)
+    spec = normalised(request, definitions)
+    spec.id.CopyFrom(stored.id)
+    spec.created_at.CopyFrom(stored.created_at)
+    spec.frozen_variables.extend(stored.frozen_variables)
+    spec.json_path_dialect = stored.json_path_dialect
+    if not same(spec, stored):
+        return None
+    check_use_of_definitions(spec, definitions)
+    return stored
 
 
 def _require_right_to_send(context: Context, spec: WfSpec) -> None:

@@ -59,6 +59,14 @@ def check_python(spec: WfSpec, definitions: Definitions, active: int) -> None:
     check_each_event_has_one_use(spec)
 
 
+def check_use_of_definitions(spec: WfSpec, definitions: Definitions) -> None:
+    """Repeats the rules of `check_python` that read other definitions. Only they can fail for a stored version."""
+    for scope in scopes(spec, definitions, RULES):
+        _check_interrupts(scope)
+        for node in scope.thread.nodes.values():
+            _check_by_kind(node, scope)
+
+
 @contextmanager
 def _linking(what: str) -> Iterator[None]:
     try:
@@ -110,9 +118,14 @@ def _check_node(name: str, node: Node, scope: ThreadScope, programs: Programs) -
     _check_assignments(node, programs)
     if kind == Kind.NOP:
         _check_program(node, programs)
-    elif kind == Kind.START_MULTIPLE_THREADS:
+    _check_by_kind(node, scope)
+
+
+def _check_by_kind(node: Node, scope: ThreadScope) -> None:
+    kind = kind_of(node)
+    if kind == Kind.START_MULTIPLE_THREADS:
         _check_group(node, scope.spec)
-    else:
+    elif kind != Kind.NOP:
         _check_step(node, scope)
 
 

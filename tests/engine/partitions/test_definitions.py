@@ -6,6 +6,7 @@ from konik.api.pb.courier_pb2 import CopyAllDefinitions, MessageBatch
 from konik.api.pb.event_requests_pb2 import PutWorkflowEventDefRequest
 from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteTaskDefRequest, DeleteWfSpecRequest
+from konik.api.pb.registrations_pb2 import Registration, UnchangedDefinition
 from konik.api.pb.routing_pb2 import InitialisePartition
 from konik.api.pb.security_pb2 import PutPrincipalRequest, PutQuotaRequest, PutTenantRequest
 from konik.cluster import courier
@@ -64,6 +65,16 @@ def test_definitions_and_their_indexes_are_the_same_in_every_partition() -> None
     cluster.partitions[0].call("DeleteTaskDef", DeleteTaskDefRequest(id=TaskDefId(name="pack"), force=True))
     cluster.deliver()
     assert_equal_everywhere(cluster)
+
+
+def test_a_definition_counts_as_unchanged_only_once_every_partition_has_it() -> None:
+    cluster = Partitioned(2)
+    first = cluster.partitions[0]
+    registration = Registration(workflow_event_def={"name": "late"})
+    first.call("PutWorkflowEventDef", registration.workflow_event_def)
+    assert not first.get("GetUnchangedDefinition", registration, UnchangedDefinition).HasField("response")
+    cluster.deliver()
+    assert first.get("GetUnchangedDefinition", registration, UnchangedDefinition).HasField("response")
 
 
 def test_one_partition_logs_no_updates(cluster: Cluster) -> None:

@@ -61,7 +61,7 @@ PAIRS = {
     for action, table in (("READ", READERS), ("RUN", RUNNERS), ("WRITE_METADATA", WRITERS), ("REPAIR", REPAIRERS))
     for resource, names in table.items()
     for name in names.split()
-} | {"Whoami": None, "GetCaller": None, "ListSchemas": None, "GetServerVersion": None, "GetMachineVersion": None}
+} | dict.fromkeys("Whoami GetCaller ListSchemas GetServerVersion GetMachineVersion GetUnchangedDefinition".split())
 
 
 @pytest.mark.parametrize(
