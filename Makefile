@@ -248,6 +248,9 @@ comparison: comparison-setup ## Write the table in docs/comparison.md; needs a s
 benchmark-state: setup ## Measure backups, snapshots and splits of a state larger than memory; needs root; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_state $(OPTIONS)
 
+benchmark-corners: setup ## Measure unchanged deploys, lists of forms, HTTP compression and the start of `konik dev`; OPTIONS=--help
+	$(V)/python -m scripts.benchmark_corners $(OPTIONS)
+
 benchmark-encryption: setup ## Compare the CPU time of encrypted and plain backups; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_encryption $(OPTIONS)
 
