@@ -14,6 +14,13 @@ QUERIES = "konik.statemachine.queries.forms"
 
 MUTANTS = (
     Mutant(
+        "an unchanged definition needs its command's permission",
+        "konik.statemachine.commands.definitions.unchanged",
+        "context.require(method.permission, name_of(context.txn, context.tenant, method, request))",
+        "pass",
+        "workflows/deploys/test_unchanged.py::test_an_unchanged_definition_still_needs_its_permission",
+    ),
+    Mutant(
         "people: a person acts only as themselves", PEOPLE, "given and not is_caller(reader, given)", "False", MATRIX
     ),
     Mutant("people: a foreign form is closed", PEOPLE, "if not _is_assignee(reader, task)", "if False", MATRIX),
