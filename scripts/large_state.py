@@ -31,7 +31,9 @@ from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, founder
 from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import LINEAGE_TERMS, bootstrap
 from konik.cluster.raft.messages import Entry
-from konik.cluster.store.image import MAP_BYTES, MEMBERS, PAGE_BYTES, Checkpoint, Image, seal
+from konik.cluster.store.checkpoint_record import MEMBERS, Checkpoint
+from konik.cluster.store.image import MAP_BYTES, PAGE_BYTES, Image
+from konik.cluster.store.seals import seal
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.statemachine.indexing import samples
 from konik.statemachine.storage import counts, keys

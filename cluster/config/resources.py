@@ -30,6 +30,8 @@ class Memory:
     """Changes of the state since the last checkpoint."""
     pages: int = 64 << 20
     """The pages that a checkpoint writes."""
+    blocks: int = 16 << 20
+    """The opened blocks of the state."""
     stream_chunks: int = 32 << 20
     """The streamed output that workers have sent to this node."""
     stream_readers: int = 16 << 20

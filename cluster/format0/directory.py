@@ -32,8 +32,9 @@ from konik.cluster.journal.identity import DirectoryLock
 from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Membership, is_membership, unpack
 from konik.cluster.raft.messages import Entry
+from konik.cluster.store.checkpoint_record import MEMBERS
 from konik.cluster.store.errors import CorruptState
-from konik.cluster.store.image import DATA_FILE, MAP_BYTES, MEMBERS, Image
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Image
 from konik.cluster.store.startup import is_format_0_state, open_store
 
 MIGRATED_DIRECTORY: Final = STATE_DIRECTORY + ".migrated"

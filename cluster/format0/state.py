@@ -26,8 +26,9 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.internal_pb2 import AttemptRef, ForgetNode, TaskWorkerRef, Ticket, Timer, WaitingTicket
 from konik.cluster.format0.messages import QueuedAttempt
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.errors import UnknownStateFormat
-from konik.cluster.store.image import MAP_BYTES, TABLES, Checkpoint, Image
+from konik.cluster.store.image import MAP_BYTES, TABLES, Image
 from konik.cluster.store.store import Store
 from konik.statemachine import limits, meta
 from konik.statemachine.context import Context, Plans
@@ -101,8 +102,7 @@ class MigrationTarget:
             pass
         assert fold.sum is not None
         checkpoint = replace(store.checkpoint, hash=fold.sum)
-        store.image.reserve(2 * changes.bytes + (4 * len(changes) + 16) * store.image.page_bytes)
-        store.image.write(checkpoint, changes.pairs)
+        store.image.reserve_and_write(checkpoint, changes.pairs)
         store.settle(checkpoint)
 
     def close(self) -> None:

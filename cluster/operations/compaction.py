@@ -19,6 +19,8 @@ from konik.statemachine.rejection import Code, Rejection, not_found
 CATCH_UP_SECONDS_MAX: Final = 2.0
 """How long a compaction waits for deletions that other replicas have applied. Without a leader it starts anyway."""
 
+WAIT_SECONDS: Final = 0.1
+
 TAIL_BYTES_MAX: Final = 4 << 20
 """How much of the log before the checkpoint is kept for slow followers."""
 
@@ -67,6 +69,8 @@ class Compactions:
         replica.compactor.cut(replica.store.checkpoint.index, TAIL_BYTES_MAX)
         await _called_back(partial(replica.journal.tail.purge, replica.driver.core.pinned))
         await _called_back(replica.journal.shrink)
+        while replica.store.is_compacting:  # The packer's compaction may have begun before the latest deletions.
+            await asyncio.sleep(WAIT_SECONDS)
         return Compaction(replica.store, replica.thread, replica.copies.fatal)
 
     def _file_bytes(self) -> int:

@@ -13,9 +13,10 @@ from konik.cluster.files import sync_directory
 from konik.cluster.format0.directory import migrate_restored_state
 from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.backup_file import BackupRefused
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.copy_file import Unpacker
 from konik.cluster.store.errors import StoreError, UnknownStateFormat
-from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Checkpoint, Image
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Image
 from konik.statemachine.partitions import backups
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import DEFINITIONS

@@ -17,7 +17,7 @@ from konik.cluster.data_directory import AUDIT_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.journal.journal import LINEAGE_TERMS
 from konik.cluster.raft.membership import Membership
 from konik.cluster.recovery.recover import replay, survivor, write_state
-from konik.cluster.store.image import MEMBERS
+from konik.cluster.store.checkpoint_record import MEMBERS
 from konik.cluster.store.store import Store
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions, generations

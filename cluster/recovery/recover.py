@@ -35,8 +35,9 @@ from konik.cluster.raft.log import recover
 from konik.cluster.raft.membership import Member, Membership, is_membership, unpack
 from konik.cluster.raft.messages import Entry
 from konik.cluster.recovery.replay import whole_sum
+from konik.cluster.store.checkpoint_record import MEMBERS, Checkpoint
 from konik.cluster.store.errors import StoreError, UnsupportedLibrary
-from konik.cluster.store.image import DATA_FILE, MAP_BYTES, MEMBERS, Checkpoint, Image
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.cluster.store.store import Store
 from konik.statemachine import meta, version
@@ -91,10 +92,7 @@ def replay(state: Path, tail: Iterable[Entry], finish: Callable[[Store, Machine]
 def write_state(state: Path, checkpoint: Checkpoint, changes: Mapping[bytes, bytes | None]) -> None:
     """Writes the changes and their checkpoint in one synced transaction. Raises lmdb.Error or OSError."""
     with closing(Image(state, MAP_BYTES)) as image:
-        image.reserve(
-            2 * sum(len(value or b"") + image.page_bytes for value in changes.values()) + 16 * image.page_bytes
-        )
-        image.write(checkpoint, changes)
+        image.reserve_and_write(checkpoint, changes)
 
 
 def _finish_starting(store: Store, machine: Machine) -> None:

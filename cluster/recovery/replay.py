@@ -129,13 +129,10 @@ class _State:
         return whole_sum(self._store.begin_checksum())
 
     def write(self) -> None:
-        """Takes a checkpoint. The map costs only address space, so it gets enough for a copy of every page."""
+        """Takes a checkpoint."""
         store, changes = self._store, self._store.live
         checkpoint = replace(store.checkpoint, index=self.index, term=self._term, hash=whole_sum(store.freeze()))
-        store.image.reserve(
-            store.image.usage().used_bytes + 2 * changes.bytes + (len(changes) + 64) * store.image.page_bytes
-        )
-        store.image.write(checkpoint, changes.pairs)
+        store.image.reserve_and_write(checkpoint, changes.pairs)
         store.settle(checkpoint)
 
 

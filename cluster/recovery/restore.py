@@ -40,7 +40,8 @@ from konik.cluster.raft.messages import Entry
 from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.replay import Segment
 from konik.cluster.recovery.source import Phases, RestoreSource
-from konik.cluster.store.image import MAP_BYTES, MEMBERS, Checkpoint, Image
+from konik.cluster.store.checkpoint_record import MEMBERS, Checkpoint
+from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.statemachine import meta, version
 from konik.statemachine.partitions import backups, restores
@@ -199,8 +200,7 @@ def _assign(directory: Path, config: Config, placed: Routing | None, paused: boo
             total += (0 if value is None else pair_hash(key, value)) - (0 if before is None else pair_hash(key, before))
         members = {MEMBERS: founders(config).pack()}
         made = Checkpoint(config.cluster_bytes, config.node, found.index, found.term, total % MODULUS, members)
-        image.reserve(16 * image.page_bytes)
-        image.write(made, changes)
+        image.reserve_and_write(made, changes)
         return _Unpacked(made, placed)
 
 

@@ -41,8 +41,9 @@ from konik.cluster.replica.metrics import ReplicaMetrics, last_backup
 from konik.cluster.replica.services import Services
 from konik.cluster.replica.syncobj_adapter import SyncObjAdapter
 from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
-from konik.cluster.store.image import MEMBERS, Checkpoint
+from konik.cluster.store.checkpoint_record import MEMBERS, Checkpoint
 from konik.cluster.store.log_compaction import FreshCheckpoints, LogCompactor
+from konik.cluster.store.packer import Packer
 from konik.cluster.store.scrubber import Scrubber
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store
@@ -144,6 +145,9 @@ class Replica:
             tail_entries=config.log_tail_entries,
             log_bytes=self._memory.log,
         )
+        self._packer = Packer(
+            self.store, self.thread, self._clock, self._scheduler, self.fresh_checkpoints.when_taken, fatal
+        )
         self.metrics = ReplicaMetrics(
             config, self.services, self.store, self.journal, self.checkpointer, self.compactor, memory_bytes
         )
@@ -160,6 +164,7 @@ class Replica:
         self.journal = LmdbJournal.open(path, config.node, config.cluster_bytes, post, self._fatal)
         state = Path(config.data_dir / STATE_DIRECTORY)
         self.store = open_store(state, config.cluster_bytes, config.node)
+        self.store.image.cache.bytes_max = self._memory.blocks
         self.thread = StateThread(post)
         self._scrubber = Scrubber(self.store, self.thread, self._clock, self._scheduler, self._fatal)
         self._archive = Archive(config.data_dir / AUDIT_DIRECTORY, config.audit_bytes)
@@ -294,6 +299,7 @@ class Replica:
         await self.transport.start()
         self.services.start()
         self._scrubber.start()
+        self._packer.start()
         applied, last = self.services.applier.applied, self.driver.core.log.last
         log.info("node started", node=self.config.node, applied=applied, last=last)
 
@@ -335,6 +341,7 @@ class Replica:
     async def close(self) -> None:
         """Closes the data directory and all connections. Changes since the last checkpoint are safe in the log."""
         self._scrubber.stop()
+        self._packer.stop()
         self.services.stop()
         await self.transport.close()
         self._scheduler.close()
@@ -367,6 +374,7 @@ class Replica:
         self._memory = self.services.memory = memory
         self.services.callers.proposer.limit_memory(memory)
         self.checkpointer.limit_memory(memory.changes, memory.pages)
+        self.store.image.cache.bytes_max = memory.blocks
         self.driver.core.limit_log(memory.log)
         self.compactor.limit(memory.log, self.store.checkpoint.index)
 

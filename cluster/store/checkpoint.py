@@ -20,7 +20,8 @@ import lmdb
 
 from konik.cluster.clock import Clock, Scheduler
 from konik.cluster.files import is_out_of_space, written_bytes
-from konik.cluster.store.image import Checkpoint, Image
+from konik.cluster.store.checkpoint_record import Checkpoint
+from konik.cluster.store.image import Image
 from konik.cluster.store.overlay import Overlay
 from konik.cluster.store.state_checksum import Fold
 from konik.cluster.store.store import Store
@@ -36,8 +37,8 @@ DRAIN_SLICE_KEYS = 1_000
 BRAKE_MAX = 10.0
 """The highest ratio of the applier's idle time to its working time. It never stops, so callers still get results."""
 
-PAGES_PER_KEY_MAX = 2
-"""The pages that an isolated key dirties: a leaf of LMDB's tree, and the branch above it."""
+PAGES_PER_KEY_MAX = 4
+"""The pages that an isolated key dirties: two of its block, a leaf of LMDB's tree, and the branch above it."""
 
 DISK_SHARE_MAX = 0.25
 DISK_BYTES_MIN = 1 << 20

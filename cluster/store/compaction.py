@@ -1,7 +1,8 @@
 """Rewrites the state's file without its free space, while the replica serves.
 
 LMDB reuses the pages of deleted keys, but never shrinks its file. A copy of its pages, as for a snapshot, keeps the
-half-empty ones. A compaction therefore copies the records, whose pages it prefetches in the background:
+half-empty ones. A compaction therefore copies the records, whose pages it prefetches in the background. It does so
+however little that frees, because only a new file is certain to hold no deleted data.
 
 1. It reads all records, to compute the size of the copy, and stops if that does not fit on the disk.
 2. It appends the records to a new file in key order, which fills every page. Each slice is one job of the state thread,
@@ -23,19 +24,19 @@ import lmdb
 
 from konik.cluster.files import remove_directories, sync_directory
 from konik.cluster.store.checkpoint import PAUSE_SECONDS
+from konik.cluster.store.checkpoint_record import HEAD
 from konik.cluster.store.copy_file import SPARE_BYTES
 from konik.cluster.store.errors import CorruptState
-from konik.cluster.store.image import DATA_FILE, HEAD, LMDB_MAJOR, MAP_BYTES, PAGE_BYTES, Record
+from konik.cluster.store.image import DATA_FILE, LMDB_MAJOR, MAP_BYTES, PAGE_BYTES
 from konik.cluster.store.prefetch import prefetch
+from konik.cluster.store.scrubber import POSITION_FILE
+from konik.cluster.store.seals import Record
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
 
 SLICE_RECORDS_MAX: Final = 5_000
 SLICE_BYTES_MAX: Final = 4 << 20
 """The limits of one job. A checkpoint that becomes due waits for it."""
-
-GAIN_SHARE_MIN: Final = 0.05
-"""A state that would shrink by less is left as it is."""
 
 _PAGE_HEADER_BYTES: Final = 16
 _NODE_BYTES: Final = 10
@@ -62,26 +63,27 @@ class Compaction:
 
     def __init__(self, store: Store, thread: StateThread, fatal: Callable[[BaseException], None]) -> None:
         """`fatal` is called if the state is damaged, or if it is unknown which file holds it. The process must exit."""
-        assert store.on_settled is None, "only one compaction may run at a time"
+        assert not store.is_compacting, "only one compaction may run at a time"
         self._store, self._image, self._thread, self._fatal = store, store.image, thread, fatal
         self._file, self._directory = store.image.path / DATA_FILE, compacting_directory(store.image.path)
         self.phase = Phase.MEASURING
-        self.keys_read, self.keys = 0, store.image.keys
-        """The progress of the current phase. The state changes meanwhile, so the total is approximate."""
+        self.keys_read, self.keys = 0, store.image.record_count
+        """The progress of the current phase, in records. The state changes meanwhile, so the total is approximate."""
         self.bytes_before = self.bytes_after = store.image.usage().used_bytes
         self.reason = ""
         """Why it has failed."""
-        self._size = _PackedSize()
+        self._size = _CopySize()
         self._cursor = b"\0"
         """The current phase has read all keys before this one."""
         self._prefetched = b""
         """The pages of the keys before this one have been loaded."""
         self._is_cancelled = False
         self._changed: set[bytes] = set()
-        """The keys that checkpoints have changed since the last slice."""
+        """The keys of the records that checkpoints have changed since the last slice. Used on the state thread."""
         self._old_file: BinaryIO | None = None
         """Set just before the rename. Deleting a large file is slow, so a background thread closes it last."""
-        store.on_settled = self._changed.update
+        store.is_compacting = True
+        self._image.on_written = self._changed.update
         self._submit_slice(self._measure_slice, self._on_measured)
 
     # -- on the event loop ------------------------------------------------------------------------------------------
@@ -112,8 +114,6 @@ class Compaction:
     def _on_measured(self, is_complete: bool) -> None:
         if not is_complete:
             self._submit_slice(self._measure_slice, self._on_measured)
-        elif self._size.bytes > (1 - GAIN_SHARE_MIN) * self.bytes_before:
-            self._finish(Phase.DONE)
         else:
             self.phase, self.keys, self.keys_read, self._cursor = Phase.COPYING, self.keys_read, 0, b"\0"
             self._prefetched = b""
@@ -137,8 +137,9 @@ class Compaction:
     def _finish(self, phase: Phase) -> None:
         def on_cleaned_up(_: object) -> None:
             self.phase = phase
+            self._store.is_compacting = False
 
-        self._store.on_settled = None
+        self._image.on_written = lambda keys: None
         self._thread.submit_background(Job(self._clean_up, on_cleaned_up, on_cleaned_up))
 
     # -- on the state thread, where the image stays at one checkpoint during a job ------------------------------------
@@ -162,8 +163,8 @@ class Compaction:
         if free < needed:
             raise CompactionRefused(
                 f"it needs {_mib(needed)} of free disk space, which is {_mib(needed - free)} more than there is, and "
-                f"would then free {_mib(self.bytes_before - self._size.bytes)}; delete more runs or other files, or "
-                "enlarge the disk"
+                f"would then free {_mib(max(0, self.bytes_before - self._size.bytes))}; delete more runs or other "
+                "files, or enlarge the disk"
             )
         self._directory.mkdir(mode=0o700)
 
@@ -173,8 +174,9 @@ class Compaction:
         changed = sorted(key for key in self._changed if key < self._cursor)
         self._changed.clear()
         records, map_bytes = self._read_slice(), MAP_BYTES + 4 * self._image.usage().used_bytes
+        # Without `meminit`, the unused part of a page would hold old memory of this process, such as deleted values.
         with lmdb.open(
-            str(self._directory), map_size=map_bytes, lock=False, meminit=False, lib_version=LMDB_MAJOR
+            str(self._directory), map_size=map_bytes, lock=False, meminit=True, lib_version=LMDB_MAJOR
         ) as copy:
             with copy.begin(write=True) as transaction:
                 self._repeat(changed, transaction)
@@ -182,8 +184,8 @@ class Compaction:
             copied = copy.stat()["entries"]
         if records[-1][0] != HEAD:
             return False
-        if copied != self._image.keys:
-            raise CompactionRefused(f"internal error: the copy has {copied} keys, and the state {self._image.keys}")
+        if copied != (stored := self._image.record_count):
+            raise CompactionRefused(f"internal error: the copy has {copied} records, and the state {stored}")
         self._old_file = self._file.open("rb")
         os.replace(self._directory / DATA_FILE, self._file)
         sync_directory(self._image.path)
@@ -199,10 +201,13 @@ class Compaction:
     def _clean_up(self) -> None:
         if self._old_file is not None:
             self._old_file.close()
+            # The scrubber's position may be a deleted key, and every record has just been verified.
+            self._store.scrubbed = b"\0"
+            (self._image.path / POSITION_FILE).unlink(missing_ok=True)
         remove_unfinished(self._image.path)
 
 
-class _PackedSize:
+class _CopySize:
     """Computes the size of an LMDB file to which records are appended in order, and errs on the large side."""
 
     def __init__(self) -> None:

@@ -1,6 +1,6 @@
-"""Writes a packed copy of a commit to a file. A large one is written by a child process with a low priority.
+"""Writes a copy of a commit to a file. A large one is written by a child process with a low priority.
 
-Packing needs the GIL throughout. In the replica's process, it would delay the event loop after each system call.
+Copying needs the GIL throughout. In the replica's process, it would delay the event loop after each system call.
 The child prints one line of JSON for each piece, so it also ends when its parent has died.
 """
 
@@ -21,7 +21,7 @@ from konik.cluster.files import advise_cache
 from konik.cluster.store.copy_file import SPARE_BYTES, CopyFile
 from konik.cluster.store.errors import CorruptState, StoreError
 from konik.cluster.store.pacing import Pacer
-from konik.cluster.store.packing import pack
+from konik.cluster.store.page_copy import copy_pages
 from konik.cluster.store.pages import MetaPage, PageFile
 
 IN_PROCESS_BYTES_MAX = 4 << 20
@@ -51,9 +51,9 @@ class CopyTarget(NamedTuple):
 def copy(source: PageFile, target: CopyTarget, progress: Callable[[int], None] = lambda _: None) -> bytes:
     """Writes the copy, and returns the file's BLAKE2b digest if needed. Raises OSError, CorruptState or StoreError.
 
-    `progress` receives how many of `source.packed_bytes` are done. It may raise an exception to stop the copy.
+    `progress` receives how many of `source.copy_bytes` are done. It may raise an exception to stop the copy.
     """
-    if source.packed_bytes <= IN_PROCESS_BYTES_MAX:
+    if source.copy_bytes <= IN_PROCESS_BYTES_MAX:
         return _write(source, target, progress)
     order = json.dumps([source.descriptor, source.commit.pack().hex(), target])
     with subprocess.Popen(
@@ -100,7 +100,7 @@ def _write(source: PageFile, target: CopyTarget, progress: Callable[[int], None]
     advise_cache(source.descriptor, "SEQUENTIAL")
     with ThreadPoolExecutor(max_workers=1) as writer:
         writing = writer.submit(store, b"")
-        pack(source, Path(target.directory), on_piece)
+        copy_pages(source, Path(target.directory), on_piece)
         writing.result()
     if compressor is not None:
         store(compressor.flush())

@@ -9,6 +9,10 @@ class CorruptState(StoreError):
     """The stored state is damaged. The replica must stop serving and be rebuilt from the others."""
 
 
+def damaged_at(key: bytes, reason: object) -> CorruptState:
+    return CorruptState(f"the state is damaged at key {key!r:.200} and must be rebuilt: {reason}")
+
+
 class ForeignState(StoreError):
     """The stored state belongs to another cluster or another node."""
 

@@ -8,23 +8,27 @@ file while holding the GIL, which would block the whole node if the disk stalls.
 """
 
 import os
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import closing
-from dataclasses import dataclass
-from itertools import islice
+from bisect import bisect_left
+from collections.abc import Callable, Collection, Iterator
+from contextlib import closing, contextmanager, suppress
+from itertools import islice, starmap
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import lmdb
-import msgpack
 
-from konik.cluster import data_formats
-from konik.cluster.store import copier
-from konik.cluster.store.errors import CorruptState, StoreError, UnknownStateFormat
+from konik.cluster.config.resources import DEFAULT_MEMORY
+from konik.cluster.store import checkpoint_record, copier
+from konik.cluster.store.block_cache import BlockCache
+from konik.cluster.store.blocks import Block, Codec
+from konik.cluster.store.checkpoint_record import HEAD, Checkpoint, Layout
+from konik.cluster.store.errors import StoreError, damaged_at
 from konik.cluster.store.library_check import require_known_layout
+from konik.cluster.store.overlay import Pair
 from konik.cluster.store.pages import MetaPage, PageFile
-from konik.cluster.store.seals import seal, unseal
+from konik.cluster.store.seals import Record, unseal
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
+from konik.cluster.store.writer import SLICE_KEYS, Changes, Writer
 from konik.statemachine.storage.keys import WF_RUN
 
 DATA_FILE = "data.mdb"  # LMDB's name for it
@@ -32,20 +36,8 @@ DATA_FILE = "data.mdb"  # LMDB's name for it
 LMDB_MAJOR = 0
 """New files get the format of LMDB 0.9, which `pages` reads, whatever the library's default is."""
 
-FORMAT = 1
-"""The layout of the checkpoint record. `data_formats` versions the keys and values."""
-
-HEAD = b"\xff"
-"""The key of the checkpoint record. It sorts after all keys of the state."""
-
 MAP_BYTES = 1 << 30
 """The default size of the LMDB map. It grows when it is full."""
-
-MEMBERS = "members"
-"""The key in a checkpoint's `meta` that holds the membership at its index."""
-
-_DATA_FORMAT = "format"
-"""The key in the stored `meta` that names the data format. Release 0.1.0 (format 1) ignores it."""
 
 TABLES = range(255)
 """First bytes that a key of the state may have."""
@@ -53,10 +45,7 @@ TABLES = range(255)
 DAMAGE = lmdb.CorruptedError, lmdb.PageNotFoundError, lmdb.InvalidError, lmdb.PanicError
 """The errors by which LMDB itself reports a damaged page."""
 
-SLICE_KEYS = 250
-"""How many keys are written or verified between two pauses."""
-
-PROGRESS_KEYS = 10_000
+PROGRESS_RECORDS = 1_000
 
 CACHED_VALUES_MAX, CACHED_VALUE_BYTES_MAX = 1_000, 256
 """The limits of the cache of verified values. Every command reads a few small ones, such as its principal.
@@ -68,25 +57,7 @@ PAGE_BYTES = os.sysconf("SC_PAGESIZE")
 """The page size of this machine, and of the files that it creates. For an existing file, see `Image.page_bytes`."""
 
 
-@dataclass(frozen=True, slots=True)
-class Checkpoint:
-    """The checkpoint record, which identifies the state in an image. Both are written in one transaction."""
-
-    cluster: bytes
-    node: str
-    index: int
-    """The index of the last applied entry, or 0. A restart applies all later entries again, so the log must hold them.
-    Never decreases within one image."""
-    term: int
-    """The term of that entry. A restart uses it to check that the stored log matches this state."""
-    hash: int
-    """The state checksum; see `state_checksum`."""
-    meta: dict[str, bytes]
-    """Other data that must change atomically with the state, such as the membership at `index`."""
-
-
-Record = tuple[bytes, bytes]
-"""A key, and its sealed value."""
+type Cursor = lmdb.Cursor[bytes]
 
 
 class Usage(NamedTuple):
@@ -112,18 +83,22 @@ class Pin:
 
 
 class Image:
-    """An open `state.lmdb`. Keys and values are those of the state; checksums are added and verified here."""
+    """An open `state.lmdb`. Keys and values are those of the state, whether they are stored plain or in blocks."""
 
-    def __init__(self, path: Path, map_bytes: int) -> None:
-        """Open the directory `path`, which may be empty. Raises StoreError if LMDB cannot read it."""
+    def __init__(self, path: Path, map_bytes: int, cache_bytes: int = DEFAULT_MEMORY.blocks) -> None:
+        """Open the directory `path`, which may be empty. Raises StoreError if it cannot be read."""
         require_known_layout(DATA_FILE, LMDB_MAJOR)
         self.path, self.map_bytes = path, map_bytes
-        self._open()
         self._pins: set[Pin] = set()
         self._generation = 0
         """How often the read transaction was replaced. A scan fails if this changes while it runs."""
         self.cached: dict[bytes, bytes | None] = {}
         """Recent results of `get`. Cleared when it is full, and when the read transaction is replaced."""
+        self.cache = BlockCache(cache_bytes)
+        """Cleared when the read transaction is replaced."""
+        self.on_written: Callable[[Collection[bytes]], None] = lambda keys: None
+        """Receives the keys of the records that a commit has changed, on the thread that has written them."""
+        self._open()
 
     def _open(self) -> None:
         try:
@@ -135,6 +110,9 @@ class Image:
             self._begin_reading()
         except lmdb.Error as error:
             raise StoreError(f"{self.path} cannot be opened: {error}") from error
+        except StoreError:
+            self._environment.close()
+            raise
 
     def reopen(self) -> None:
         """Switch to a file with the same records that has replaced this one. No other thread may use the image."""
@@ -146,86 +124,146 @@ class Image:
         self._cursor = self._read.cursor()
         self._slow_read = self._environment.begin()
         """The state thread's read transaction. It sees the same commit as the event loop's."""
+        try:
+            record = self._read.get(HEAD)
+        except DAMAGE as error:
+            raise damaged_at(HEAD, error) from error
+        self._head = None if record is None else unseal(HEAD, record)
+        self.layout = Layout() if self._head is None else checkpoint_record.decode(self._head)[1]
+        """That of the commit which reads see."""
 
     def _end_reading(self) -> None:
         self._generation += 1
         self.cached.clear()
+        self.cache.clear()
         self._read.abort()
         self._slow_read.abort()
 
+    # Reading, on the event loop. Each method raises CorruptState if it meets a damaged record.
+
     def get(self, key: bytes) -> bytes | None:
-        """The value under `key`, or None. Raises CorruptState if the record is damaged."""
-        try:
-            record = self._read.get(key)
-        except DAMAGE as error:
-            raise _corrupt(key, error) from error
-        value = None if record is None else unseal(key, record)
+        """The value under `key`, or None."""
+        value = self._find(key)
         if not key.startswith(WF_RUN) and (value is None or len(value) <= CACHED_VALUE_BYTES_MAX):
             if len(self.cached) >= CACHED_VALUES_MAX:
                 self.cached.clear()
             self.cached[key] = value
         return value
 
-    def pairs(self, keys: list[bytes]) -> list[tuple[bytes, bytes]]:
-        """Those of the keys that exist, with their values. Raises CorruptState."""
+    def _find(self, key: bytes) -> bytes | None:
         try:
-            found = zip(keys, map(self._read.get, keys), strict=True)
-            return [(key, unseal(key, record)) for key, record in found if record is not None]
+            if key < self.layout.frontiers[key[0]]:
+                block = self._block_from(key)
+                return None if block is None else block.get(key)
+            record = self._read.get(key)
         except DAMAGE as error:
-            raise _corrupt(keys[0], error) from error
+            raise damaged_at(key, error) from error
+        return None if record is None else unseal(key, record)
+
+    def _block_from(self, key: bytes) -> Block | None:
+        """The table's first block that ends at or after `key`, which is the only one that can hold it."""
+        last = self._seek(key)
+        return self._block(last, self._cursor) if last < self.layout.frontiers[key[0]] else None
+
+    def _seek(self, start: bytes) -> bytes:
+        """Move the cursor to the first record from `start` on, and return its key."""
+        found: bytes = self._cursor.key() if self._cursor.set_range(start) else HEAD
+        if found < start:
+            raise damaged_at(start, "keys are out of order")
+        return found
+
+    def _block(self, last: bytes, cursor: Cursor) -> Block:
+        return self.cache.blocks.get(last) or self.cache.open(last, cursor.value())
+
+    def pairs(self, keys: list[bytes]) -> list[Pair]:
+        """Those of the keys that exist, with their values. Neighbouring keys share the search for their block."""
+        found, frontiers, block = [], self.layout.frontiers, None
+        try:
+            for key in sorted(keys):
+                if key >= frontiers[key[0]]:
+                    value = self._find(key)
+                else:
+                    if block is None or key > block.keys[-1]:
+                        block = self._block_from(key)
+                    value = None if block is None else block.get(key)
+                if value is not None:
+                    found.append((key, value))
+        except DAMAGE as error:
+            raise damaged_at(keys[0], error) from error
+        return found
 
     def holds(self, key: bytes) -> bool:
-        """Whether there is a record under `key`, which is not verified."""
+        """Whether `key` exists. A plain record is not verified."""
+        if key < self.layout.frontiers[key[0]]:
+            return self._find(key) is not None
         try:
             return self._read.get(key) is not None
         except DAMAGE as error:
-            raise _corrupt(key, error) from error
+            raise damaged_at(key, error) from error
 
-    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """The pairs with start <= key < stop, ascending. The caller must be done with them before the next `renew`."""
-        generation = self._generation
-        try:
-            with self._read.cursor() as cursor:
-                if not cursor.set_range(start):
-                    return
-                for key, record in cursor:
-                    if key >= stop:
-                        return
-                    yield key, unseal(key, record)
-                    if self._generation != generation:
-                        raise RuntimeError("a scan of the state continued after the read transaction was renewed")
-        except DAMAGE as error:
-            raise _corrupt(start, error) from error
+    def scan(self, start: bytes, stop: bytes) -> Iterator[Pair]:
+        """The pairs with start <= key < stop, ascending. Both must be in one table.
 
-    def scan_back(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
+        The caller must be done with them before the next `renew`.
+        """
+        return self._scan(self._ascend, start, stop)
+
+    def scan_back(self, start: bytes, stop: bytes) -> Iterator[Pair]:
         """The same pairs, descending."""
+        return self._scan(self._descend, start, stop)
+
+    def _scan(
+        self, walk: Callable[[Cursor, bytes, bytes], Iterator[Pair]], start: bytes, stop: bytes
+    ) -> Iterator[Pair]:
         generation = self._generation
         try:
             with self._read.cursor() as cursor:
-                if not (cursor.prev() if cursor.set_range(stop) else cursor.last()):
-                    return
-                for key, record in cursor.iterprev():
-                    if key < start:
-                        return
-                    yield key, unseal(key, record)
+                for pair in walk(cursor, start, stop):
+                    yield pair
                     if self._generation != generation:
                         raise RuntimeError("a scan of the state continued after the read transaction was renewed")
         except DAMAGE as error:
-            raise _corrupt(start, error) from error
+            raise damaged_at(start, error) from error
+
+    def _ascend(self, cursor: Cursor, start: bytes, stop: bytes) -> Iterator[Pair]:
+        frontier = self.layout.frontiers[start[0]]
+        for last in cursor.iternext(values=False) if cursor.set_range(start) else ():
+            if last < frontier:
+                keys, values = self._block(last, cursor)
+                found = slice(bisect_left(keys, start), bisect_left(keys, stop))
+                yield from zip(keys[found], values[found], strict=True)
+            elif last < stop:
+                yield last, unseal(last, cursor.value())
+            if last >= stop:
+                return
+
+    def _descend(self, cursor: Cursor, start: bytes, stop: bytes) -> Iterator[Pair]:
+        frontier = self.layout.frontiers[start[0]]
+        for last in cursor.iterprev(values=False) if cursor.set_range(stop) or cursor.last() else ():
+            if last < start:
+                return
+            if last < frontier:
+                keys, values = self._block(last, cursor)
+                found = slice(bisect_left(keys, start), bisect_left(keys, stop))
+                yield from zip(reversed(keys[found]), reversed(values[found]), strict=True)
+            elif last < stop:
+                yield last, unseal(last, cursor.value())
 
     def has_in(self, start: bytes, stop: bytes) -> bool:
-        """Whether there is a record with start <= key < stop, which is not verified."""
+        """Whether there is a key with start <= key < stop, both in one table."""
         return self.first_key(start) < stop
 
     def first_key(self, start: bytes) -> bytes:
-        """The first key from `start` on, in any table, or HEAD. Its record is not verified."""
+        """The first key from `start` on in its table, or else the next table's byte. A plain record is not verified."""
         try:
-            key: bytes = self._cursor.key() if self._cursor.set_range(start) else HEAD
+            if (last := self._seek(start)) >= self.layout.frontiers[start[0]]:
+                return min(last, bytes([start[0] + 1]))
+            keys = self._block(last, self._cursor).keys
         except DAMAGE as error:
-            raise _corrupt(start, error) from error
-        if key < start:
-            raise _corrupt(start, ValueError("keys are out of order"))
-        return key
+            raise damaged_at(start, error) from error
+        return keys[bisect_left(keys, start)]
+
+    # Records, without opening blocks
 
     def records(
         self, start: bytes, count_max: int, bytes_max: int, pause: Callable[[], None], last: bytes = HEAD
@@ -242,47 +280,62 @@ class Image:
                     if len(found) % SLICE_KEYS == 0:
                         pause()
         except DAMAGE as error:
-            raise _corrupt(start, error) from error
+            raise damaged_at(start, error) from error
         if not found or found[-1][0] < start:
-            raise _corrupt(start, ValueError("keys are out of order"))
+            raise damaged_at(start, "keys are out of order")
         return found
 
     def record(self, key: bytes) -> bytes | None:
-        """The sealed value under `key`, or None. Runs on the state thread."""
+        """The record under `key`, or None. Runs on the state thread."""
         record: bytes | None = self._slow_read.get(key)
         return record
 
+    # The checkpoint record, and writing
+
     def checkpoint(self) -> Checkpoint | None:
-        """The checkpoint record, or None if the image is empty. Raises CorruptState or StoreError."""
-        record = self.get(HEAD)
-        return None if record is None else _unpack(record)
+        """The checkpoint record, or None if the image is empty."""
+        return None if self._head is None else checkpoint_record.decode(self._head)[0]
 
     def names_format(self) -> bool:
         """Returns whether the checkpoint names its data format. Neither release of 0.1.0 wrote it."""
-        record = self.get(HEAD)
-        return record is not None and _DATA_FORMAT in msgpack.unpackb(record)[-1]
+        return self._head is not None and checkpoint_record.names_data_format(self._head)
 
-    def write(
-        self, checkpoint: Checkpoint, pairs: Mapping[bytes, bytes | None], pause: Callable[[], None] = lambda: None
-    ) -> None:
-        """Write `pairs` (None deletes) and their checkpoint record in one synced transaction.
+    def write(self, checkpoint: Checkpoint, changes: Changes, pause: Callable[[], None] = lambda: None) -> None:
+        """Write `changes` and their checkpoint record in one synced transaction.
 
-        Any thread may call this, one at a time. `pause` is called after every `SLICE_KEYS` keys. Keys are sorted only
-        within a slice, because sorting 100,000 at once would hold the GIL for 100 ms.
-
-        Raises lmdb.Error, in which case nothing has changed.
+        Any thread may call this, one at a time. `pause` is called after about each millisecond of work.
+        Raises lmdb.Error or CorruptState, in which case nothing has changed.
         """
-        keys = list(pairs)
+        with self._writing(checkpoint, pause) as writer:
+            writer.write(changes)
+
+    def reserve_and_write(
+        self, checkpoint: Checkpoint, changes: Changes, pause: Callable[[], None] = lambda: None
+    ) -> None:
+        """`write` for an image that no other thread uses. The map gets enough for a copy of every page."""
+        added = sum(len(key) + len(value or b"") for key, value in changes.items())
+        self.reserve(2 * self.usage().used_bytes + 4 * added + 128 * len(changes) + 64 * self.page_bytes)
+        self.write(checkpoint, changes, pause)
+
+    def pack(self, records_max: int, bytes_max: int, pause: Callable[[], None]) -> None:
+        """Move the next plain records into blocks. The state stays the same. Otherwise like `write`."""
+        checkpoint = self.checkpoint()
+        assert checkpoint is not None, "an empty image has nothing to pack"
+        with self._writing(checkpoint, pause) as writer:
+            writer.pack(records_max, bytes_max)
+
+    @contextmanager
+    def _writing(self, checkpoint: Checkpoint, pause: Callable[[], None]) -> Iterator[Writer]:
         with self._environment.begin(write=True) as transaction:
-            for first in range(0, len(keys), SLICE_KEYS):
-                for key in sorted(keys[first : first + SLICE_KEYS]):
-                    value = pairs[key]
-                    if value is None:
-                        transaction.delete(key)
-                    else:
-                        transaction.put(key, seal(key, value))
-                pause()
-            transaction.put(HEAD, seal(HEAD, _pack(checkpoint)))
+            writer = Writer(transaction, pause)
+            yield writer
+            writer.finish(checkpoint)
+        self.on_written(writer.touched)
+        if writer.layout.has_blocks:
+            # LMDB reuses a page only two commits after it was freed. With this commit, which changes nothing, the
+            # next checkpoint can reuse the pages of the blocks that were just replaced.
+            with suppress(lmdb.Error), self._environment.begin(write=True) as transaction:
+                Writer(transaction, pause).finish(checkpoint)
 
     def renew(self) -> None:
         """Let reads see the last commit, so that LMDB can reuse the pages that only the previous one needed.
@@ -321,9 +374,18 @@ class Image:
         return int(pages["branch_pages"] + pages["leaf_pages"] + pages["overflow_pages"]) * self.page_bytes
 
     @property
-    def keys(self) -> int:
+    def record_count(self) -> int:
         """How many records there are, including the checkpoint record."""
         return int(self._environment.stat()["entries"])
+
+    @property
+    def keys(self) -> int:
+        """How many keys there are, including that of the checkpoint record."""
+        return self.record_count + self.layout.inner_keys
+
+    @property
+    def is_pinned(self) -> bool:
+        return bool(self._pins)
 
     def pin(self) -> Pin:
         """Pin the last commit, after growing the map so that the file can double. Otherwise like `reserve`."""
@@ -338,7 +400,7 @@ class Image:
             return PageFile(os.dup(file.fileno()), commit)
 
     def copy(self, descriptor: int) -> None:
-        """Write a packed copy of the last commit to a file, as `copier.copy` does. Nothing may be written meanwhile."""
+        """Write a copy of the last commit to a file, as `copier.copy` does. Nothing may be written meanwhile."""
         with closing(self.open_pages()) as pages:
             copier.copy(pages, copier.CopyTarget(descriptor, str(self.path)))
 
@@ -347,12 +409,15 @@ class Image:
 
         `progress` receives the share of the records that is done. Raises CorruptState.
         """
-        total, keys = 0, self.keys
+        total, count, codec = 0, self.record_count, Codec()
         with closing(self.open_pages()) as pages:
             for number, (key, record) in enumerate(pages.records(self.path)):
-                total += 0 if key == HEAD else pair_hash(key, unseal(key, record))
-                if number % PROGRESS_KEYS == 0:
-                    progress(number / keys)
+                if key < self.layout.frontiers[key[0]]:
+                    total += sum(starmap(pair_hash, zip(*codec.open(key, record), strict=True)))
+                elif key != HEAD:
+                    total += pair_hash(key, unseal(key, record))
+                if number % PROGRESS_RECORDS == 0:
+                    progress(number / count)
         return total % MODULUS
 
     def close(self) -> None:
@@ -365,24 +430,3 @@ class Image:
 
 def _whole_pages(size: int) -> int:
     return -(-size // PAGE_BYTES) * PAGE_BYTES
-
-
-def _corrupt(key: bytes, error: Exception) -> CorruptState:
-    return CorruptState(f"the state is damaged at key {key!r:.200} and must be rebuilt: {error}")
-
-
-def _pack(checkpoint: Checkpoint) -> bytes:
-    of, total = checkpoint, checkpoint.hash.to_bytes(16, "big")
-    meta = of.meta | {_DATA_FORMAT: data_formats.NAMED}
-    packed: bytes = msgpack.packb((FORMAT, of.cluster, of.node, of.index, of.term, total, meta))
-    return packed
-
-
-def _unpack(packed: bytes) -> Checkpoint:
-    version, *fields = msgpack.unpackb(packed)
-    if version != FORMAT:
-        raise UnknownStateFormat(data_formats.describe_unknown("the state", version))
-    cluster, node, index, term, total, meta = fields
-    if (named := meta.pop(_DATA_FORMAT, data_formats.NAMED)) != data_formats.NAMED:
-        raise UnknownStateFormat(data_formats.describe_unknown("the state", named))
-    return Checkpoint(cluster, node, index, term, int.from_bytes(total, "big"), meta)

@@ -89,7 +89,7 @@ class PageFile:
     def __init__(self, descriptor: int, commit: MetaPage) -> None:
         self.descriptor, self.commit = descriptor, commit
         self.page_bytes, tree = commit.free_list.page_bytes, commit.records
-        self.packed_bytes = (META_PAGES + tree.branch_pages + tree.leaf_pages + tree.overflow_pages) * self.page_bytes
+        self.copy_bytes = (META_PAGES + tree.branch_pages + tree.leaf_pages + tree.overflow_pages) * self.page_bytes
         """The size of the file without its free pages."""
 
     def read(self, number: int, count: int = 1) -> bytes:
@@ -104,7 +104,7 @@ class PageFile:
         if (tree := self.commit.free_list).root != NO_ROOT:
             for number in self._free_pages(tree.root, tree.depth):
                 marks[number] = 0
-        if (META_PAGES + marks.count(1)) * self.page_bytes != self.packed_bytes:
+        if (META_PAGES + marks.count(1)) * self.page_bytes != self.copy_bytes:
             raise damaged("its list of free pages is wrong")
         return marks
 

@@ -14,7 +14,7 @@ from typing import Final
 from konik.cluster.clock import Clock
 from konik.cluster.files import advise_cache
 from konik.cluster.store import pages
-from konik.cluster.store.image import HEAD
+from konik.cluster.store.checkpoint_record import HEAD
 from konik.cluster.store.pacing import Pacer
 from konik.cluster.store.pages import Overflow, PageFile
 from konik.cluster.store.reading import BackgroundRead
@@ -22,7 +22,7 @@ from konik.cluster.store.store import Store
 from konik.cluster.store.thread import StateThread
 
 WINDOW_BYTES = 32 << 20
-"""How much of the leaves is loaded at once, and at most as much of their large values."""
+"""About how much is loaded at once: leaves, with their blocks and large values."""
 
 WINDOW_BYTES_MIN: Final = 1 << 20
 WINDOW_SECONDS_MIN, WINDOW_SECONDS_MAX = 1.5, 6.0
@@ -107,7 +107,8 @@ def _load_window(start: bytes, window_bytes: int, file: PageFile, check: Callabl
     advise_cache(file.descriptor, "RANDOM")
     tree, pages_max = file.commit.records, window_bytes // file.page_bytes
     following = _leaves(file, start, b"", tree.root, tree.depth)
-    leaves = list(islice(following, pages_max))
+    # Most pages of a packed state are those of its blocks, so a window needs few leaves.
+    leaves = list(islice(following, max(1, pages_max * tree.leaf_pages // (tree.leaf_pages + tree.overflow_pages))))
     end, _ = next(following, (END, 0))
     _load(file, [number for _, number in leaves], pause)
     if tree.overflow_pages < LARGE_SHARE_MIN * tree.leaf_pages:

@@ -1,12 +1,15 @@
 """The checksums of stored records.
 
-Each stored value has a checksum, because LMDB does not detect a flipped bit. The checksum also covers the key, which
-detects a value stored under the wrong key.
+Each stored value or block has a checksum, because LMDB does not detect a flipped bit. The checksum also covers the key,
+which detects a value stored under the wrong key.
 """
 
 from crc32c import crc32c
 
-from konik.cluster.store.errors import CorruptState
+from konik.cluster.store.errors import damaged_at
+
+Record = tuple[bytes, bytes]
+"""A key, and its sealed value or block."""
 
 SEAL_BYTES = 4
 
@@ -22,5 +25,5 @@ def seal(key: bytes, value: bytes) -> bytes:
 def unseal(key: bytes, record: bytes) -> bytes:
     """The value in a stored record. Raises CorruptState if it is damaged, or belongs under another key."""
     if crc32c(record, crc32c(key)) != RESIDUE or len(record) < SEAL_BYTES:
-        raise CorruptState(f"the state is damaged at key {key!r:.200} and must be rebuilt: wrong checksum")
+        raise damaged_at(key, "wrong checksum")
     return record[:-SEAL_BYTES]

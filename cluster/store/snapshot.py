@@ -1,6 +1,6 @@
 """Makes snapshots of the state, and installs them. `consensus.snapshot_transfer` sends them to followers.
 
-A snapshot is a packed copy of the LMDB file at the last checkpoint. Its checkpoint record holds the index, term,
+A snapshot is the LMDB file of the last checkpoint, without free pages. Its checkpoint record holds the index, term,
 membership and state checksum, so the receiver opens the file as it is and does not replay any keys.
 
 To make one, `export` has `copier` write it to a temporary file. The state is therefore pinned only while the disk is
@@ -33,10 +33,11 @@ import zstandard
 
 from konik.cluster.files import advise_cache, remove_directories, sync_directory
 from konik.cluster.store import copier
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.copier import CHECKSUM_BYTES
 from konik.cluster.store.copy_file import Unpacker
 from konik.cluster.store.errors import SnapshotRefused, StoreError
-from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Checkpoint, Image
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Image
 from konik.cluster.store.pages import PageFile
 from konik.cluster.store.progress import CopyProgress, Purpose
 from konik.cluster.store.reading import BackgroundRead
@@ -230,8 +231,7 @@ def adopt(directory: Path, node: str, check: Callable[[Checkpoint], None]) -> Ch
             raise SnapshotRefused("the snapshot holds no checkpoint")
         check(found)
         adopted = replace(found, node=node)
-        image.reserve(16 * image.page_bytes)
-        image.write(adopted, {})
+        image.reserve_and_write(adopted, {})
         return adopted
 
 

@@ -7,8 +7,8 @@ from konik.cluster.applier import Applier
 from konik.cluster.consensus.disk import Installation, Snapshot
 from konik.cluster.raft.membership import Membership, unpack
 from konik.cluster.store import snapshot
+from konik.cluster.store.checkpoint_record import MEMBERS, Checkpoint
 from konik.cluster.store.errors import CorruptState, ReadStopped, SnapshotRefused
-from konik.cluster.store.image import MEMBERS, Checkpoint
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
 from konik.statemachine.version import UnknownVersion

@@ -5,9 +5,10 @@ from pathlib import Path
 from typing import Final
 
 from konik.cluster.files import sync_directory
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.compaction import remove_unfinished
 from konik.cluster.store.errors import ForeignState, StoreError
-from konik.cluster.store.image import MAP_BYTES, Checkpoint, Image
+from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.snapshot import remove_incoming
 from konik.cluster.store.store import Store
 

@@ -14,9 +14,10 @@ from dataclasses import dataclass
 from heapq import merge
 from operator import itemgetter
 
-from konik.cluster.store.errors import CorruptState
+from konik.cluster.store.checkpoint_record import HEAD, Checkpoint
+from konik.cluster.store.errors import damaged_at
 from konik.cluster.store.fronts import Fronts
-from konik.cluster.store.image import HEAD, TABLES, Checkpoint, Image
+from konik.cluster.store.image import TABLES, Image
 from konik.cluster.store.overlay import Overlay, Pair, overlaid
 from konik.cluster.store.progress import Copies
 from konik.cluster.store.state_checksum import MODULUS, Fold, StateChecksum, pair_hash
@@ -40,8 +41,8 @@ class Store:
     def __init__(self, image: Image) -> None:
         self.on_write: Callable[[Collection[bytes]], None] | None = None
         """An optional callback that receives the keys of each `write`."""
-        self.on_settled: Callable[[Collection[bytes]], None] | None = None
-        """An optional callback that receives the keys that each checkpoint has written to the image."""
+        self.is_compacting = False
+        """Whether a compaction is running or cleaning up. Only one may."""
         self.copies = Copies()
         self._begin(image)
 
@@ -143,7 +144,7 @@ class Store:
         if key == stop:
             return None
         if (value := self.get(key)) is None:
-            raise CorruptState(f"the state is damaged at key {key!r:.200} and must be rebuilt: keys are out of order")
+            raise damaged_at(key, "keys are out of order")
         return key, value
 
     def _holds_below(self, key: bytes) -> bool:
@@ -191,14 +192,11 @@ class Store:
 
     def settle(self, checkpoint: Checkpoint) -> None:
         """Drop the frozen overlay, which is now durable as `checkpoint`."""
-        frozen = self.frozen
-        assert frozen is not None, "a checkpoint can only be settled after freeze"
+        assert self.frozen is not None, "a checkpoint can only be settled after freeze"
         assert checkpoint.index >= self.checkpoint.index, "a checkpoint must not be older than the last one"
         assert self._hash.counted_to_freeze(), "the checksum must be computed before old values are dropped"
         self.image.renew()
         self.frozen, self.checkpoint, self._lower = None, checkpoint, [self._image_layer()]
-        if self.on_settled is not None:
-            self.on_settled(frozen.pairs.keys())
 
     # Lifecycle
 
@@ -206,7 +204,7 @@ class Store:
         """Reopen the image after a snapshot has replaced its file. All changes in memory are dropped."""
         self._hash.abandon()
         self.image.close()
-        self._begin(Image(self.image.path, self.image.map_bytes))
+        self._begin(Image(self.image.path, self.image.map_bytes, self.image.cache.bytes_max))
 
     def occupancy(self) -> Occupancy:
         """How much each layer holds now."""

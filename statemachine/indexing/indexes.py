@@ -29,7 +29,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.steps.forms import folded
 from konik.statemachine.indexing import samples
-from konik.statemachine.indexing.index_keys import ANY, bounded_text, optional, under, version
+from konik.statemachine.indexing.index_keys import ANY, bounded_text, letter, optional, under, version
 from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.security.access import is_admin
@@ -129,6 +129,11 @@ class Indexed[M: Message]:
     id: Callable[[M], Message] = attrgetter("id")
     work: Callable[[IndexedContext, M], int] | None = None
     """For an object with any number of entries: the work of writing them. Deleting them is never refused."""
+
+
+def is_ordered_by_value(key: bytes) -> bool:
+    """Whether the key is an index entry whose place depends on a user's value, and not on its time."""
+    return key.startswith(keys.INDEX) and letter(key) in (_WF_RUN_BY_INPUT, _VARIABLE, _WF_RUN_BY_PARENT)
 
 
 # Each of these functions returns the key prefix that a search scans. An argument of None matches any value.

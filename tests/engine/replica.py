@@ -11,8 +11,9 @@ from konik.cluster import entries
 from konik.cluster.applier import Applier
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.checkpoint import Checkpointer
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.errors import StoreError
-from konik.cluster.store.image import TABLES, Checkpoint
+from konik.cluster.store.image import TABLES
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.thread import StateThread
 from konik.statemachine.entry import TransactionOutput

@@ -19,6 +19,7 @@ TRANSPORT = "unit/cluster/peers/test_transport.py::"
 FILE = "unit/cluster/recovery/test_backup_file.py::"
 BACKUP = "unit/cluster/recovery/test_backup.py::"
 RECORDS = "unit/cluster/operations/test_backup_records.py::"
+BLOCKS = "unit/cluster/store/test_blocks.py::"
 COPIES = "unit/cluster/store/test_copies.py::"
 RESTORE = "unit/cluster/recovery/test_restore.py::"
 RECOVER = "unit/cluster/recovery/test_recover.py::"
@@ -290,7 +291,7 @@ _START = (
 _SNAPSHOTS = (
     Mutant(
         "no copy is made of a damaged state",
-        "konik.cluster.store.packing",
+        "konik.cluster.store.page_copy",
         "elif crc32c(page[start : end + size]) != RESIDUE:",
         "elif False:",
         SNAPSHOT + "test_no_copy_is_made_of_a_damaged_state",
@@ -500,16 +501,16 @@ _REPLAY = (
     ),
     Mutant(
         "a checkpoint has all timers",
-        "konik.cluster.store.image",
-        "                        transaction.put(key, seal(key, value))\n",
-        "                        key[:1] == b't' or transaction.put(key, seal(key, value))\n",
+        "konik.cluster.store.writer",
+        "in_blocks.append(key)",
+        "key[:1] == b't' or in_blocks.append(key)",
         REPLAY + "test_a_node_that_stops_after_any_entry_comes_back_as_it_was",
     ),
     Mutant(
         "what is deleted is gone from the next checkpoint on",
-        "konik.cluster.store.image",
-        "                        transaction.delete(key)\n",
-        "                        pass\n",
+        "konik.cluster.store.writer",
+        "        if value is None:\n            self._delete(key)\n",
+        "        if value is None:\n            pass\n",
         REPLAY + "test_a_node_that_stops_after_any_entry_comes_back_as_it_was",
     ),
     Mutant(
@@ -734,10 +735,52 @@ _BACKUP = (
     ),
     Mutant(
         "a copy verifies every record",
-        "konik.cluster.store.packing",
+        "konik.cluster.store.page_copy",
         "crc32c(page[start : end + size]) != RESIDUE",
         "False",
         COPIES + "test_a_damaged_value_fails_the_copy",
+    ),
+    Mutant(
+        "a block is verified before it is opened",
+        "konik.cluster.store.blocks",
+        "unseal(key, record)",
+        "record[:-4]",
+        BLOCKS + "test_damage_in_a_block_is_found",
+    ),
+    Mutant(
+        "a record is verified before it is packed",
+        "konik.cluster.store.writer",
+        "pairs[key] = unseal(key, self._cursor.value())",
+        "pairs[key] = self._cursor.value()[:-4]",
+        "unit/cluster/store/test_packer.py::test_a_damaged_record_is_not_sealed_into_a_block",
+    ),
+    Mutant(
+        "no block is written while an earlier release may need the state",
+        "konik.cluster.store.writer",
+        "if stored is not None and version.PACKED_STATE.is_active({version.KEY: stored}):",
+        "if stored is not None:",
+        BLOCKS + "test_a_state_stays_plain_until_its_version_allows_blocks",
+    ),
+    Mutant(
+        "a replaced block is not read from the cache",
+        "konik.cluster.store.image",
+        "        self.cache.clear()\n",
+        "",
+        BLOCKS + "test_the_cache_stays_within_its_limit_and_drops_replaced_blocks",
+    ),
+    Mutant(
+        "a frontier retains no deleted key",
+        "konik.cluster.store.writer",
+        "            if frontier:\n",
+        "            if False:\n",
+        BLOCKS + "test_deleted_runs_are_neither_in_a_snapshot_nor_in_the_compacted_file",
+    ),
+    Mutant(
+        "a compaction repeats the blocks that checkpoints have rewritten",
+        "konik.cluster.store.image",
+        "        self.on_written(writer.touched)\n",
+        "",
+        "unit/cluster/store/test_model.py::test_a_long_history_in_which_the_state_is_packed",
     ),
     Mutant(
         "a copy pins the commit that it reads",

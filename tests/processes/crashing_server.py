@@ -15,7 +15,8 @@ from konik.cluster.journal import layout
 from konik.cluster.journal.journal import DEFAULT_LIMITS, LmdbJournal
 from konik.cluster.journal.writer import Writer
 from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
-from konik.cluster.store.image import Checkpoint, Image
+from konik.cluster.store.checkpoint_record import Checkpoint
+from konik.cluster.store.image import Image
 from konik.sdk.cli.main import main
 
 CUT_ENTRIES_MAX = 20

@@ -13,8 +13,9 @@ from konik.cluster.format0 import state as format0_state
 from konik.cluster.format0.replay import MigrationRefused, replay
 from konik.cluster.format0.state import convert_state
 from konik.cluster.raft.messages import Entry
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.errors import UnknownStateFormat
-from konik.cluster.store.image import MAP_BYTES, TABLES, Checkpoint, Image
+from konik.cluster.store.image import MAP_BYTES, TABLES, Image
 from konik.statemachine.entry import Batch, Command, CommandId
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.timing import timers

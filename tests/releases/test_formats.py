@@ -20,11 +20,15 @@ from konik.cluster.raft.membership import Membership
 from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.recover import survivor
 from konik.cluster.recovery.restore import restore_data_directory
-from konik.cluster.store import image
+from konik.cluster.store.checkpoint_record import HEAD
 from konik.cluster.store.errors import CorruptState, StoreError, UnknownStateFormat
+from konik.cluster.store.image import Image
+from konik.cluster.store.seals import seal, unseal
 from konik.cluster.store.startup import open_store
 from tests.releases import finishing, stored
 from tests.releases.history import FORMAT_0, FORMAT_1
+
+META_FIELD = 6
 
 
 @pytest.fixture
@@ -58,14 +62,15 @@ def contents(config):
 
 def named_formats(config):
     log, state, _ = contents(config)
-    meta = msgpack.unpackb(image.unseal(image.HEAD, state[image.HEAD]))[-1]
+    meta = msgpack.unpackb(unseal(HEAD, state[HEAD]))[META_FIELD]
     return records.unseal(b"format", log[b"format"]), meta["format"]
 
 
 def set_meta(state, **meta):
     with editing(state) as transaction:
-        *fields, old = msgpack.unpackb(image.unseal(image.HEAD, transaction.get(image.HEAD)))
-        transaction.put(image.HEAD, image.seal(image.HEAD, msgpack.packb((*fields, old | meta))))
+        fields = msgpack.unpackb(unseal(HEAD, transaction.get(HEAD)))
+        fields[META_FIELD] |= meta
+        transaction.put(HEAD, seal(HEAD, msgpack.packb(fields)))
 
 
 def start(config):
@@ -169,7 +174,7 @@ def test_a_migration_that_is_killed_at_any_step_can_be_repeated(format_0, tmp_pa
 
     with monkeypatch.context() as patched:
         patched.setattr(format0_state, "BATCH_KEYS", 800)
-        for owner, name in ((image.Image, "write"), (layout, "begin"), (os, "replace"), (directory, "sync_directory")):
+        for owner, name in ((Image, "write"), (layout, "begin"), (os, "replace"), (directory, "sync_directory")):
             patched.setattr(owner, name, observed(getattr(owner, name)))
         migrate_directory(format_0)
     wanted, sides = contents(format_0), set()

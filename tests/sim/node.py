@@ -27,8 +27,8 @@ from konik.cluster.raft.messages import Message
 from konik.cluster.replica.frontend import Call, Frontend
 from konik.cluster.replica.services import Services
 from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
+from konik.cluster.store.checkpoint_record import MEMBERS, Checkpoint
 from konik.cluster.store.errors import StoreError
-from konik.cluster.store.image import MEMBERS, Checkpoint
 from konik.cluster.store.log_compaction import FreshCheckpoints, LogCompactor
 from konik.cluster.store.snapshot_jobs import StoreSnapshots
 from konik.cluster.store.startup import open_store

@@ -10,14 +10,16 @@ from pathlib import Path
 
 import msgpack
 
-from konik.cluster.partitions.split.directory import Changes, write_checkpoint
+from konik.cluster.partitions.split.directory import write_checkpoint
 from konik.cluster.store import copier
-from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Checkpoint, Image
+from konik.cluster.store.checkpoint_record import Checkpoint
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Image
 from konik.cluster.store.pages import PageFile
 from konik.cluster.store.reading import BackgroundRead
 from konik.cluster.store.startup import forking_directory
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
+from konik.cluster.store.writer import Changes
 
 
 class BackgroundCopy:

@@ -11,7 +11,6 @@ import errno
 import os
 import shutil
 import time
-from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
@@ -27,11 +26,11 @@ from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Entry
 from konik.cluster.replica.reserve import reserve_bytes
 from konik.cluster.store.checkpoint import PAUSE_SECONDS, deletion_growth_bytes
-from konik.cluster.store.image import DATA_FILE, MAP_BYTES, MEMBERS, Checkpoint, Image
+from konik.cluster.store.checkpoint_record import MEMBERS, Checkpoint
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, Image
 from konik.cluster.store.snapshot import incoming_directory
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
-
-Changes = Mapping[bytes, bytes | None]
+from konik.cluster.store.writer import Changes
 
 ID_BYTES = 16
 
@@ -162,10 +161,7 @@ class ForkDirectory:
 
 
 def write_checkpoint(copy: Image, checkpoint: Checkpoint, changes: Changes) -> None:
-    """Writes one transaction. The map costs only address space, so it gets enough for a copy of every page."""
-    added = sum(len(key) + len(value or b"") for key, value in changes.items())
-    copy.reserve(copy.usage().used_bytes + 4 * added + 128 * len(changes) + 64 * copy.page_bytes)
-    copy.write(checkpoint, changes, lambda: time.sleep(PAUSE_SECONDS))
+    copy.reserve_and_write(checkpoint, changes, lambda: time.sleep(PAUSE_SECONDS))
 
 
 def _hash(key: bytes, value: bytes | None) -> int:

@@ -33,7 +33,6 @@ from konik.cluster.partitions.split.background_copy import BackgroundCopy
 from konik.cluster.partitions.split.directory import (
     ID_BYTES,
     SPARE_BYTES,
-    Changes,
     CopyRefused,
     ForkDirectory,
     check_memory,
@@ -43,12 +42,13 @@ from konik.cluster.partitions.split.standby import Probe
 from konik.cluster.raft.membership import Member, Membership
 from konik.cluster.replica.services import Services
 from konik.cluster.store.checkpoint import Checkpointer
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.errors import CorruptState, StoreError
-from konik.cluster.store.image import Checkpoint
 from konik.cluster.store.log_compaction import FreshCheckpoints
 from konik.cluster.store.prefetch import ReadAhead
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import Job, StateThread
+from konik.cluster.store.writer import Changes
 from konik.statemachine.entry import Forked, Result
 from konik.statemachine.splits import census, records
 

@@ -70,7 +70,7 @@ async def _compact(client: Client, number: int, member: MemberStatus, name: str)
         async for progress in compact_replica(client, member.route, number):
             if client.clock.monotonic() - printed_at >= LINE_EVERY_S and progress.phase < Compaction.DONE:
                 printed_at, phase = client.clock.monotonic(), Compaction.Phase.Name(progress.phase).lower()
-                typer.echo(f"{name}: {phase}, {progress.keys_read:,} of {progress.keys:,} keys", err=True)
+                typer.echo(f"{name}: {phase}, {progress.keys_read:,} of {progress.keys:,} records", err=True)
     except PermissionDenied:
         raise
     except RequestError as error:

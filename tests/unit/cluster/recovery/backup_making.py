@@ -7,7 +7,7 @@ from typing import Any
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.cluster.config import Config, load
 from konik.cluster.recovery import backup_file
-from konik.cluster.store.image import Checkpoint
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.store import Store
 from konik.statemachine import meta, version

@@ -9,7 +9,7 @@ from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, make_da
 from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
-from konik.cluster.store.image import Checkpoint
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.startup import open_store
 from konik.statemachine.entry import Batch
 

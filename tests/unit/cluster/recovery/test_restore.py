@@ -19,8 +19,8 @@ from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
 from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.restore import restore_data_directory
-from konik.cluster.store import image, packing
-from konik.cluster.store.image import MEMBERS
+from konik.cluster.store import page_copy, writer
+from konik.cluster.store.checkpoint_record import MEMBERS
 from konik.cluster.store.seals import SEAL_BYTES, seal
 from konik.cluster.store.startup import open_store
 from konik.statemachine import meta
@@ -178,8 +178,8 @@ def test_a_state_that_was_damaged_before_it_was_copied_is_refused(
     store = state(tmp_path)
     store.write(PAIRS)
     with monkeypatch.context() as patch:
-        patch.setattr(image, "seal", flipped)
-        patch.setattr(packing, "unseal", lambda key, record: record[:-SEAL_BYTES])  # a copy that looks at nothing
+        patch.setattr(writer, "seal", flipped)
+        patch.setattr(page_copy, "unseal", lambda key, record: record[:-SEAL_BYTES])  # a copy that looks at nothing
         file = backup_of(store, tmp_path / "backup")
     store.close()
     assert "take a backup from another node" in refused_state(config, file)

@@ -12,8 +12,12 @@ from konik.cluster.store.checkpoint import Checkpointer, CheckpointSettings
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.store import Store
 from konik.cluster.store.thread import StateThread
+from konik.statemachine import version
+from konik.statemachine.storage import keys
 
 CLUSTER = b"cluster-of-tests"
+WITH_BLOCKS = {version.KEY: keys.number(version.PACKED_STATE.version)}
+"""The change that lets a store use blocks."""
 
 
 class OnTheSpot(Executor):

@@ -58,12 +58,12 @@ def test_a_checkpoint_has_fewer_keys_where_each_changes_a_page_of_its_own(bench)
 
 
 def test_only_the_first_checkpoint_is_small_where_keys_share_their_pages(bench) -> None:
-    assert keys_of_checkpoints(bench, apart=1) == [50, 300, 300]
+    assert keys_of_checkpoints(bench, apart=1) == [25, 300, 300]
 
 
 def test_checkpoints_go_by_their_keys_on_a_system_that_does_not_count_what_is_written(bench, monkeypatch) -> None:
     monkeypatch.setattr(module, "written_bytes", lambda: 0)
-    assert keys_of_checkpoints(bench, apart=25) == [50, 300, 300]
+    assert keys_of_checkpoints(bench, apart=25) == [25, 300, 300]
 
 
 def test_a_checkpoint_is_due_after_so_many_seconds(bench) -> None:

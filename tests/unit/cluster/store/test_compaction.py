@@ -10,6 +10,8 @@ import pytest
 from konik.cluster.store import compaction
 from konik.cluster.store.compaction import SPARE_BYTES, Compaction, Phase, compacting_directory
 from konik.cluster.store.errors import CorruptState
+from konik.cluster.store.scrubber import POSITION_FILE
+from konik.cluster.store.seals import seal
 from konik.cluster.store.snapshot import DATA_FILE
 
 KEYS = [b"t%05d" % number for number in range(3_000)]
@@ -68,12 +70,18 @@ def test_the_file_shrinks_below_its_occupied_pages(bench, store, model):
     assert_holds(bench, store, model)
 
 
-def test_a_compact_file_is_left_alone(bench, store):
+def test_a_file_that_would_hardly_shrink_loses_its_deleted_data_too(bench, store):
+    store.put(b"t00001 doomed", b"its value")
+    bench.checkpoint(store, 3)
     start(bench, store)
     bench.run()
-    inode, again = (store.image.path / DATA_FILE).stat().st_ino, start(bench, store)
+    store.delete(b"t00001 doomed")
+    bench.checkpoint(store, 4)
+    (store.image.path / POSITION_FILE).write_bytes(seal(b"", b"t00001 doomed"))
+    again = start(bench, store)
     bench.run()
-    assert again.phase is Phase.DONE and (store.image.path / DATA_FILE).stat().st_ino == inode
+    content = b"".join(file.read_bytes() for file in store.image.path.iterdir())
+    assert again.phase is Phase.DONE and b"doomed" not in content and b"its value" not in content
 
 
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 10))])

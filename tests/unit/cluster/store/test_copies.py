@@ -12,9 +12,10 @@ import pytest
 import zstandard
 
 from konik.cluster.store import copier, pacing, pages, prefetch
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.compaction import Compaction, Phase, compacting_directory
 from konik.cluster.store.errors import CorruptState, ReadStopped
-from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Checkpoint, Image
+from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Image
 from konik.cluster.store.snapshot import export
 
 SECRET = b"deleted!"
@@ -93,7 +94,7 @@ def test_a_copy_has_every_record_and_no_deleted_key_or_value(bench, monkeypatch,
 def test_a_child_process_writes_the_same_copy(bench, store, monkeypatch) -> None:
     content = exported(bench, store)
     monkeypatch.setattr(copier, "IN_PROCESS_BYTES_MAX", 0)
-    monkeypatch.setattr(copier, "pack", None)
+    monkeypatch.setattr(copier, "copy_pages", None)
     assert exported(bench, store) == content
 
 

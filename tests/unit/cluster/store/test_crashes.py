@@ -16,7 +16,8 @@ from collections import deque
 from pathlib import Path
 from konik.cluster.store import checkpoint, image, snapshot, thread
 from konik.cluster.store.checkpoint import Checkpointer
-from konik.cluster.store.image import Checkpoint, Image
+from konik.cluster.store.checkpoint_record import Checkpoint
+from konik.cluster.store.image import Image
 from konik.cluster.store.startup import open_store
 from tests.unit.cluster.kills import after, before, die
 

@@ -10,7 +10,8 @@ import pytest
 
 from konik.cluster.clock import LoopScheduler, SystemClock
 from konik.cluster.store.checkpoint import Checkpointer
-from konik.cluster.store.image import Checkpoint, Image
+from konik.cluster.store.checkpoint_record import Checkpoint
+from konik.cluster.store.image import Image
 from konik.cluster.store.snapshot import Export, IncomingSnapshot, export, install
 from konik.cluster.store.startup import open_store
 from konik.cluster.store.store import Store

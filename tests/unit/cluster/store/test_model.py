@@ -7,20 +7,26 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from konik.cluster.store import blocks, compaction, fronts, table_keys, writer
 from konik.cluster.store import checkpoint as checkpoint_module
-from konik.cluster.store import fronts, table_keys
 from konik.cluster.store import state_checksum as hash_module
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
+from konik.cluster.store.thread import Job
+from konik.statemachine.indexing import indexes
+from tests.unit.cluster.store.conftest import WITH_BLOCKS
 
-KEYS = st.tuples(st.sampled_from(b"ab"), st.integers(0, 12)).map(bytes)
-WRITE = st.tuples(st.just("put"), KEYS, st.binary(max_size=2)) | st.tuples(st.just("delete"), KEYS)
+TABLES = b"ijr"
+"""The second stays plain, and lies between two that are packed."""
+KEYS = st.tuples(st.sampled_from(TABLES), st.integers(0, 12)).map(bytes)
+VALUES = st.binary(max_size=2) | st.sampled_from([random.Random(0).randbytes(size) for size in (30, 90, 300)])
+WRITE = st.tuples(st.just("put"), KEYS, VALUES) | st.tuples(st.just("delete"), KEYS)
 LOOK = (
     st.tuples(st.just("get"), KEYS)
-    | st.tuples(st.just("scan"), st.sampled_from(b"ab"), st.integers(0, 12), st.integers(0, 13))
-    | st.tuples(st.just("first"), st.sampled_from(b"ab"), st.integers(0, 6), st.integers(7, 13))
+    | st.tuples(st.just("scan"), st.sampled_from(TABLES), st.integers(0, 12), st.integers(0, 13))
+    | st.tuples(st.just("first"), st.sampled_from(TABLES), st.integers(0, 6), st.integers(7, 13))
     | st.just(("mark",))
 )
-LIFE = st.sampled_from([("turn",), ("turn",), ("checkpoint",), ("run",), ("crash",)])
+LIFE = st.sampled_from([("turn",), ("turn",), ("checkpoint",), ("run",), ("crash",), ("upgrade",), ("pack",)])
 STEPS = st.lists(WRITE | WRITE | LOOK | LIFE, max_size=60)
 NAMES = count()
 
@@ -33,6 +39,11 @@ def small(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(table_keys, "CHUNK_KEYS", 1)
     monkeypatch.setattr(hash_module, "SLICE_KEYS", 2)
     monkeypatch.setattr(checkpoint_module, "DRAIN_SLICE_KEYS", 2)
+    monkeypatch.setattr(writer, "SLICE_KEYS", 3)
+    monkeypatch.setattr(blocks, "USUAL", blocks.Sizes(30, 45, 70))
+    monkeypatch.setattr(blocks, "CONTENT_BYTES_MAX", 200)
+    monkeypatch.setattr(compaction, "SLICE_RECORDS_MAX", 4)
+    monkeypatch.setattr(indexes, "is_ordered_by_value", lambda key: False)
 
 
 def total(pairs: dict[bytes, bytes]) -> int:
@@ -45,6 +56,7 @@ class History:
     def __init__(self, bench) -> None:
         self.bench, self.name = bench, f"state-{next(NAMES)}"
         self.store = bench.store(self.name)
+        self.store.image.cache.bytes_max = 1_000
         self.checkpointer = bench.checkpointer(self.store)
         self.model: dict[bytes, bytes] = {}
         self.durable = 0  # index of the last checkpoint that was reported
@@ -88,6 +100,20 @@ class History:
 
         self.checkpointer.start(index, 1, {}, done)
 
+    def upgrade(self) -> None:
+        self.store.write(WITH_BLOCKS)
+        self.model |= WITH_BLOCKS
+
+    def pack(self) -> None:
+        image = self.store.image
+        self.bench.thread.submit(
+            Job(lambda: image.pack(2, 100, lambda: None), lambda _: image.renew(), self.bench.fatal.append)
+        )
+
+    def compact(self) -> None:
+        if not self.store.is_compacting:
+            compaction.Compaction(self.store, self.bench.thread, self.bench.fatal.append)
+
     def turn(self) -> None:
         if self.folds:
             next(self.folds[-1][0], None)  # the newest first: order must not matter
@@ -113,6 +139,8 @@ class History:
         self.run()
         assert not self.bench.fatal
         assert self.store.recount() == total(self.model)
+        assert self.store.image.recount() == self.store.checkpoint.hash
+        assert self.store.image.keys == len(self.frozen[self.durable]) + 1
         self.bench.close(self.store)
 
 
@@ -153,10 +181,30 @@ def test_a_long_history_that_reads_after_every_step(bench, small, seed: int) -> 
     """What a read has learned about a lower layer must survive writes and a freeze, but not the checkpoint's end."""
     chance, history = random.Random(seed), History(bench)
     for _ in range(600):
-        key = bytes([table := chance.choice(b"ab"), chance.randint(0, 12)])
+        key = bytes([table := chance.choice(TABLES), chance.randint(0, 12)])
         steps = ("put", key, chance.randbytes(1)), ("delete", key), ("turn",), ("checkpoint",), ("mark",), ("run",)
         ((name, *arguments),) = chance.choices(steps, (20, 20, 4, 2, 1, 1))
         getattr(history, name)(*arguments)
         history.get(key)
         chance.choice((history.first, history.scan))(table, chance.choice((0, 0, 3, 7)), chance.randint(0, 13))
+    history.end()
+
+
+@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 20))])
+def test_a_long_history_in_which_the_state_is_packed(bench, small, seed: int) -> None:
+    chance, history, layouts = random.Random(seed), History(bench), set()
+    for number in range(900):
+        if number >= 200:  # A crash can undo it.
+            history.upgrade()
+        key = bytes([table := chance.choice(TABLES), chance.randint(0, 40)])
+        value = chance.randbytes(chance.choice((0, 1, 1, 5, 5, 5, 40, 90, 300)))
+        deletions = 60 if number % 300 > 220 else 10
+        steps = ("put", key, value), ("delete", key), ("turn",), ("checkpoint",), ("run",), ("pack",), ("compact",)
+        ((name, *arguments),) = chance.choices((*steps, ("crash",)), (30, deletions, 12, 5, 2, 8, 1, 0.5))
+        getattr(history, name)(*arguments)
+        history.get(key)
+        chance.choice((history.first, history.scan))(table, chance.choice((0, 0, 9, 25)), chance.randint(0, 41))
+        layout = history.store.image.layout
+        layouts.add((layout.has_blocks, layout.next_to_pack is None))
+    assert layouts == {(False, True), (True, False), (True, True)}, "it was plain, half packed and packed"
     history.end()

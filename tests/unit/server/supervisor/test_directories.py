@@ -13,7 +13,7 @@ from konik.cluster.operations import audit
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement import founding
 from konik.cluster.recovery.recover import write_state
-from konik.cluster.store.image import Checkpoint
+from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.snapshot import DATA_FILE
 from konik.server.supervisor import directories
 from konik.server.supervisor.supervisor import needs_gateway

@@ -31,17 +31,17 @@ from konik.cluster.store.pages import (
 from konik.cluster.store.seals import RESIDUE, unseal
 
 
-def pack(source: PageFile, scratch: Path, write: Callable[[bytes], None]) -> None:
+def copy_pages(source: PageFile, scratch: Path, write: Callable[[bytes], None]) -> None:
     """Passes the new file to `write` in pieces. `scratch` is a directory for temporary files. Raises CorruptState.
 
     `write` also receives an empty piece now and then while pages are only read, so that it can always stop the copy.
     """
     count = source.commit.pages
     with pages.parsing(), pages.page_notes(count, scratch) as places, pages.page_notes(count, scratch) as owners:
-        _Packer(source, places, owners, write).run()
+        _PageCopy(source, places, owners, write).run()
 
 
-class _Packer:
+class _PageCopy:
     def __init__(self, source: PageFile, places: PageNotes, owners: PageNotes, write: Callable[[bytes], None]) -> None:
         self._source, self._write, self._page_bytes = source, write, source.page_bytes
         self._places = places
@@ -71,7 +71,7 @@ class _Packer:
         self._flush()
 
     def _write_meta_pages(self, occupied: bytearray) -> None:
-        old, count = self._source.commit, self._source.packed_bytes // self._page_bytes
+        old, count = self._source.commit, self._source.copy_bytes // self._page_bytes
         # A root that is a branch is written last. Without branches, the pages keep their order.
         root = count - 1 if old.records.depth > 1 else META_PAGES + occupied.count(1, 0, old.records.root)
         for number in range(META_PAGES):
