@@ -133,6 +133,9 @@ COUNTED_KEYS_WHILE_BUSY = 400
 SPLIT_BYTES_PER_KEY = 1_000
 """A batch of a split also ends when its values exceed this average."""
 
+SPLIT_PAUSE_MS = 15
+"""The pause between two batches of a split. It can be short, because a batch reads only a few blocks."""
+
 SPLIT_SILENT_MS_MAX = 60_000
 """A split that has not forked is rolled back if one of the partition's replicas is silent for this long."""
 

@@ -1,4 +1,4 @@
-"""The size of a split's batches. Every caller of the partition waits while one runs."""
+"""The size and the pace of a split's batches. Every caller of the partition waits while one runs."""
 
 from collections.abc import Iterable
 from math import inf
@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
+from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.timing import batches
 
 Pair = tuple[bytes, bytes]
@@ -30,6 +31,12 @@ class BatchSize(NamedTuple):
             if len(batch) >= self.keys or size >= self.bytes:
                 break
         return batch, BatchSize(self.keys - len(batch), self.bytes - size)
+
+
+def pause_ms(state: Readable) -> int:
+    if not version.QUICKER_SPLITS.is_active(state):
+        return limits.BACKGROUND_PAUSE_MS
+    return limits.SPLIT_PAUSE_MS
 
 
 def allowance(context: Context, *, is_sweep: bool) -> BatchSize:

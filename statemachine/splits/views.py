@@ -2,8 +2,7 @@
 
 from konik.api.pb.forks_pb2 import SplitState
 from konik.api.pb.splits_pb2 import Split
-from konik.statemachine import limits
-from konik.statemachine.splits import records
+from konik.statemachine.splits import pace, records
 from konik.statemachine.splits.belonging import Half
 from konik.statemachine.splits.census import Tallying
 from konik.statemachine.splits.hiding import Hiding
@@ -48,6 +47,6 @@ class SplitViews:
         split = records.load(self.stored)
         if split is None or not 0 < split.due_ms <= now_ms:
             return None
-        split.due_ms = now_ms + limits.BACKGROUND_PAUSE_MS
+        split.due_ms = now_ms + pace.pause_ms(self.stored)
         records.save(self.stored, split)
         return split

@@ -572,6 +572,8 @@ LATEST_DRAFTS: Final = Change(8)
 """A save drops the values of the earlier drafts of a `@workflow`'s form."""
 SHORT_RESULTS: Final = Change(8)
 """A command that answers with a large form or run stores only its ids, and a repeated request reads it again."""
+QUICKER_SPLITS: Final = Change(8)
+"""The batches of a split have a shorter pause than other background work."""
 PACKED_STATE: Final = Change(8)
 """A replica stores its state in compressed blocks. No entry's result changes, but earlier releases cannot read them."""
 
