@@ -61,8 +61,14 @@ class CompactionRefused(Exception):
 class Compaction:
     """One compaction of a store, which starts at once. Its attributes show the progress."""
 
-    def __init__(self, store: Store, thread: StateThread, fatal: Callable[[BaseException], None]) -> None:
-        """`fatal` is called if the state is damaged, or if it is unknown which file holds it. The process must exit."""
+    def __init__(
+        self, store: Store, thread: StateThread, fatal: Callable[[BaseException], None], spare_bytes: int = SPARE_BYTES
+    ) -> None:
+        """`fatal` is called if the state is damaged, or if it is unknown which file holds it. The process must exit.
+
+        The copy must leave `spare_bytes` free on the disk.
+        """
+        self._spare_bytes = spare_bytes
         assert not store.is_compacting, "only one compaction may run at a time"
         self._store, self._image, self._thread, self._fatal = store, store.image, thread, fatal
         self._file, self._directory = store.image.path / DATA_FILE, compacting_directory(store.image.path)
@@ -159,7 +165,7 @@ class Compaction:
 
     def _begin_copy(self) -> None:
         remove_unfinished(self._image.path)
-        needed, free = self._size.bytes + SPARE_BYTES, shutil.disk_usage(self._file).free
+        needed, free = self._size.bytes + self._spare_bytes, shutil.disk_usage(self._file).free
         if free < needed:
             raise CompactionRefused(
                 f"it needs {_mib(needed)} of free disk space, which is {_mib(needed - free)} more than there is, and "
@@ -169,7 +175,7 @@ class Compaction:
         self._directory.mkdir(mode=0o700)
 
     def _copy_slice(self) -> bool:
-        if shutil.disk_usage(self._file).free < SPARE_BYTES // 2:
+        if shutil.disk_usage(self._file).free < self._spare_bytes // 2:
             raise CompactionRefused("the disk has filled up during the copy; delete more runs or other files")
         changed = sorted(key for key in self._changed if key < self._cursor)
         self._changed.clear()

@@ -306,8 +306,8 @@ class Image:
         Any thread may call this, one at a time. `pause` is called after about each millisecond of work.
         Raises lmdb.Error or CorruptState, in which case nothing has changed.
         """
-        with self._writing(checkpoint, pause) as writer:
-            writer.write(changes)
+        with self._writing(pause) as writer:
+            writer.write(checkpoint, changes)
 
     def reserve_and_write(
         self, checkpoint: Checkpoint, changes: Changes, pause: Callable[[], None] = lambda: None
@@ -319,23 +319,21 @@ class Image:
 
     def pack(self, records_max: int, bytes_max: int, pause: Callable[[], None]) -> None:
         """Move the next plain records into blocks. The state stays the same. Otherwise like `write`."""
-        checkpoint = self.checkpoint()
-        assert checkpoint is not None, "an empty image has nothing to pack"
-        with self._writing(checkpoint, pause) as writer:
+        with self._writing(pause) as writer:
             writer.pack(records_max, bytes_max)
 
     @contextmanager
-    def _writing(self, checkpoint: Checkpoint, pause: Callable[[], None]) -> Iterator[Writer]:
+    def _writing(self, pause: Callable[[], None]) -> Iterator[Writer]:
         with self._environment.begin(write=True) as transaction:
             writer = Writer(transaction, pause)
             yield writer
-            writer.finish(checkpoint)
+            writer.finish()
         self.on_written(writer.touched)
         if writer.layout.has_blocks:
             # LMDB reuses a page only two commits after it was freed. With this commit, which changes nothing, the
             # next checkpoint can reuse the pages of the blocks that were just replaced.
             with suppress(lmdb.Error), self._environment.begin(write=True) as transaction:
-                Writer(transaction, pause).finish(checkpoint)
+                Writer(transaction, pause).finish()
 
     def renew(self) -> None:
         """Let reads see the last commit, so that LMDB can reuse the pages that only the previous one needed.

@@ -88,7 +88,8 @@ class Packer:
             self._pack_from(start)
         elif self._must_shrink:
             log.info("the state is packed; compacting its file", bytes=image.usage().used_bytes)
-            self._compaction = Compaction(store, self._thread, self._fatal)
+            # No operator has asked for it, so it must not take the disk's reserve, which would stop new runs.
+            self._compaction = Compaction(store, self._thread, self._fatal, store.copies.spare_bytes)
             self._wait()
         else:
             self._wait()

@@ -54,7 +54,7 @@ class Writer:
     def __init__(self, transaction: "lmdb.Transaction[bytes]", pause: Callable[[], None]) -> None:
         self._transaction, self._cursor, self._pause = transaction, transaction.cursor(), pause
         head = self.get(HEAD)
-        self.layout = Layout() if head is None else checkpoint_record.decode(head)[1]
+        self.checkpoint, self.layout = (None, Layout()) if head is None else checkpoint_record.decode(head)
         self.touched: list[bytes] = []
         """The keys of the records that were put or deleted."""
         self._codec = blocks.Codec()
@@ -65,8 +65,9 @@ class Writer:
         record = self._transaction.get(key)
         return None if record is None else unseal(key, record)
 
-    def write(self, changes: Changes) -> None:
+    def write(self, checkpoint: Checkpoint, changes: Changes) -> None:
         """Keys are sorted in slices, because sorting 100,000 at once would hold the GIL for 100 ms."""
+        self.checkpoint = checkpoint
         self._begin_packing_if_allowed(changes)
         frontiers, slices = self.layout.frontiers, []
         for unsorted in batched(changes, SLICE_KEYS, strict=False):
@@ -99,12 +100,13 @@ class Writer:
         self._advance(table)
         self._write_blocks(list(pairs), pairs)
 
-    def finish(self, checkpoint: Checkpoint) -> None:
+    def finish(self) -> None:
         """Writes the checkpoint record."""
+        assert self.checkpoint is not None, "the first write of a file must bring a checkpoint"
         for table, frontier in enumerate(self.layout.frontiers):
             if frontier:
                 self._advance(table)
-        self._transaction.put(HEAD, seal(HEAD, checkpoint_record.encode(checkpoint, self.layout)))
+        self._transaction.put(HEAD, seal(HEAD, checkpoint_record.encode(self.checkpoint, self.layout)))
 
     def _begin_packing_if_allowed(self, changes: Changes) -> None:
         """Blocks are committed together with the version that allows them, which only later releases can run."""

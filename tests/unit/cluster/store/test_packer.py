@@ -104,7 +104,8 @@ def test_a_full_disk_delays_the_packing_and_then_the_compaction(bench, store, mo
     save(bench, store, WITH_BLOCKS)
     start(bench, store)
     with monkeypatch.context() as full:
-        leave_free(full, 0)
+        leave_free(full, 100 << 20)
+        store.copies.spare_bytes = 100 << 20  # the reserve
         with monkeypatch.context() as failing:
             failing.setattr(Image, "pack", fail)
             wait(bench)
