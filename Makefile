@@ -250,6 +250,8 @@ benchmark-state: setup ## Measure backups, snapshots and splits of a state large
 
 benchmark-corners: setup ## Measure unchanged deploys, lists of forms, HTTP compression and the start of `konik dev`; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_corners $(OPTIONS)
+benchmark-disk: setup ## Compare the state's size, and the speed on a large state, with the last release; OPTIONS=--help
+	$(V)/python -m scripts.benchmark_disk $(OPTIONS)
 
 benchmark-encryption: setup ## Compare the CPU time of encrypted and plain backups; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_encryption $(OPTIONS)

@@ -5,7 +5,6 @@ values, in the order in which the benchmark's load would have written them. Inde
 exact. Jobs have generated ids. Workflows have random ones, like ids that callers choose, which scatter their pages.
 """
 
-import os
 import random
 import secrets
 import shutil
@@ -14,10 +13,10 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
 from datetime import UTC, datetime
+from itertools import starmap
 from pathlib import Path
 from typing import Any, Final
 
-import lmdb
 import msgpack
 from google.protobuf.timestamp_pb2 import Timestamp
 
@@ -32,8 +31,7 @@ from konik.cluster.journal.identity import Identity
 from konik.cluster.journal.journal import LINEAGE_TERMS, bootstrap
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.checkpoint_record import MEMBERS, Checkpoint
-from konik.cluster.store.image import MAP_BYTES, PAGE_BYTES, Image
-from konik.cluster.store.seals import seal
+from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.statemachine.indexing import samples
 from konik.statemachine.storage import counts, keys
@@ -123,18 +121,16 @@ def build(directory: Path, size: int, on_progress: Callable[[int], None]) -> Non
     shutil.rmtree(unfinished, ignore_errors=True)
     unfinished.mkdir(parents=True)
     history, checksum = History(), 0
-    with lmdb.open(str(unfinished), map_size=2 * size + MAP_BYTES, sync=False, writemap=True) as environment:
-        while (written := environment.stat()["leaf_pages"] * PAGE_BYTES) < size:
-            on_progress(written)
-            pairs = [pair for _ in range(_ROUNDS_PER_COMMIT) for pair in history.next_round()]
-            checksum += sum(pair_hash(*pair) for pair in pairs)
-            with environment.begin(write=True) as transaction:
-                transaction.cursor().putmulti([(key, seal(key, value)) for key, value in pairs])
-        used = (environment.info()["last_pgno"] + 1) * PAGE_BYTES
-    os.truncate(unfinished / DATA, used)
-    rest = history.rest()
-    checksum += sum(pair_hash(*pair) for pair in rest.items())
-    with closing(Image(unfinished, used + MAP_BYTES)) as image:
+    with closing(Image(unfinished, 2 * size + MAP_BYTES)) as image:
+        image.write(Checkpoint(b"", "", _INDEX, _TERM, 0, {}), history.rest())  # Its version allows blocks.
+        while image.occupied_bytes < size:
+            on_progress(image.occupied_bytes)
+            pairs = dict(pair for _ in range(_ROUNDS_PER_COMMIT) for pair in history.next_round())
+            checksum += sum(starmap(pair_hash, pairs.items()))
+            image.write(Checkpoint(b"", "", _INDEX, _TERM, 0, {}), pairs)
+            image.renew()
+        rest = history.rest()
+        checksum += sum(starmap(pair_hash, rest.items()))
         image.write(Checkpoint(b"", "", _INDEX, _TERM, checksum % MODULUS, {}), rest)
     unfinished.rename(directory)
 

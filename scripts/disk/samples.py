@@ -1,0 +1,176 @@
+"""Takes one sample of `make benchmark-disk`, and prints its figures as JSON: samples.py SAMPLE DIRECTORY COUNT
+
+It also runs with the last release's interpreter, so it may import only what that release has.
+"""
+
+import asyncio
+import json
+import logging
+import random
+import resource
+import sys
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from datetime import UTC
+from pathlib import Path
+
+import psutil
+import uvloop
+
+from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
+from konik.bench import machine, workloads
+from konik.bench.load import STEPS
+from konik.bench.report import percentiles_ms
+from konik.bench.state import load
+from konik.bench.state.nodes import KONIK, Nodes
+from konik.bench.state.parts import Parts
+from konik.bench.state.results import Results
+from konik.sdk import Client, Worker
+from konik.sdk.resources import deletions
+
+sys.path.append(str(Path(__file__).parents[2] / "bench" / "scenarios"))  # The release lacks this module.
+import orders  # noqa: E402
+
+Figures = dict[str, float]
+
+READS = 200
+PAGE = 100
+BASELINE_S = 12.0
+
+
+def single_node(directory: Path) -> Nodes:
+    nodes = Nodes(directory, directory, None, count=1)
+    nodes.memory_bytes = 2 << 30
+    return nodes
+
+
+@asynccontextmanager
+async def measured(directory: Path, figures: Figures, units: int) -> AsyncIterator[Client]:
+    """Runs the node during the block. Its CPU time and writes include the checkpoint with which it stops."""
+    nodes = single_node(directory)
+    (name,) = nodes.names
+    figures["memory"] = 0
+    if not nodes.state(name).exists():  # `running` expects a state.
+        await nodes.start(name)
+        await nodes.until(nodes.state(name).exists)
+        await nodes.stop()
+
+    async def watch_memory() -> None:
+        while True:
+            figures["memory"] = max(figures["memory"], machine.memory_bytes(nodes.pid(name)) / 2**20)
+            await asyncio.sleep(0.2)
+
+    async with nodes.running() as client:
+        before = resource.getrusage(resource.RUSAGE_CHILDREN)
+        start_s, start_bytes = nodes.cpu_s(), psutil.Process(nodes.pid(name)).io_counters().write_bytes
+        watching = asyncio.create_task(watch_memory())
+        yield client
+        watching.cancel()
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    figures["cpu"] = 1000 * (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime - start_s) / units
+    figures["written"] = (512 * (after.ru_oublock - before.ru_oublock) - start_bytes) / units
+    figures["file"] = 512 * nodes.state(name).stat().st_blocks
+
+
+async def concurrently(call: Callable[[], Awaitable[object]], count: int) -> None:
+    await orders.place_orders(lambda _: call(), count)
+
+
+async def sagas(directory: Path, count: int) -> Figures:
+    figures = Figures()
+    async with measured(directory, figures, count * orders.TASKS) as client, orders.shop(client) as place:
+        seconds = await orders.place_orders(place, count)
+    return figures | {"p99": percentiles_ms(list(seconds.values()))["p99"], "file": figures["file"] / count}
+
+
+async def ten_tasks(directory: Path, count: int) -> Figures:
+    async def run() -> None:
+        placed = workloads.orders.options(id=orders.run_id(orders.random_order()))
+        await (await client.start(placed, load.token(), load.random_order())).result()
+
+    figures = Figures()
+    async with measured(directory, figures, count * STEPS) as client:
+        await workloads.orders.register(client)
+        async with Worker(client, [workloads.next_order], concurrency=orders.IN_FLIGHT):
+            await concurrently(run, count)
+    return figures
+
+
+async def jobs(directory: Path, count: int) -> Figures:
+    async def run() -> None:
+        await (await client.start(load.mail, f"{load.token()}@example.org", f"Order {load.token()}")).result()
+
+    figures = Figures()
+    async with measured(directory, figures, count) as client, Worker(client, [load.mail], concurrency=orders.IN_FLIGHT):
+        await concurrently(run, count)
+    return figures
+
+
+async def reads(directory: Path, count: int) -> Figures:
+    """Returns the milliseconds of each read, with a cold cache, and of deleting each of the `count` oldest runs."""
+
+    async def timed(call: Awaitable[object]) -> float:
+        began = time.monotonic()
+        await call
+        return 1000 * (time.monotonic() - began)
+
+    async def search_page() -> None:
+        request = SearchWfRunRequest(wf_spec_name=orders.buy.name, limit=PAGE, bookmark=bookmarks[-1])
+        page = await client.call("SearchWfRun", request, WfRunIdList)
+        bookmarks.append(page.bookmark)
+        ids.extend(found.id for found in page.results)
+
+    bookmarks, ids = [None], list[str]()
+    async with single_node(directory).running() as client:
+        search_ms = [await timed(search_page()) for _ in range(count // PAGE)]
+        cold = [client.run(orders.buy, id) for id in random.sample(ids, min(READS, len(ids)))]
+        history_ms = [await timed(run.history()) for run in cold]
+        starts = [(await client.run(orders.buy, id).read()).start_time.ToDatetime(UTC) for id in (ids[0], ids[-1])]
+        selected = deletions.select(orders.buy.name, "completed", min(starts), max(starts))
+        deleted = await deletions.count(client, selected)
+        deletion_ms = await timed(deletions.delete(client, selected)) / deleted
+    return {"search": sum(search_ms) / len(search_ms), "history": sum(history_ms) / len(cold), "deletion": deletion_ms}
+
+
+class Collected(Results):
+    """Keeps the times of operations, and the callers' 99th percentile during each."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.figures = Figures()
+
+    def note(self, measure: str, text: str) -> None:
+        print(measure, text, file=sys.stderr)
+
+    def check(self, measure: str, value: float, most: float, details: str = "") -> None:
+        assert not value or not measure.endswith("failed calls"), f"{measure}: {value}"
+
+    def ratio(self, measure: str, value: float, base: float, unit: str, most: float) -> None:
+        self.figures[measure] = value
+
+    def scaling(self, operation: str, seconds: float, private_bytes: int) -> None:
+        self.figures[operation] = seconds
+
+
+async def operations(directory: Path, count: int) -> Figures:
+    """Restores the node's backup on three nodes, and measures these under a light load."""
+    source, backup = single_node(directory), directory / "orders.backup"
+    async with source.running():
+        await source.run("backup", *KONIK, "backup", backup, "--server", source.servers)
+    (directory := directory / "restored").mkdir()
+    nodes, results = Nodes(directory, directory, None, "restored"), Collected()
+    for name in nodes.names:
+        await nodes.run("restore", *KONIK, "restore", backup, "--config", nodes.configure(name))
+    parts = Parts(nodes, source.state(source.names[0]), results, BASELINE_S, absence_s=0, sweep_s=BASELINE_S)
+    for part in parts.backup, parts.replacement, parts.split:
+        await part()
+    return results.figures
+
+
+SAMPLES = {sample.__name__: sample for sample in (sagas, ten_tasks, jobs, reads, operations)}
+
+if __name__ == "__main__":
+    logging.getLogger("konik").setLevel(logging.ERROR)  # The worker warns of each node that is stopped on purpose.
+    _, name, directory, count = sys.argv
+    print(json.dumps(uvloop.run(SAMPLES[name](Path(directory), int(count)))))
