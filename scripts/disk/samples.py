@@ -19,6 +19,7 @@ import psutil
 import uvloop
 
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.bench import machine, workloads
 from konik.bench.load import STEPS
 from konik.bench.report import percentiles_ms
@@ -26,7 +27,7 @@ from konik.bench.state import load
 from konik.bench.state.nodes import KONIK, Nodes
 from konik.bench.state.parts import Parts
 from konik.bench.state.results import Results
-from konik.sdk import Client, Worker
+from konik.sdk import Client, Worker, wf_run_id
 from konik.sdk.resources import deletions
 
 sys.path.append(str(Path(__file__).parents[2] / "bench" / "scenarios"))  # The release lacks this module.
@@ -126,7 +127,8 @@ async def reads(directory: Path, count: int) -> Figures:
         search_ms = [await timed(search_page()) for _ in range(count // PAGE)]
         cold = [client.run(orders.buy, id) for id in random.sample(ids, min(READS, len(ids)))]
         history_ms = [await timed(run.history()) for run in cold]
-        starts = [(await client.run(orders.buy, id).read()).start_time.ToDatetime(UTC) for id in (ids[0], ids[-1])]
+        ends = [await client.call("GetWfRun", wf_run_id(id), WfRun) for id in (ids[0], ids[-1])]
+        starts = [run.start_time.ToDatetime(UTC) for run in ends]
         selected = deletions.select(orders.buy.name, "completed", min(starts), max(starts))
         deleted = await deletions.count(client, selected)
         deletion_ms = await timed(deletions.delete(client, selected)) / deleted
