@@ -4,6 +4,7 @@ A workflow gets no second schedule without an id, and adding or removing an id d
 cannot check that, because schedules are spread over the partitions by their ids.
 """
 
+from contextlib import aclosing
 from typing import TYPE_CHECKING
 
 from konik.api.pb.overview_pb2 import ListSchedulesRequest, ScheduleList
@@ -21,13 +22,15 @@ if TYPE_CHECKING:
 async def refusal(client: "ApiClient", request: ScheduleWfRequest) -> str | None:
     """Says why the request must not create a schedule. It may still update one."""
     workflow, has_id = request.wf_spec_name, request.HasField("id")
+    listing = ListSchedulesRequest(wf_spec_name=workflow)
     try:
-        async for page in pages(client, "ListSchedules", ListSchedulesRequest(wf_spec_name=workflow), ScheduleList):
-            for found in page.results:
-                if (reason := _conflict(found.schedule, request)) is not None:
-                    return reason
-            if has_id:  # A program may have a schedule for each customer, and must not list them all for each one.
-                break
+        async with aclosing(pages(client, "ListSchedules", listing, ScheduleList)) as listed:
+            async for page in listed:
+                for found in page.results:
+                    if (reason := _conflict(found.schedule, request)) is not None:
+                        return reason
+                if has_id:  # A program with a schedule for each customer must not list them all for each one.
+                    break
     except PermissionDenied:
         if not has_id:
             return f"the schedule needs an id, because this caller may not read whether {workflow} already has one"
