@@ -15,8 +15,9 @@ import re
 from bisect import bisect_left
 from calendar import monthrange
 from collections.abc import Callable, Iterator
+from copy import copy
 from datetime import MAXYEAR, date
-from functools import cache, partial
+from functools import cache, lru_cache, partial
 from typing import Final, NamedTuple
 
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
@@ -123,8 +124,14 @@ def times_of(schedule: ScheduledWfRun, *, has_places: bool = True, has_offsets: 
         times = Interval(schedule.interval_seconds * 1000, phase_ms(schedule), zone)
     else:
         expression = schedule.equivalent_cron_expression or schedule.cron_expression
-        times = Cron(expression, zone, has_places=has_places, has_offsets=has_offsets)
+        times = _parsed(expression, has_places, has_offsets).in_zone(zone)
     return calendars.Narrowed(times, options) if options.HasField("calendar") else times
+
+
+@lru_cache(maxsize=256)
+def _parsed(expression: str, has_places: bool, has_offsets: bool) -> "Cron":
+    """Many schedules share an expression, and parsing it would be half of the work of listing one."""
+    return Cron(expression, has_places=has_places, has_offsets=has_offsets)
 
 
 def phase_ms(schedule: ScheduledWfRun) -> int:
@@ -184,6 +191,12 @@ class Cron:
         shortest_needed = min([*self._days[:1], *(abs(day.number) for day in self._placed_days)])
         if self._needs_both_days and shortest_needed > longest:
             raise ValueError("Bad day-of-month")
+
+    def in_zone(self, zone: TimeZone | None) -> "Cron":
+        """Returns the same expression on another wall clock."""
+        moved = copy(self)
+        moved._zone = zone
+        return moved
 
     def _take_placed_day(self, term: str) -> bool:
         if (found := _PLACED_DAY.fullmatch(term)) is None or not (self._has_offsets or term in ("L", "LW")):
