@@ -16,7 +16,7 @@ import lmdb
 import structlog
 
 from konik.cluster.background import EssentialWorkFailed
-from konik.cluster.store.errors import StoreError
+from konik.cluster.store.errors import CorruptState, StoreError
 
 EXIT_CODE = 70
 """EX_SOFTWARE of sysexits.h: the replica has found that it is unsafe to continue."""
@@ -38,6 +38,8 @@ RESERVED_DESCRIPTORS: Final = 512
 
 CONNECTIONS_MAX: Final = 100_000
 """The limit for all client connections, even with more descriptors, because each also takes memory."""
+
+_DAMAGE_ADVICE: Final = "Follow the runbook lost-disk, or lost-replica if the node has several partitions."
 
 MACOS_OPEN_MAX: Final = 10_240
 
@@ -119,7 +121,8 @@ def _full_mappings(smaps: bytes) -> Iterator[tuple[int, int]]:
 
 def fatal(error: BaseException) -> None:
     """Exits at once. Unsynced data was never acknowledged, and no further work may build on it."""
-    log.critical("this replica must stop", reason=str(error), exc_info=error)
+    advice = {"advice": _DAMAGE_ADVICE} if isinstance(error, CorruptState) else {}
+    log.critical("this replica must stop", reason=str(error), **advice, exc_info=error)
     sys.stdout.flush()
     sys.stderr.flush()
     os._exit(EXIT_CODE)
