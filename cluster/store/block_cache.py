@@ -3,7 +3,7 @@
 from collections import OrderedDict
 from typing import Final
 
-from konik.cluster.store.blocks import Block, Codec, content_bytes
+from konik.cluster.store.blocks import BlockCodec, OpenedBlock, content_bytes
 
 PAIR_OVERHEAD_BYTES: Final = 100
 """What Python adds to a key and its value."""
@@ -15,12 +15,12 @@ class BlockCache:
     def __init__(self, bytes_max: int) -> None:
         self.bytes_max = bytes_max
         self.bytes = 0
-        self.blocks: dict[bytes, Block] = {}
+        self.blocks: dict[bytes, OpenedBlock] = {}
         """By their last keys. Read-only outside this class."""
         self._sizes: OrderedDict[bytes, int] = OrderedDict()
-        self._codec = Codec()
+        self._codec = BlockCodec()
 
-    def open(self, key: bytes, record: bytes) -> Block:
+    def open(self, key: bytes, record: bytes) -> OpenedBlock:
         """Opens a block that is not cached. Raises CorruptState."""
         block = self.blocks[key] = self._codec.open(key, record)
         self._sizes[key] = size = content_bytes(record) + PAIR_OVERHEAD_BYTES * len(block.keys)

@@ -44,7 +44,7 @@ _ATTEMPTS_MAX: Final = 3
 """A cut aims at the first share of its limit. It accepts the second, or the best of this many attempts."""
 
 
-class Block(NamedTuple):
+class OpenedBlock(NamedTuple):
     """An opened block. Its keys ascend, and there is at least one."""
 
     keys: tuple[bytes, ...]
@@ -71,7 +71,7 @@ SCATTERED = Sizes(300, 600, 1000)
 """For entries that arrive one by one at random places. Each costs a rewrite of its block, and they compress little."""
 
 _encode: Final = msgspec.msgpack.encode
-_decode: Final = msgspec.msgpack.Decoder(Block).decode
+_decode: Final = msgspec.msgpack.Decoder(OpenedBlock).decode
 
 
 def _sizes_at(key: bytes) -> Sizes:
@@ -83,7 +83,7 @@ def content_bytes(record: bytes) -> int:
     return zstandard.frame_content_size(record)
 
 
-class Codec:
+class BlockCodec:
     """Opens and makes blocks. Only one thread may use it."""
 
     def __init__(self) -> None:
@@ -92,7 +92,7 @@ class Codec:
         self._ratio = 4.0
         """The compression ratio of the latest block, which predicts that of its neighbours."""
 
-    def open(self, key: bytes, record: bytes) -> Block:
+    def open(self, key: bytes, record: bytes) -> OpenedBlock:
         """Raises CorruptState if the record is damaged."""
         content = self._decompress(unseal(key, record))
         self._ratio = len(content) / len(record)

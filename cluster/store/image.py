@@ -20,7 +20,7 @@ import lmdb
 from konik.cluster.config.resources import DEFAULT_MEMORY
 from konik.cluster.store import checkpoint_record, copier
 from konik.cluster.store.block_cache import BlockCache
-from konik.cluster.store.blocks import Block, Codec
+from konik.cluster.store.blocks import BlockCodec, OpenedBlock
 from konik.cluster.store.checkpoint_record import HEAD, Checkpoint, Layout
 from konik.cluster.store.errors import StoreError, damaged_at
 from konik.cluster.store.library_check import require_known_layout
@@ -28,7 +28,7 @@ from konik.cluster.store.overlay import Pair
 from konik.cluster.store.pages import MetaPage, PageFile
 from konik.cluster.store.seals import Record, unseal
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
-from konik.cluster.store.writer import SLICE_KEYS, Changes, Writer
+from konik.cluster.store.writer import SLICE_KEYS, Changes, StateWriter
 from konik.statemachine.storage.keys import WF_RUN
 
 DATA_FILE = "data.mdb"  # LMDB's name for it
@@ -160,7 +160,7 @@ class Image:
             raise damaged_at(key, error) from error
         return None if record is None else unseal(key, record)
 
-    def _block_from(self, key: bytes) -> Block | None:
+    def _block_from(self, key: bytes) -> OpenedBlock | None:
         """The table's first block that ends at or after `key`, which is the only one that can hold it."""
         last = self._seek(key)
         return self._block(last, self._cursor) if last < self.layout.frontiers[key[0]] else None
@@ -172,7 +172,7 @@ class Image:
             raise damaged_at(start, "keys are out of order")
         return found
 
-    def _block(self, last: bytes, cursor: Cursor) -> Block:
+    def _block(self, last: bytes, cursor: Cursor) -> OpenedBlock:
         return self.cache.blocks.get(last) or self.cache.open(last, cursor.value())
 
     def pairs(self, keys: list[bytes]) -> list[Pair]:
@@ -323,9 +323,9 @@ class Image:
             writer.pack(records_max, bytes_max)
 
     @contextmanager
-    def _writing(self, pause: Callable[[], None]) -> Iterator[Writer]:
+    def _writing(self, pause: Callable[[], None]) -> Iterator[StateWriter]:
         with self._environment.begin(write=True) as transaction:
-            writer = Writer(transaction, pause)
+            writer = StateWriter(transaction, pause)
             yield writer
             writer.finish()
         self.on_written(writer.touched)
@@ -333,7 +333,7 @@ class Image:
             # LMDB reuses a page only two commits after it was freed. With this commit, which changes nothing, the
             # next checkpoint can reuse the pages of the blocks that were just replaced.
             with suppress(lmdb.Error), self._environment.begin(write=True) as transaction:
-                Writer(transaction, pause).finish()
+                StateWriter(transaction, pause).finish()
 
     def renew(self) -> None:
         """Let reads see the last commit, so that LMDB can reuse the pages that only the previous one needed.
@@ -407,7 +407,7 @@ class Image:
 
         `progress` receives the share of the records that is done. Raises CorruptState.
         """
-        total, count, codec = 0, self.record_count, Codec()
+        total, count, codec = 0, self.record_count, BlockCodec()
         with closing(self.open_pages()) as pages:
             for number, (key, record) in enumerate(pages.records(self.path)):
                 if key < self.layout.frontiers[key[0]]:

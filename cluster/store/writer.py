@@ -48,16 +48,19 @@ class _Draft:
                 values.insert(position, value)
 
 
-class Writer:
+class StateWriter:
     """One write transaction. Its methods raise lmdb.Error, and CorruptState if they meet a damaged record."""
 
     def __init__(self, transaction: "lmdb.Transaction[bytes]", pause: Callable[[], None]) -> None:
         self._transaction, self._cursor, self._pause = transaction, transaction.cursor(), pause
         head = self.get(HEAD)
-        self.checkpoint, self.layout = (None, Layout()) if head is None else checkpoint_record.decode(head)
+        self.checkpoint: Checkpoint | None = None
+        self.layout = Layout()
+        if head is not None:
+            self.checkpoint, self.layout = checkpoint_record.decode(head)
         self.touched: list[bytes] = []
         """The keys of the records that were put or deleted."""
-        self._codec = blocks.Codec()
+        self._codec = blocks.BlockCodec()
         self._unpaused_bytes = 0
 
     def get(self, key: bytes) -> bytes | None:

@@ -101,7 +101,7 @@ def test_a_large_value_is_compressed_alone_and_not_rewritten_for_its_neighbours(
     large = Random(1).randbytes(1_000) * 500
     save(bench, store, {b"r5 large": large})
     record, touched = records(store.image)[b"r5 large"], []
-    assert blocks.Codec().open(b"r5 large", record).keys == (b"r5 large",) and len(record) < 2_000
+    assert blocks.BlockCodec().open(b"r5 large", record).keys == (b"r5 large",) and len(record) < 2_000
     store.image.on_written = touched.extend
     save(bench, store, {b"r5 before": b"1", b"r5 later": b"2"})
     assert touched and b"r5 large" not in touched
@@ -111,7 +111,7 @@ def test_a_large_value_is_compressed_alone_and_not_rewritten_for_its_neighbours(
 @usual_pages
 def test_copies_of_a_value_that_exceeds_a_page_share_a_block():
     value = Random(1).randbytes(9_000)
-    ((_, record),) = blocks.Codec().cut([b"r1", b"r2", b"r3"], [value] * 3)
+    ((_, record),) = blocks.BlockCodec().cut([b"r1", b"r2", b"r3"], [value] * 3)
     assert len(record) < 3 * PAGE_BYTES
 
 
@@ -120,7 +120,7 @@ def test_entries_that_are_ordered_by_users_values_get_small_blocks():
     entries = sorted(
         indexes.wf_runs_with_input("default", "buy", "email", chance.randbytes(9).hex()) for _ in range(999)
     )
-    sizes = [len(record) for _, record in blocks.Codec().cut(entries, [b""] * len(entries))]
+    sizes = [len(record) for _, record in blocks.BlockCodec().cut(entries, [b""] * len(entries))]
     assert blocks.SCATTERED.least < min(sizes) and max(sizes) <= blocks.SCATTERED.most
 
 

@@ -24,7 +24,7 @@ async def test_it_shows_the_progress_and_names_each_failure(nodes, monkeypatch):
     nodes[0].answers["Compact"] = answer
     result = await konik(nodes[0], "compact")
     assert result.exit_code == 1 and starts == [True, False]
-    assert "partition 0 on n0: measuring, 1,000 of 4,000 keys" in result.stderr
+    assert "partition 0 on n0: measuring, 1,000 of 4,000 records" in result.stderr
     assert "partition 0 on n0 was not compacted: it needs 9 MiB" in result.stderr
     assert f"partition 0 on n1 was not compacted: {NO_ROUTE} cannot be reached" in result.stderr
 
