@@ -40,6 +40,9 @@ BRAKE_MAX = 10.0
 PAGES_PER_KEY_MAX = 4
 """The pages that an isolated key dirties: two of its block, a leaf of LMDB's tree, and the branch above it."""
 
+DELETIONS_PER_PAGE_MAX = 4
+"""How many deleted keys are expected to share a page at most, if they are in blocks."""
+
 DISK_SHARE_MAX = 0.25
 DISK_BYTES_MIN = 1 << 20
 """How much of the free disk space one checkpoint may write, and the least that it always may."""
@@ -49,7 +52,7 @@ DELETION_PAGE_BYTES_MIN = 4 << 20
 """How much of the state a checkpoint of deletions may change, and the least that it always may.
 
 LMDB writes each changed page to a new place, and reuses the old place two commits later. Deletions that are spread over
-the state therefore grow the file by the size of two checkpoints, before it has any free page.
+the state therefore grow the file by up to two checkpoints, before it has any free page.
 """
 
 
@@ -146,7 +149,14 @@ class Checkpointer:
         state_bytes = self._store.image.usage().used_bytes
         self._keys_max = self._keys_that_fit(state_bytes)
         self._bytes_max = min(self._settings.bytes_max, self._disk_bytes)
-        self._deletions_max = _deletion_page_bytes(state_bytes) // self._store.image.page_bytes
+        self._deletions_max = _deletion_page_bytes(state_bytes) // self._page_bytes_per_deletion()
+
+    def _page_bytes_per_deletion(self) -> int:
+        """The keys of a deleted run share its blocks, as they did when they were written."""
+        image = self._store.image
+        if not image.layout.has_blocks:
+            return image.page_bytes
+        return min(max(self._page_bytes_per_key, image.page_bytes // DELETIONS_PER_PAGE_MAX), image.page_bytes)
 
     def _keys_that_fit(self, state_bytes: int) -> int:
         keys_max, page_bytes_max = self._settings.keys_max, min(self._settings.page_bytes_max, self._disk_bytes)
@@ -279,11 +289,11 @@ class Checkpointer:
         self._is_writing = False
         measured = page_bytes // max(1, len(run.frozen))
         self._page_bytes_per_key = min(measured, PAGES_PER_KEY_MAX * self._image.page_bytes)
-        self._fit()
         seconds = self._clock.monotonic() - run.began
         self.statistics = CheckpointStatistics(self.statistics.checkpoints + 1, seconds)
         self._saved_until = run.began
         self._store.settle(run.checkpoint)
+        self._fit()
         self._set_trouble(None)
         run.done(run.checkpoint)
         self._drain(run.frozen)

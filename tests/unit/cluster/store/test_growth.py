@@ -6,6 +6,8 @@ from itertools import count
 import pytest
 
 from konik.cluster.store import checkpoint
+from tests.unit.cluster.store.conftest import WITH_BLOCKS
+from tests.unit.cluster.store.test_blocks import run
 
 KEYS = 20_000
 KEYS_PER_ENTRY = 20
@@ -40,6 +42,16 @@ def test_deleting_keys_all_over_the_state_hardly_grows_it(bench, store, keys, mo
     monkeypatch.setattr(checkpoint, "DELETION_PAGE_BYTES_MIN", 1)
     size = store.image.usage().used_bytes
     assert growth(bench, store, bench.checkpointer(store), [(key, None) for key in keys[: KEYS // 4]]) < size / 8
+
+
+def test_deleting_runs_in_blocks_hardly_grows_the_state(bench, monkeypatch):
+    monkeypatch.setattr(checkpoint, "DELETION_PAGE_BYTES_MIN", 1)
+    store, chance = bench.store(), random.Random(1)
+    runs = [run(chance) for _ in range(2_000)]
+    store.write(WITH_BLOCKS | {key: value for pairs in runs for key, value in pairs.items()})
+    bench.checkpoint(store, 1)
+    size, deletions = store.image.usage().used_bytes, [(key, None) for pairs in runs[:200] for key in pairs]
+    assert growth(bench, store, bench.checkpointer(store), deletions) < size / 16
 
 
 def test_checkpoints_shrink_with_the_free_space(bench, store, keys):
