@@ -12,6 +12,7 @@ import json
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext, suppress
 from functools import partial
+from itertools import groupby
 from typing import Any
 
 from google.protobuf.message import Message
@@ -110,7 +111,8 @@ async def register_workflows(
             await _check(client, workflows, marks, versions)
         except PermissionDenied as denial:
             raise PermissionDenied(denial.request, denial.code, unchecked(denial)) from None
-    for workflow in workflows:
+
+    async def register(workflow: CompiledWorkflow) -> None:
         name = workflow.request.name
         known = versions.get(name)
         current = already_read.get(name)
@@ -125,7 +127,7 @@ async def register_workflows(
                 *(name, version_text(known.id), version_text(current.id)),
             )
             specs[name] = known
-            continue
+            return
         revisions = await _register_definitions(client, workflow, is_known=known is not None, force=force)
         await _register_events(client, workflow, workflows, force=force)
         request = _pinned(workflow.request, revisions, await _children(client, workflow, specs, known))
@@ -150,6 +152,18 @@ async def register_workflows(
         if current is not None and current.id != specs[name].id:
             _log_replacement(current, specs[name], is_deploy=is_deploy)
         client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
+
+    def is_independent(workflow: CompiledWorkflow) -> bool:
+        """Whether its code stays, and needs no child's version."""
+        current = already_read.get(workflow.request.name)
+        return current is not None and not workflow.is_declaration and not pinned_children(current)
+
+    for are_independent, group in groupby(workflows, is_independent):
+        if are_independent:
+            await concurrently(client, register, group)
+            continue
+        for workflow in group:
+            await register(workflow)
     return [specs[name] for name in names if name in specs]
 
 
