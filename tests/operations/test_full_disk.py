@@ -26,7 +26,7 @@ pytestmark = pytest.mark.slow
 
 NAMES = ("konik-1", "konik-2", "konik-3")
 SERVER = "--server konik-1.example.org:2023"
-PAYLOAD = "x" * 50_000
+PAYLOAD_BYTES = 50_000
 RUNS_MAX = 3_000
 """Their inputs alone are larger than a disk."""
 
@@ -53,8 +53,9 @@ async def pack() -> None:
 
 
 def refusal_of_start(client: PublishedClient, id: str) -> grpc.RpcError | None:
+    payload = b64encode(random.Random(id).randbytes(PAYLOAD_BYTES)).decode()  # hard to compress
     try:
-        client.stub.RunWf(RunWfRequest(wf_spec_name="orders", id=id, variables={"payload": value(PAYLOAD)}), timeout=30)
+        client.stub.RunWf(RunWfRequest(wf_spec_name="orders", id=id, variables={"payload": value(payload)}), timeout=30)
     except grpc.RpcError as refusal:
         assert refusal.code() is grpc.StatusCode.RESOURCE_EXHAUSTED, refusal
         return refusal

@@ -1,9 +1,10 @@
 """The marker search against a real node: its log, its state, its own log lines, a backup and the feed."""
 
 import asyncio
+import re
 import subprocess
 import sys
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import pytest
 import zstandard
@@ -60,6 +61,15 @@ def unpacked(backup):
     return backup.read_bytes() + b"".join(zstandard.ZstdDecompressor().stream_reader(each).read() for each in copies)
 
 
+def with_blocks(content):
+    """Appends the content of every compressed block, also of those in free pages."""
+    opened = [content]
+    for frame in re.finditer(re.escape(zstandard.FRAME_HEADER), content):
+        with suppress(zstandard.ZstdError):
+            opened.append(zstandard.decompress(memoryview(content)[frame.start() :]))
+    return b"".join(opened)
+
+
 @pytest.mark.sampled(1)
 async def test_nothing_outside_the_process_has_the_marker(tmp_path, request, processes):
     leaks_of_children.clear()
@@ -86,7 +96,7 @@ async def test_nothing_outside_the_process_has_the_marker(tmp_path, request, pro
         cluster.kill()
 
     node = b"".join(each.read_bytes() for each in files(tmp_path / "cluster"))
-    kept = {"feed": feed, "node": node, "backup": unpacked(tmp_path / "backup")}
+    kept = {"feed": feed, "node": with_blocks(node), "backup": with_blocks(unpacked(tmp_path / "backup"))}
     assert all(PLAIN.encode() in each for each in kept.values()) and exports.events
     assert [name for name, each in kept.items() if has_marker(each)] + exports.leaks() == []
     assert list(leaks_of_children) == ["[]"] * (processes or 0)

@@ -58,7 +58,11 @@ DRIVERS = {
 """Files in the release's tests/, each with pytest's `-k` for the tests that run documented programs."""
 
 OTHER_LANGUAGES = ("test_java_guide.py", "test_generated_clients.py", "test_services_example.py")
-RENAMED = {"konik.api.cli": "konik.server.cli", "konik run ": "konik start "}
+RENAMED = {
+    "cli.commands import dev": "cli.dev import dev",
+    "konik.api.cli": "konik.server.cli",
+    "konik run ": "konik start ",
+}
 """What the drivers themselves use, with its present name. The docs stay as they are."""
 
 
