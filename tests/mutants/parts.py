@@ -780,7 +780,7 @@ _BACKUP = (
         "konik.cluster.store.image",
         "        self.on_written(writer.touched)\n",
         "",
-        "unit/cluster/store/test_model.py::test_a_long_history_in_which_the_state_is_packed",
+        "unit/cluster/store/test_compaction.py::test_writes_and_checkpoints_continue",
     ),
     Mutant(
         "a copy pins the commit that it reads",

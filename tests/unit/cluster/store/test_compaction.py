@@ -13,6 +13,7 @@ from konik.cluster.store.errors import CorruptState
 from konik.cluster.store.scrubber import POSITION_FILE
 from konik.cluster.store.seals import seal
 from konik.cluster.store.snapshot import DATA_FILE
+from tests.unit.cluster.store.conftest import WITH_BLOCKS
 
 KEYS = [b"t%05d" % number for number in range(3_000)]
 
@@ -85,8 +86,14 @@ def test_a_file_that_would_hardly_shrink_loses_its_deleted_data_too(bench, store
 
 
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 10))])
-def test_writes_and_checkpoints_continue(bench, store, model, seed):
-    chance, indexes, checkpointer = random.Random(seed), count(3), bench.checkpointer(store)
+@pytest.mark.parametrize("packed_records", [0, 500])
+def test_writes_and_checkpoints_continue(bench, store, model, seed, packed_records):
+    if packed_records:
+        store.write(WITH_BLOCKS)
+        bench.checkpoint(store, 3)
+        store.image.pack(packed_records, 1 << 30, lambda: None)
+        store.image.renew()
+    chance, indexes, checkpointer = random.Random(seed), count(4), bench.checkpointer(store)
     running, during_the_copy = start(bench, store), 0
     while running.phase in (Phase.MEASURING, Phase.COPYING):
         for key in chance.sample(KEYS, 5):

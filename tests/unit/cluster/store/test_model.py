@@ -62,6 +62,7 @@ class History:
         self.durable = 0  # index of the last checkpoint that was reported
         self.frozen: dict[int, dict[bytes, bytes]] = {0: {}}
         self.folds: list[tuple[object, int]] = []
+        self.compactions: list[compaction.Compaction] = []
 
     def put(self, key: bytes, value: bytes) -> None:
         self.store.put(key, value)
@@ -112,7 +113,7 @@ class History:
 
     def compact(self) -> None:
         if not self.store.is_compacting:
-            compaction.Compaction(self.store, self.bench.thread, self.bench.fatal.append)
+            self.compactions.append(compaction.Compaction(self.store, self.bench.thread, self.bench.fatal.append))
 
     def turn(self) -> None:
         if self.folds:
@@ -137,7 +138,7 @@ class History:
             list(fold)
             assert fold.sum == expected
         self.run()
-        assert not self.bench.fatal
+        assert not self.bench.fatal and not [failed.reason for failed in self.compactions if failed.reason]
         assert self.store.recount() == total(self.model)
         assert self.store.image.recount() == self.store.checkpoint.hash
         assert self.store.image.keys == len(self.frozen[self.durable]) + 1
