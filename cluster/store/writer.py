@@ -35,6 +35,8 @@ class _Draft:
     def __init__(self) -> None:
         self.keys: list[bytes] = []
         self.values: list[bytes] = []
+        self.replaced: set[bytes] = set()
+        """The keys of the blocks' records."""
 
     def change(self, changed: list[bytes], changes: Changes) -> None:
         """The changed keys ascend too, so an insertion moves at most one block's pairs."""
@@ -167,23 +169,27 @@ class StateWriter:
         return blocks.content_bytes(unseal(key, self._cursor.value())) <= blocks.CONTENT_BYTES_MAX
 
     def _take_block(self, key: bytes, draft: _Draft) -> bytes:
-        """Moves the pairs of the cursor's block from the file to the draft's end. Returns the first key after them."""
+        """Adds the pairs of the cursor's block to the draft's end. Returns the first key after them."""
         block = self._codec.open(key, self._cursor.value())
         draft.keys += block.keys
         draft.values += block.values
+        draft.replaced.add(key)
         self.layout.inner_keys -= len(block.keys) - 1
-        self._delete(key)
         return key + b"\0"
 
     def _put_blocks(self, draft: _Draft) -> None:
+        """A record that keeps its key is overwritten. Deleting it first would make LMDB rebalance its leaf."""
         self.layout.inner_keys += len(draft.keys)
         for key, record in self._codec.cut(draft.keys, draft.values):
             self._put(key, record)
+            draft.replaced.discard(key)
             self.layout.inner_keys -= 1
             self._unpaused_bytes += blocks.content_bytes(record)
             if self._unpaused_bytes >= SLICE_CONTENT_BYTES:
                 self._unpaused_bytes = 0
                 self._pause()
+        for key in sorted(draft.replaced):
+            self._delete(key)
 
     def _seek(self, start: bytes) -> bytes:
         """Moves the cursor to the first record from `start` on, and returns its key, or HEAD."""
