@@ -139,7 +139,7 @@ def test_full_disks_that_cost_a_majority_are_named_first(tmp_path: Path, disks: 
             client.deploy("orders", orders)
             for disk in disks[:2]:
                 disk.fill()
-            request = RunWfRequest(wf_spec_name="orders", variables={"payload": value(PAYLOAD)})
+            request = RunWfRequest(wf_spec_name="orders", variables={"payload": value("x" * PAYLOAD_BYTES)})
 
             def during_outage() -> list | None:
                 with suppress(grpc.RpcError):
