@@ -69,7 +69,7 @@ class Compactions:
         replica.compactor.cut(replica.store.checkpoint.index, TAIL_BYTES_MAX)
         await _called_back(partial(replica.journal.tail.purge, replica.driver.core.pinned))
         await _called_back(replica.journal.shrink)
-        while replica.store.is_compacting:  # The packer's compaction may have begun before the latest deletions.
+        while replica.store.is_compacting:  # The packer's compaction may have started before the latest deletions.
             await asyncio.sleep(WAIT_SECONDS)
         return Compaction(replica.store, replica.thread, replica.copies.fatal)
 

@@ -57,7 +57,7 @@ class Layout:
 
     @property
     def has_blocks(self) -> bool:
-        """Whether packing has begun."""
+        """Whether packing has started."""
         return any(self.frontiers)
 
     @property
