@@ -18,15 +18,27 @@ def _object(required: str, **properties: Schema) -> Schema:
     return {"type": "object", "properties": properties, "required": required.split()}
 
 
-IDEMPOTENCY_KEY: Final = _text(
-    "For 24 hours, a repetition of this request with the same key has no further effect.", pattern="^[ -~]{1,255}$"
-)
-"""The header `Idempotency-Key`, which every POST takes."""
+IDEMPOTENCY_KEY: Final = "Idempotency-Key"
+HEADERS: Final[Mapping[str, Schema]] = {
+    IDEMPOTENCY_KEY: _text(
+        "For 24 hours, a repetition of this request with the same key has no further effect.", pattern="^[ -~]{1,255}$"
+    ),
+}
+"""The request headers that only some routes take."""
+_KEYED: Final = (IDEMPOTENCY_KEY,)
 
 _WAITING: Final[Mapping[str, Schema]] = {
     "wait": {"type": "integer", "minimum": 0, "maximum": 60, "description": "Seconds to wait for the result."}
 }
-_STARTING: Final = {"id": _text("The run's id. By default, one is generated."), **_WAITING}
+_STARTING: Final = {
+    "id": _text(
+        "A run id has ASCII letters, digits and - _ / . : @ + =, with at least one letter or digit. "
+        "By default, one is generated.",
+        maxLength=200,
+        pattern="^[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*$",
+    ),
+    **_WAITING,
+}
 _LISTING: Final[Mapping[str, Schema]] = {
     "box": _text("By default, all open forms.", enum=["open", "mine", "groups", "answered"]),
     "name": _text("Only forms with this name."),
@@ -50,7 +62,7 @@ _CLAIMING: Final[Mapping[str, Schema]] = {
         "description": "Seconds to wait for a call; 20 by default.",
     },
     "queue": _text("By default, the default queue."),
-    "worker": _text("The name that the attempt shows for its worker."),
+    "worker": _text("The name that the attempt shows for its worker, of at most 500 bytes.", maxLength=500),
 }
 
 
@@ -60,35 +72,39 @@ class JsonRoute(NamedTuple):
     statuses: tuple[int, ...]
     """Those of success. 202 says that there is no result yet, and has a `Location` at which to ask again."""
     query: Mapping[str, Schema] = {}
-    """Each parameter is optional."""
+    headers: tuple[str, ...] = ()
+    """The names in `HEADERS` that it takes. It ignores the others."""
+    required: tuple[str, ...] = ()
+    """The names in `query` that a request must have."""
 
 
-START_WORKFLOW: Final = JsonRoute("POST", "/v1/workflows/{name}", (200, 202), _STARTING)
-START_JOB: Final = JsonRoute("POST", "/v1/jobs/{name}", (200, 202), _STARTING)
+START_WORKFLOW: Final = JsonRoute("POST", "/v1/workflows/{name}", (200, 202), _STARTING, _KEYED)
+START_JOB: Final = JsonRoute("POST", "/v1/jobs/{name}", (200, 202), _STARTING, _KEYED)
 GET_WORKFLOW_RUN: Final = JsonRoute("GET", "/v1/workflows/{name}/{id}", (200, 202), _WAITING)
 GET_JOB: Final = JsonRoute("GET", "/v1/jobs/{name}/{id}", (200, 202), _WAITING)
 GET_RUN: Final = JsonRoute("GET", "/v1/runs/{id}", (200, 202), _WAITING)
-ABORT_RUN: Final = JsonRoute("POST", "/v1/runs/{id}/abort", (204,))
-SEND_EVENT: Final = JsonRoute("POST", "/v1/runs/{id}/events/{name}", (204,), _SENDING)
-SEND_KEYED_EVENT: Final = JsonRoute("POST", "/v1/events/{name}/{key}", (204,), _SENDING)
-SEND_REQUEST: Final = JsonRoute("POST", "/v1/runs/{id}/requests/{name}", (200, 202), _WAITING)
+ABORT_RUN: Final = JsonRoute("POST", "/v1/runs/{id}/abort", (204,), headers=_KEYED)
+SEND_EVENT: Final = JsonRoute("POST", "/v1/runs/{id}/events/{name}", (204,), _SENDING, _KEYED)
+SEND_KEYED_EVENT: Final = JsonRoute("POST", "/v1/events/{name}/{key}", (204,), _SENDING, _KEYED)
+SEND_REQUEST: Final = JsonRoute("POST", "/v1/runs/{id}/requests/{name}", (200, 202), _WAITING, _KEYED)
 GET_REPLY: Final = JsonRoute("GET", "/v1/runs/{id}/requests/{name}/{request}", (200, 202), _WAITING)
 LIST_FORMS: Final = JsonRoute("GET", "/v1/forms", (200,), _LISTING)
 GET_FORM: Final = JsonRoute("GET", "/v1/forms/{name}/{id}", (200,))
-ANSWER_FORM: Final = JsonRoute("POST", "/v1/forms/{name}/{id}", (204,), _ANSWERING)
+ANSWER_FORM: Final = JsonRoute("POST", "/v1/forms/{name}/{id}", (204,), _ANSWERING, _KEYED)
 CLAIM_CALL: Final = JsonRoute("POST", "/v1/tasks/{name}/claim", (200, 204), _CLAIMING)
 SEND_HEARTBEAT: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/heartbeat", (200,))
-REPORT_RESULT: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/result", (204,))
-REPORT_ERROR: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/error", (204,))
-REPORT_FAILURE: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/failures/{failure}", (204,))
+REPORT_RESULT: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/result", (204,), headers=_KEYED)
+REPORT_ERROR: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/error", (204,), headers=_KEYED)
+REPORT_FAILURE: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/failures/{failure}", (204,), headers=_KEYED)
 
-_NAMING: Final = {"filename": _text("The file's name.")}
-UPLOAD_FOR_START: Final = JsonRoute("POST", "/v1/workflows/{name}/{id}/files", (200,), _NAMING)
-UPLOAD_FOR_FORM: Final = JsonRoute("POST", "/v1/forms/{name}/{id}/files", (200,), _NAMING)
+_NAMING: Final = {"filename": _text("The file's name.", minLength=1, maxLength=255)}
+UPLOAD_FOR_START: Final = JsonRoute("POST", "/v1/workflows/{name}/{id}/files", (200,), _NAMING, required=("filename",))
+UPLOAD_FOR_FORM: Final = JsonRoute("POST", "/v1/forms/{name}/{id}/files", (200,), _NAMING, required=("filename",))
 UPLOADS: Final = (UPLOAD_FOR_START, UPLOAD_FOR_FORM)
 """Their body is the file's content."""
-GET_RUN_FILE: Final = JsonRoute("GET", "/v1/runs/{id}/files/{file}", (200,), _NAMING)
-GET_FORM_FILE: Final = JsonRoute("GET", "/v1/forms/{name}/{id}/files/{file}", (200,), _NAMING)
+_RENAMING: Final = {"filename": _text("The name under which a browser saves the file.")}
+GET_RUN_FILE: Final = JsonRoute("GET", "/v1/runs/{id}/files/{file}", (200,), _RENAMING)
+GET_FORM_FILE: Final = JsonRoute("GET", "/v1/forms/{name}/{id}/files/{file}", (200,), _RENAMING)
 
 HEARTBEAT_SECONDS: Final = 10
 

@@ -91,7 +91,8 @@ _FILES: Final = (
     _RouteOperation(routes.GET_RUN_FILE, "getRunFile", "Fetch a file of a run"),
     _RouteOperation(routes.GET_FORM_FILE, "getFormFile", "Fetch a file of a form"),
 )
-_BYTES: Final = {"application/octet-stream": {"schema": {"type": "string", "format": "binary"}}}
+_BYTES: Final = {"type": "string", "format": "binary"}
+_PATH_PARAMETERS: Final = {"file": {"description": "The part of the file's `content.$stored` after its last slash."}}
 
 _FIXED: Final = {
     "KonikStatus": routes.OUTCOME["properties"]["status"],
@@ -107,7 +108,12 @@ _FIXED: Final = {
 """Each comes after those that it contains. The prefix leaves names such as `Status` to the user's classes."""
 
 _STATUSES: Final = {200: "The answer.", 202: "There is no result yet.", 204: "The cluster has stored the change."}
-_LOCATION: Final = {"Location": {"description": "Where to ask for the result.", "schema": {"type": "string"}}}
+_RESPONSE_HEADERS: Final = {
+    "Location": "Where to ask for the result.",
+    "Content-Disposition": "The file's name, and whether a browser shows the file or saves it.",
+    "Retry-After": "The seconds to wait before a retry. Only an error that a retry can fix has it.",
+    "WWW-Authenticate": "`Bearer`, if the status is 401.",
+}
 _TENANT: Final = {"type": "string", "description": "The tenant, if it is not `default`."}
 _UNTYPED: Final = json.dumps(
     {"properties": {key: {"description": "Its type is too large to describe."} for key in ("input", "output")}}
@@ -138,8 +144,8 @@ class _DocumentBuilder:
         self._components, self._owners, self._ids = Components(), DistinctNames(), DistinctNames()
         self._owned: list[tuple[str, Schema]] = []
         self._choices: list[tuple[Schema, list[Schema]]] = []
-        self._contents: dict[str, Schema] = {}
-        """The content of each business error, by its name."""
+        self._contents: dict[str, tuple[Schema, bool]] = {}
+        """The content of each business error, by its name, and whether a report must have it."""
         self._failures: dict[str, Schema] = {}
         """The reference to each business error with its content."""
         self._errors: list[tuple[Schema, set[str]]] = []
@@ -174,21 +180,27 @@ class _DocumentBuilder:
                 self._operation(_LIST_FORMS, tag, answer=self._linked(routes.FORM_PAGE))
         else:
             query = {key: each for key, each in send.route.query.items() if key != "wait"}
-            send = send._replace(route=send.route._replace(query=query))
+            statuses = tuple(status for status in send.route.statuses if status != 200)  # Only a wait gives a result.
+            send = send._replace(route=send.route._replace(query=query, statuses=statuses))
         if any(each.may_send for each in group):
             body = self._any_of(calls, "input")
             if kind in _STARTED:
                 body |= {"additionalProperties": False} if group[0].schema else {}
                 body = self._components.add(f"{owner}Inputs", body)
-                self._operation(_ABORT_RUN, "runs", body=self._linked(routes.ABORT))
+                self._operation(_ABORT_RUN, "runs", body=self._linked(routes.ABORT), needs_body=False)
             elif kind == ListedSchema.FORM:
                 body = self._components.add(f"{owner}Answer", body)
-            self._operation(send, tag, name, owner, body=body if _has_body(calls) else None, answer=answer)
+            may_be_empty = _takes_no_fields if kind in (*_STARTED, ListedSchema.FORM) else _takes_null
+            needs_body = not any(may_be_empty(call["properties"]["input"]) for call in calls)
+            sent = body if _has_body(calls) else None
+            self._operation(send, tag, name, owner, body=sent, needs_body=needs_body, answer=answer)
 
     def add_failure(self, name: str, group: list[ListedSchema]) -> None:
         """A run's `error` stays a KonikFailure, which released clients expect. They can convert it to this type."""
         owner, typed = self._owners.take(f"{identifier(name)}Failure"), self._linked(dict(routes.FAILURE))
-        self._contents[name] = typed["properties"]["content"] = self._any_of(self._calls(owner, group), "output")
+        calls = self._calls(owner, group)
+        typed["properties"]["content"] = content = self._any_of(calls, "output")
+        self._contents[name] = content, not any(_takes_null(call["properties"]["output"]) for call in calls)
         typed["properties"]["name"] = {"const": name}
         self._failures[name] = self._components.add(owner, typed)
 
@@ -203,14 +215,16 @@ class _DocumentBuilder:
         self._operation(_CLAIM, "tasks", name, owner, answer=self._components.add(f"{owner}Call", call))
         self._operation(_HEARTBEAT, "tasks", name, owner, answer=self._linked(routes.HEARTBEAT))
         result = self._any_of(calls, "input") if _has_body(calls) else None
-        self._operation(_RESULT, "tasks", name, owner, body=result, needs_body=not any(map(_takes_null, calls)))
+        needs_result = not any(_takes_null(call["properties"]["input"]) for call in calls)
+        self._operation(_RESULT, "tasks", name, owner, body=result, needs_body=needs_result)
         self._operation(_ERROR, "tasks", name, owner, body=self._linked(routes.TASK_ERROR))
         for failure in sorted(_failures_of(group) & self._contents.keys()):
             route = routes.REPORT_FAILURE._replace(path=routes.REPORT_FAILURE.path.replace("{failure}", quote(failure)))
             operation = _RouteOperation(
                 route, f"report{{}}{identifier(failure)}", "End a call of {} with this business error"
             )
-            self._operation(operation, "tasks", name, owner, body=self._contents[failure])
+            content, needs_content = self._contents[failure]
+            self._operation(operation, "tasks", name, owner, body=content, needs_body=needs_content)
 
     def _calls(self, owner: str, group: list[ListedSchema]) -> list[Schema]:
         texts = sorted({each.schema or _UNTYPED for each in group})
@@ -238,10 +252,10 @@ class _DocumentBuilder:
         path, method = route.path.replace("{name}", quote(name, safe="") or "{name}"), route.method.lower()
         if method in self._paths[path]:
             return
-        parameters = [_parameter(x, "path", {"type": "string", "minLength": 1}) for x in re.findall(r"{(\w+)}", path)]
-        parameters += [_parameter(key, "query", each) for key, each in route.query.items()]
-        headers = ["IdempotencyKey", "Tenant"] if method == "post" else ["Tenant"]
-        responses = {str(status): _response(status, answer) for status in route.statuses}
+        parameters = [_path_parameter(key) for key in re.findall(r"{(\w+)}", path)]
+        parameters += [_parameter(key, "query", schema, key in route.required) for key, schema in route.query.items()]
+        headers = [*map(identifier, route.headers), "Tenant"]
+        responses = {str(status): _response(route, status, answer) for status in route.statuses}
         if route is routes.CLAIM_CALL:
             responses["204"]["description"] = "No call has come in time."
         self._paths[path][method] = {
@@ -262,9 +276,9 @@ class _DocumentBuilder:
             self._operation(operation, "files", answer=file)
             described = self._paths[operation.route.path][operation.route.method.lower()]
             if operation.route in routes.UPLOADS:
-                described["requestBody"] = {"required": True, "content": _BYTES}
-            else:
-                described["responses"]["200"]["content"] = _BYTES
+                described["requestBody"] = {"required": True, **_content(_BYTES, "application/octet-stream")}
+            else:  # The file's first bytes decide its media type.
+                described["responses"]["200"] |= _content(_BYTES, "*/*") | _headers("Content-Disposition")
 
     def finished(self) -> Schema:
         for schema, choices in self._choices:
@@ -279,7 +293,9 @@ class _DocumentBuilder:
         for error, names in self._errors:
             if known := {name: self._failures[name] for name in sorted(names & self._failures.keys())}:
                 error["x-failures"] = known
-        problem = _content(self._linked(routes.PROBLEM), routes.PROBLEM_JSON)
+        problem = _content(self._linked(routes.PROBLEM), routes.PROBLEM_JSON) | _headers(
+            "Retry-After", "WWW-Authenticate"
+        )
         return {
             "openapi": "3.1.0",
             "info": {"title": "Konik", "version": "1"},
@@ -289,7 +305,7 @@ class _DocumentBuilder:
             "components": {
                 "schemas": dict(sorted(self._components.schemas.items())),
                 "parameters": {
-                    "IdempotencyKey": _parameter("Idempotency-Key", "header", routes.IDEMPOTENCY_KEY),
+                    **{identifier(name): _parameter(name, "header", schema) for name, schema in routes.HEADERS.items()},
                     "Tenant": _parameter("tenantid", "header", _TENANT),
                 },
                 "responses": {"KonikError": {"description": "Problem details, as in RFC 9457.", **problem}},
@@ -306,22 +322,34 @@ def _has_body(calls: list[Schema]) -> bool:
     return any(each["properties"]["input"] != {"type": "null"} for each in calls)
 
 
-def _takes_null(call: Schema) -> bool:
+def _takes_null(schema: Schema) -> bool:
     """Generated clients send no body for null, and refuse to do that if the body is required."""
-    described = call["properties"]["input"]
-    return any("null" in each.get("type", ()) for each in described.get("anyOf", [described]))
+    return not schema or "null" in schema.get("type", ()) or any(map(_takes_null, schema.get("anyOf", ())))
 
 
-def _parameter(name: str, place: str, schema: Schema) -> Schema:
+def _takes_no_fields(schema: Schema) -> bool:
+    """An empty body of a start or an answer is an empty object."""
+    return "properties" in schema and not schema.get("required")
+
+
+def _path_parameter(name: str) -> Schema:
+    return _parameter(name, "path", {"type": "string", "minLength": 1, **_PATH_PARAMETERS.get(name, {})}, True)
+
+
+def _parameter(name: str, place: str, schema: Schema, is_required: bool = False) -> Schema:
     rest = dict(schema)
     described = {"description": rest.pop("description")} if "description" in rest else {}
-    return {"name": name, "in": place, "required": place == "path", **described, "schema": rest}
+    return {"name": name, "in": place, "required": is_required, **described, "schema": rest}
 
 
 def _content(schema: Schema, media_type: str = routes.JSON) -> Schema:
     return {"content": {media_type: {"schema": schema}}}
 
 
-def _response(status: int, answer: Schema | None) -> Schema:
+def _headers(*names: str) -> Schema:
+    return {"headers": {name: {"description": _RESPONSE_HEADERS[name], "schema": {"type": "string"}} for name in names}}
+
+
+def _response(route: JsonRoute, status: int, answer: Schema | None) -> Schema:
     content = {} if status == 204 or answer is None else _content(answer)
-    return {"description": _STATUSES[status], **({"headers": _LOCATION} if status == 202 else {}), **content}
+    return {"description": _STATUSES[status], **(_headers("Location") if 202 in route.statuses else {}), **content}

@@ -14,7 +14,7 @@ from starlette.routing import BaseRoute, Match
 from starlette.types import Receive, Scope, Send
 
 from konik.api.programs import http_routes
-from konik.api.programs.http_routes import JSON, JsonRoute
+from konik.api.programs.http_routes import IDEMPOTENCY_KEY, JSON, JsonRoute
 from konik.api.programs.json_schema import Schema
 from konik.cluster.gateway.router import Router
 from konik.server.auth.callers import Listener, caller
@@ -108,8 +108,10 @@ class PlainRoutes(BaseRoute):
         try:
             route, handler, path = _route(request)
             exchange = HttpExchange(self._serving, request, by, route, path, _query(request, route), self._files)
+            if IDEMPOTENCY_KEY in route.headers:
+                exchange.idempotency_key = _idempotency_key(request)
             if route.method == "POST" and route not in http_routes.UPLOADS:
-                exchange.idempotency_key, exchange.body = _idempotency_key(request), await _body(request)
+                exchange.body = await _body(request)
         except UnicodeDecodeError:
             raise invalid("the request's address or body is not valid UTF-8") from None
         return await handler(exchange)
@@ -136,13 +138,15 @@ def _query(request: Request, route: JsonRoute) -> dict[str, str]:
         if name in found:
             raise invalid(f"the parameter {name} is given twice")
         found[name] = _checked(f"the parameter {name}", value, route.query[name])
+    if missing := [name for name in route.required if name not in found]:
+        raise invalid(f"this route needs the parameter {' and '.join(missing)}")
     return found
 
 
 def _idempotency_key(request: Request) -> str:
     if len(given := request.headers.getlist("idempotency-key")) > 1:
         raise invalid("the header Idempotency-Key is given twice")
-    return _checked("the header Idempotency-Key", given[0], http_routes.IDEMPOTENCY_KEY) if given else ""
+    return _checked("the header Idempotency-Key", given[0], http_routes.HEADERS[IDEMPOTENCY_KEY]) if given else ""
 
 
 def _checked(what: str, value: str, schema: Schema) -> str:
@@ -153,8 +157,12 @@ def _checked(what: str, value: str, schema: Schema) -> str:
             raise invalid(f"{what} must be true or false")
         case {"enum": choices} if value not in choices:
             raise invalid(f"{what} must be one of {', '.join(choices)}")
-        case {"pattern": pattern} if not re.fullmatch(pattern, value):
-            raise invalid(f"{what} must match {pattern}")
+        case {"minLength": low} if len(value) < low:
+            raise invalid(f"{what} must have {low} or more characters")
+        case {"maxLength": high} if len(value) > high:
+            raise invalid(f"{what} must have at most {high} characters")
+        case {"pattern": pattern, "description": description} if not re.fullmatch(pattern, value):
+            raise invalid(f"{what} must match {pattern}. {description}")
     return value
 
 
