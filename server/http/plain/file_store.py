@@ -26,6 +26,7 @@ from konik.server.http.plain.responses import Problem
 from konik.statemachine.rejection import Code
 
 CHUNK_BYTES: Final = 1 << 20
+START_BYTES: Final = 1024
 UPLOADS_MAX: Final = 32
 """Bounds the temporary files."""
 _THREADS: Final = 4
@@ -82,20 +83,25 @@ class FileStore:
         spooled.seek(0)
         return digest.digest(), size
 
-    async def get(self, path: str) -> tuple[bytes, int, AsyncIterator[bytes]]:
-        """Returns the object's first chunk, its size, and all its chunks."""
-        self.admit(0)
-        first, size = await self._part(path, 0)
+    async def peek(self, path: str) -> tuple[bytes, int]:
+        """Returns the object's first START_BYTES bytes, and its size."""
+        return await self._part(path, 0, START_BYTES)
+
+    async def read(self, path: str, start: int, stop: int) -> AsyncIterator[bytes]:
+        """Returns a range of the object in chunks. The first one is fetched at once, while a failure has a status."""
+        first, _ = await self._part(path, start, stop)
 
         async def chunks() -> AsyncIterator[bytes]:
             yield first
-            for start in range(CHUNK_BYTES, size, CHUNK_BYTES):
-                yield (await self._part(path, start))[0]
+            for offset in range(start + CHUNK_BYTES, stop, CHUNK_BYTES):
+                yield (await self._part(path, offset, stop))[0]
 
-        return first, size, chunks()
+        return chunks()
 
-    async def _part(self, path: str, start: int) -> tuple[bytes, int]:
-        if (found := await self._in_thread(lambda: self._store.get_part(path, start, CHUNK_BYTES))) is None:
+    async def _part(self, path: str, start: int, stop: int) -> tuple[bytes, int]:
+        self.admit(0)
+        length = min(stop - start, CHUNK_BYTES)
+        if (found := await self._in_thread(lambda: self._store.get_part(path, start, length))) is None:
             message = "the file is not in the object store. The listener's `files` must be the workers' KONIK_OBJECTS"
             raise Problem.of(Code.NOT_FOUND, message)
         return found

@@ -110,7 +110,8 @@ async def _download(exchange: HttpExchange, readable: Iterable[ObjectName]) -> R
     wanted = exchange.by.tenant, exchange.path["file"]
     if (found := next((each for each in readable if (each.owner.tenant, each.file) == wanted), None)) is None:
         raise Problem.of(Code.NOT_FOUND, "no value that you can read here has this file")
-    first, size, chunks = await exchange.files.get(found.path)
+    first, size = await exchange.files.peek(found.path)
+    chunks = await exchange.files.read(found.path, 0, size)
     kind = _inline_type(first)
     name = quote(exchange.query.get("filename", found.file)[:_NAME_CHARACTERS_MAX], safe="")
     headers = {
