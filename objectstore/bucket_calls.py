@@ -11,9 +11,12 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Final, Literal
 
-Method = Literal["put", "put_file", "get", "get_part", "head", "list", "delete"]
+Method = Literal["put", "get", "get_part", "head", "list", "delete"]
+
+PART_BYTES: Final = 5 << 20
+"""A larger object is uploaded in parts of this size, which is the smallest that S3 accepts."""
 
 _owner = 0
 """The id of the process that has obstore's threads, or 0. It also reveals a fork without hooks, such as uWSGI's."""
@@ -26,8 +29,9 @@ def call(store: Any, method: Method, path: str, *data: Any) -> Any:
     if _owner != os.getpid() and type(store).__name__ != "MemoryStore":
         return _call_in_new_process(store, method, path, *data)
     try:
-        if method == "put_file":
-            store.put(path, *data, max_concurrency=1)  # Each concurrent part is held in memory.
+        if method == "put":
+            # Concurrent parts would each be held in memory, and share a slow link until all of them time out.
+            store.put(path, *data, chunk_size=PART_BYTES, max_concurrency=1)
             return None
         if method == "get_part":
             return _part(store, path, *data)

@@ -3,11 +3,18 @@
 import logging
 import os
 import re
+from collections.abc import Callable
+from datetime import timedelta
 from pathlib import Path
 
 from konik.objectstore.errors import SettingError
 
 log = logging.getLogger(__name__)
+
+DOWNLOAD_TIMEOUT = timedelta(days=365)
+"""obstore's timeout covers the whole body of a response and cannot be turned off."""
+WITH_CHECKSUMS = {"checksum_algorithm": "SHA256"}
+"""The configuration of an S3 store whose uploads have checksums."""
 
 _VARIABLE_PREFIXES = {"s3": "AWS", "gcs": "GOOGLE", "azure": "AZURE"}
 _ENDPOINT_VARIABLES = {
@@ -91,6 +98,26 @@ def _check_endpoint(name: str, permission: str) -> None:
         raise SettingError(
             f"{name} starts with http://, which is not encrypted; use https://, or set {permission}=true"
         )
+
+
+class ChecksumFallback:
+    """S3 refuses an upload under Object Lock without a checksum. Not every store accepts one, so it is tried second."""
+
+    def __init__(self, *, is_possible: bool) -> None:
+        self._is_possible = is_possible
+        self._is_needed = False
+
+    def upload(self, attempt: Callable[[bool], None]) -> None:
+        """Calls `attempt` once or twice, with whether it must send checksums."""
+        if not self._is_needed:
+            try:
+                attempt(False)
+                return
+            except Exception as error:
+                if not self._is_possible or "status code: 400" not in str(error):
+                    raise
+        attempt(True)
+        self._is_needed = True
 
 
 def first_line(error: BaseException) -> str:

@@ -1,21 +1,25 @@
-"""The places for `Stored` values: a directory, or a prefix in a bucket. Every method blocks."""
+"""The places for `Stored` values: a directory, or a prefix in a bucket.
+
+Every method blocks, and fails if its request makes no progress for STALL_SECONDS.
+"""
 
 import os
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
-from datetime import timedelta
+from functools import partial
 from io import BytesIO
 from pathlib import Path
 from typing import IO, Any, Final, Protocol, cast
 
 from konik.objectstore.bucket_calls import call
-from konik.objectstore.buckets import client_options, first_line, local_path
+from konik.objectstore.bucket_clients import BucketClients, Clients, GivenClient
+from konik.objectstore.buckets import ChecksumFallback, first_line, local_path
 from konik.objectstore.errors import SettingError, ValueAccessError
+from konik.objectstore.watchdog import Progress, Watchdog
 
-RETRIES_MAX: Final = 3
-REQUEST_TIMEOUT: Final = timedelta(minutes=10)
-"""obstore's default of 30 s covers a whole download, which is too short for a large value."""
-SYNCED_BYTES: Final = 1 << 20
+STALL_SECONDS: Final = 20.0
+STEP_BYTES: Final = 1 << 20
+"""How much a directory reads, or writes and syncs, at once."""
 CREATIONS_MAX: Final = 3
 
 
@@ -29,7 +33,7 @@ class ObjectStore(Protocol):
         """Returns None if there is no such object."""
 
     def put_file(self, path: str, source: IO[bytes]) -> None:
-        """Like `put`, without reading the whole file into memory."""
+        """Like `put`, without reading the whole file into memory. `source` is at its start."""
 
     def get_part(self, path: str, start: int, length: int) -> tuple[bytes, int] | None:
         """Returns up to `length` bytes and the object's size, or None if there is no such object."""
@@ -51,11 +55,13 @@ def object_store(location: Any) -> ObjectStore:
     if not isinstance(location, str | os.PathLike):
         if not type(location).__module__.startswith("obstore"):
             raise SettingError(f"objects= takes a path, a URL or a store of obstore, not {type(location).__name__}")
-        return Bucket(location, type(location).__name__)
+        return Bucket(GivenClient(location), type(location).__name__)
     text = os.fsdecode(cast(os.PathLike[str], location))
     if not text.removeprefix("file://"):
         raise SettingError("the location of stored values is empty. Give a directory or a URL")
-    return Bucket(_connect(text), text) if (path := local_path(text)) is None else Directory(path.absolute())
+    if (path := local_path(text)) is not None:
+        return Directory(path.absolute())
+    return Bucket(BucketClients(text, STALL_SECONDS), text)
 
 
 class Directory:
@@ -63,6 +69,7 @@ class Directory:
 
     def __init__(self, root: Path) -> None:
         self._root = root
+        self._watchdog = Watchdog(STALL_SECONDS)
 
     def __str__(self) -> str:
         return str(self._root)
@@ -71,21 +78,25 @@ class Directory:
         self.put_file(path, BytesIO(data))
 
     def put_file(self, path: str, source: IO[bytes]) -> None:
+        self._request(partial(self._write, path, source))
+
+    def _write(self, path: str, source: IO[bytes], progress: Progress) -> None:
         target = self._root / path
-        with self._translating_errors():
-            descriptor, temporary = self._create_beside(target)
-            try:
-                with open(descriptor, "wb") as file:
-                    # The disk may also have a node's log, whose syncs would wait for that of a whole file.
-                    while file.write(source.read(SYNCED_BYTES)):
-                        file.flush()
-                        os.fsync(descriptor)
-                os.replace(temporary, target)
-            except BaseException:
-                os.unlink(temporary)
-                raise
-            for folder in Path(path).parents if os.name == "posix" else ():
-                _sync(self._root / folder)
+        descriptor, temporary = self._create_beside(target)
+        try:
+            with open(descriptor, "wb") as file:
+                # The disk may also have a node's log, whose syncs would wait for that of a whole file.
+                while file.write(source.read(STEP_BYTES)):
+                    file.flush()
+                    os.fsync(descriptor)
+                    progress()
+            os.replace(temporary, target)
+        except BaseException:
+            os.unlink(temporary)
+            raise
+        for folder in Path(path).parents if os.name == "posix" else ():
+            progress()
+            _sync(self._root / folder)
 
     def _create_beside(self, target: Path) -> tuple[int, Path]:
         """The file gets the permissions of the umask, because another user's worker may have to read it."""
@@ -99,42 +110,61 @@ class Directory:
                     raise
 
     def get(self, path: str) -> bytes | None:
-        with self._translating_errors(), suppress(FileNotFoundError):
-            return (self._root / path).read_bytes()
-        return None
+        def read(progress: Progress) -> bytes | None:
+            content = BytesIO()
+            with suppress(FileNotFoundError), open(self._root / path, "rb", buffering=0) as file:
+                while content.write(file.read(STEP_BYTES)):
+                    progress()
+                return content.getvalue()
+            return None
+
+        return self._request(read)
 
     def get_part(self, path: str, start: int, length: int) -> tuple[bytes, int] | None:
-        with self._translating_errors(), suppress(FileNotFoundError), open(self._root / path, "rb") as file:
-            file.seek(start)
-            return file.read(length), os.fstat(file.fileno()).st_size
-        return None
+        def read(_: Progress) -> tuple[bytes, int] | None:
+            with suppress(FileNotFoundError), open(self._root / path, "rb") as file:
+                file.seek(start)
+                return file.read(length), os.fstat(file.fileno()).st_size
+            return None
+
+        return self._request(read)
 
     def has(self, path: str) -> bool:
-        with self._translating_errors():
-            return (self._root / path).is_file()
+        return self._request(lambda _: (self._root / path).is_file())
 
     def paths(self, folder: str) -> Iterator[str]:
-        def fail(error: OSError) -> None:
-            if not isinstance(error, FileNotFoundError):
-                raise error
-
-        with self._translating_errors():
-            for parent, _, names in os.walk(self._root / folder, onerror=fail):
-                yield from (Path(parent, name).relative_to(self._root).as_posix() for name in sorted(names))
+        files, folders = self._request(partial(_entries, self._root / folder))
+        yield from (Path(folder, name).as_posix() for name in sorted(files))
+        for name in folders:
+            yield from self.paths(Path(folder, name).as_posix())
 
     def remove(self, path: str) -> None:
-        with self._translating_errors():
+        def unlink(_: Progress) -> None:
             (self._root / path).unlink(missing_ok=True)
-        with suppress(OSError):  # The folder has other objects.
-            for folder in Path(path).parents[:-1]:
-                (self._root / folder).rmdir()
+            with suppress(OSError):  # The folder has other objects.
+                for folder in Path(path).parents[:-1]:
+                    (self._root / folder).rmdir()
 
-    @contextmanager
-    def _translating_errors(self) -> Generator[None]:
+        self._request(unlink)
+
+    def _request[T](self, work: Callable[[Progress], T]) -> T:
         try:
-            yield
+            return self._watchdog.run(work)
         except OSError as error:
             raise ValueAccessError(f"the directory for stored values, {self}, cannot be used: {error}") from error
+
+
+def _entries(folder: Path, progress: Progress) -> tuple[list[str], list[str]]:
+    """Returns the names of a folder's files and of its folders, without links to folders."""
+    files, folders = list[str](), list[str]()
+    with suppress(FileNotFoundError), os.scandir(folder) as entries:
+        for entry in entries:
+            if not entry.is_dir():
+                files.append(entry.name)
+            elif not entry.is_symlink():
+                folders.append(entry.name)
+            progress()
+    return files, folders
 
 
 def _sync(folder: Path) -> None:
@@ -145,31 +175,20 @@ def _sync(folder: Path) -> None:
         os.close(descriptor)
 
 
-def _connect(url: str) -> Any:
-    try:
-        from obstore import exceptions, parse_scheme
-        from obstore.store import from_url
-    except ImportError as missing:
-        raise SettingError(f"{url} needs the obstore package. Install Konik with the extra `objects`") from missing
-    try:
-        options: Any = client_options(url, parse_scheme(url)) | {"timeout": REQUEST_TIMEOUT}
-        return from_url(url, client_options=options, retry_config={"max_retries": RETRIES_MAX})
-    except (ValueError, exceptions.BaseError) as error:
-        raise SettingError(f"{url} is not a valid location for stored values: {first_line(error)}") from error
-
-
 class Bucket:
-    """A store of obstore."""
+    """A prefix in a bucket, which obstore reaches."""
 
-    def __init__(self, store: Any, name: str) -> None:
-        self._store, self._name = store, name
+    def __init__(self, clients: Clients, name: str) -> None:
+        self._clients = clients
+        self._store = clients.plain
+        self._name = name
+        self._checksums = ChecksumFallback(is_possible=clients.has_checksums)
 
     def __str__(self) -> str:
         return self._name
 
     def put(self, path: str, data: bytes) -> None:
-        with self._translating_errors():
-            call(self._store, "put", path, data)
+        self.put_file(path, BytesIO(data))
 
     def get(self, path: str) -> bytes | None:
         with self._translating_errors(", or the object is missing"), suppress(FileNotFoundError):
@@ -177,8 +196,13 @@ class Bucket:
         return None
 
     def put_file(self, path: str, source: IO[bytes]) -> None:
+        def upload(with_checksums: bool) -> None:
+            client = self._clients.for_upload(source.seek(0, os.SEEK_END), with_checksums)
+            source.seek(0)
+            call(client, "put", path, source)
+
         with self._translating_errors():
-            call(self._store, "put_file", path, source)
+            self._checksums.upload(upload)
 
     def get_part(self, path: str, start: int, length: int) -> tuple[bytes, int] | None:
         with self._translating_errors(", or the object is missing"), suppress(FileNotFoundError):

@@ -9,7 +9,6 @@ does so briefly at first, because it tells the reason only when it gives up, and
 import os
 import re
 import tempfile
-import threading
 import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
@@ -21,7 +20,14 @@ from math import ceil
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple, Protocol, cast
 
-from konik.objectstore.buckets import client_options, first_line, local_path
+from konik.objectstore.buckets import (
+    DOWNLOAD_TIMEOUT,
+    WITH_CHECKSUMS,
+    ChecksumFallback,
+    client_options,
+    first_line,
+    local_path,
+)
 from konik.sdk.admin import outages
 from konik.sdk.admin.backup import OnProgress, atomic_file, no_progress
 from konik.sdk.errors import KonikError, SettingError
@@ -33,8 +39,6 @@ PAGE_SIZE = 1_000
 
 STALL_TIMEOUT = timedelta(seconds=60)
 """A download or listing that receives no byte for this long is retried."""
-DOWNLOAD_TIMEOUT = timedelta(days=365)
-"""obstore's timeout covers the whole body of a response and cannot be turned off."""
 PART_TIMEOUT = timedelta(hours=1)
 """The limit for uploading one part. obstore cannot tell a slow upload from a stalled one."""
 SMALL_FILE_BYTES = 1 << 20
@@ -192,7 +196,7 @@ class _Clients(NamedTuple):
     uploads: Any
     """It has no read timeout, which would also run while a request is being sent."""
     with_checksums: Any
-    """For uploads to S3 under Object Lock, else None. Not every store accepts checksums, so it is the second choice."""
+    """For uploads to S3 under Object Lock, else None."""
 
 
 def _connect(url: str, options: dict[str, object], retry_config: dict[str, object]) -> _Clients:
@@ -204,7 +208,7 @@ def _connect(url: str, options: dict[str, object], retry_config: dict[str, objec
     return _Clients(
         connect(client_options=options | {"timeout": DOWNLOAD_TIMEOUT, "read_timeout": STALL_TIMEOUT}),
         connect(client_options=uploads),
-        connect(client_options=uploads, config={"checksum_algorithm": "SHA256"}) if parse_scheme(url) == "s3" else None,
+        connect(client_options=uploads, config=WITH_CHECKSUMS) if parse_scheme(url) == "s3" else None,
     )
 
 
@@ -224,7 +228,6 @@ class Bucket:
         self._url, self._errors = url.rstrip("/"), (exceptions.BaseError, FileNotFoundError)
         self._folder = ""
         """The path below the stores' prefix. Unless it is empty, it ends with a slash."""
-        self._needs_checksums = threading.Event()
         self._on_retry = on_retry
         try:
             options = client_options(url, parse_scheme(url))
@@ -232,6 +235,7 @@ class Bucket:
             self._patient = cache(partial(_connect, url, options, outages.retry_config()))
         except (ValueError, exceptions.BaseError) as error:
             raise SettingError(f"{url} is not a valid backup location: {first_line(error)}") from error
+        self._checksums = ChecksumFallback(is_possible=self._brief.with_checksums is not None)
 
     def names(self, pattern: re.Pattern[str] = _NAME) -> list[str]:
         return sorted(self.scan(pattern))
@@ -316,16 +320,11 @@ class Bucket:
             raise NotStored(f"{self._url}/{name} differed from what was uploaded, and was deleted; try again")
 
     def _upload(self, clients: _Clients, name: str, source: BinaryIO, progress: OnProgress) -> None:
-        if not self._needs_checksums.is_set():
-            try:
-                store = clients.plain if _rewind(source) < SMALL_FILE_BYTES else clients.uploads
-                self._put(store, name, source, progress)
-                return
-            except self._errors as error:
-                if clients.with_checksums is None or "status code: 400" not in str(error):
-                    raise
-        self._put(clients.with_checksums, name, source, progress)
-        self._needs_checksums.set()
+        def attempt(with_checksums: bool) -> None:
+            store = clients.plain if _rewind(source) < SMALL_FILE_BYTES else clients.uploads
+            self._put(clients.with_checksums if with_checksums else store, name, source, progress)
+
+        self._checksums.upload(attempt)
 
     def _put(self, store: Any, name: str, source: BinaryIO, progress: OnProgress) -> None:
         size = _rewind(source)
