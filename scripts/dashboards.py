@@ -180,6 +180,14 @@ OVERVIEW = [
         {"{{method}}": f"topk(10, {quantile(0.99, 'rpc_seconds', 'method', ANSWERED_AT_ONCE)})"},
     ),
     Panel(
+        "Files: requests to the object store, and refused uploads",
+        "ops",
+        {
+            "{{operation}} {{outcome}}": f"sum by (operation, outcome) ({rate('object_store_requests_total')})",
+            "refused: {{reason}}": f"sum by (reason) ({rate('uploads_refused_total')})",
+        },
+    ),
+    Panel(
         "Since the last backup",
         "s",
         {

@@ -13,6 +13,7 @@ from konik.cluster.config.address import Address
 from konik.cluster.gateway.router import Router
 from konik.cluster.operations.administration import Administration
 from konik.cluster.operations.health.presence import announce_callers
+from konik.cluster.replica.reserve import reserve_bytes
 from konik.server.auth import visitors
 from konik.server.auth.callers import Identify, Listener, as_anonymous, by_certificate
 from konik.server.auth.certificate_uses import Authorities, CertificateUses
@@ -30,6 +31,8 @@ from konik.server.http.event_source import EventSources
 from konik.server.http.origins import Origins
 from konik.server.http.plain.dispatch import PlainRoutes
 from konik.server.http.plain.file_store import FileStore
+from konik.server.http.plain.spool import Spool
+from konik.server.http.plain.store_requests import StoreRequests
 from konik.server.http.server import CALLERS_MAX, Http
 from konik.server.runtime import client_budget
 from konik.statemachine.registry import MethodKind
@@ -54,7 +57,8 @@ class Server:
     def __init__(self, router: Router, config: Config) -> None:
         """Raises OSError if a certificate or key cannot be used."""
         self._serving, self._administration = router, Administration(router.partitions, config)
-        self._data_dir = config.data_dir
+        self._spool = Spool(config.data_dir, partial(reserve_bytes, config))
+        self.store_requests = StoreRequests()
         self.health = self._administration.health
         announced, pulses = partial(announcement, router.partitions), PulseHandler(router.partitions)
         self._grpc_port = partial(Port, announcement=announced, pulses=pulses)
@@ -75,7 +79,7 @@ class Server:
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
         # These routes authenticate nobody, so they must give local callers no more than plaintext gRPC already does.
         if config.http is not None and config.http.is_loopback and plain is not None:
-            files = FileStore(config.http_files, FILE_BYTES_MAX, config.data_dir)
+            files = FileStore(config.http_files, FILE_BYTES_MAX, self._spool, self.store_requests)
             api = self._api(Listener(unverified, _own_address(config, plain)), Origins(is_local_only=True), files)
             self.local_routes += [visitors.LOGIN] if visitors.are_allowed else []
             self.local_routes += [*console.routes(), EventSources(router, CALLERS_MAX // 4).route, *api]
@@ -101,7 +105,7 @@ class Server:
             credentials = certificates.credentials()
             return self._grpc_port(settings.listen, credentials, served, self._connections_max, interceptors)
         sources = EventSources(self._serving, self._connections_max // 2)
-        files = FileStore(settings.files, settings.file_bytes_max, self._data_dir)
+        files = FileStore(settings.files, settings.file_bytes_max, self._spool, self.store_requests)
         api = self._api(listener, Origins(settings.allowed_origins), files)
         application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, *api])
         limits = self._connections_max, ANSWER_SECONDS_MAX

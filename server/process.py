@@ -20,7 +20,7 @@ from konik.cluster.data_directory import BootstrapMode, has_data_directory
 from konik.cluster.format0.directory import migrate_directory
 from konik.cluster.gateway.router import Router
 from konik.cluster.links.partitions import ClusterPartitions
-from konik.cluster.operations.health.presence import announce_stop
+from konik.cluster.operations.health.presence import announce_object_store, announce_stop
 from konik.cluster.operations.monitoring import Monitoring
 from konik.cluster.partitions.placement import founding
 from konik.cluster.peers import removal
@@ -147,6 +147,8 @@ async def _serve_clients(
     running.push_async_callback(server.stop, GRACE_SECONDS)
     running.callback(keep_running(monitoring.watch, "readiness").cancel)
     running.callback(keep_running(server.certificate_uses.run, "callers' certificates").cancel)
+    probe_stores = partial(server.store_requests.run, partial(announce_object_store, partitions, config.node))
+    running.callback(keep_running(probe_stores, "object store probes").cancel)
     if http is not None:
         await http.start()
     if config.otlp_endpoint is not None:

@@ -9,6 +9,7 @@ import resource
 import signal
 import sys
 from collections.abc import Coroutine, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -30,6 +31,8 @@ threshold of 100,000 they all paused together for 0.2 to 0.4 s, which is long en
 
 SWITCH_SECONDS = 0.002
 """How long the log's sync thread waits for the GIL while the loop is busy. The default 5 ms would delay commits."""
+
+BACKGROUND_NICENESS: Final = 10
 
 _FATAL = (AssertionError, EssentialWorkFailed, MemoryError, StoreError, lmdb.Error)
 
@@ -85,6 +88,13 @@ def _on_unhandled_exception(loop: asyncio.AbstractEventLoop, context: dict[str, 
     if context["message"] == "Fatal error on SSL protocol" and str(error).endswith("the handler is closed"):
         return
     loop.default_exception_handler(context)
+
+
+def yield_to_commands() -> None:
+    """Lowers the priority of the calling thread."""
+    if sys.platform == "linux":  # Elsewhere, this would lower the whole process.
+        with suppress(OSError):
+            os.nice(BACKGROUND_NICENESS)
 
 
 def tune_garbage_collector() -> None:

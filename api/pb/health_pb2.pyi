@@ -63,14 +63,24 @@ class BrokenLink(_message.Message):
     def __init__(self, partition: _Optional[int] = ..., node: _Optional[str] = ...) -> None: ...
 
 class Presence(_message.Message):
-    __slots__ = ("restarting", "gateway_is_silent", "callers")
+    __slots__ = ("restarting", "gateway_is_silent", "object_store", "callers")
     RESTARTING_FIELD_NUMBER: _ClassVar[int]
     GATEWAY_IS_SILENT_FIELD_NUMBER: _ClassVar[int]
+    OBJECT_STORE_FIELD_NUMBER: _ClassVar[int]
     CALLERS_FIELD_NUMBER: _ClassVar[int]
     restarting: _containers.RepeatedScalarFieldContainer[str]
     gateway_is_silent: bool
+    object_store: ObjectStoreFailures
     callers: _containers.RepeatedCompositeFieldContainer[CertificateUse]
-    def __init__(self, restarting: _Optional[_Iterable[str]] = ..., gateway_is_silent: bool = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...
+    def __init__(self, restarting: _Optional[_Iterable[str]] = ..., gateway_is_silent: bool = ..., object_store: _Optional[_Union[ObjectStoreFailures, _Mapping]] = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...
+
+class ObjectStoreFailures(_message.Message):
+    __slots__ = ("reads", "writes")
+    READS_FIELD_NUMBER: _ClassVar[int]
+    WRITES_FIELD_NUMBER: _ClassVar[int]
+    reads: bool
+    writes: bool
+    def __init__(self, reads: bool = ..., writes: bool = ...) -> None: ...
 
 class CertificateUse(_message.Message):
     __slots__ = ("principal", "expires_ms", "used_ms", "is_due", "is_untrusted")
@@ -87,11 +97,13 @@ class CertificateUse(_message.Message):
     def __init__(self, principal: _Optional[str] = ..., expires_ms: _Optional[int] = ..., used_ms: _Optional[int] = ..., is_due: bool = ..., is_untrusted: bool = ...) -> None: ...
 
 class Announcement(_message.Message):
-    __slots__ = ("node", "is_stopping", "callers")
+    __slots__ = ("node", "is_stopping", "object_store", "callers")
     NODE_FIELD_NUMBER: _ClassVar[int]
     IS_STOPPING_FIELD_NUMBER: _ClassVar[int]
+    OBJECT_STORE_FIELD_NUMBER: _ClassVar[int]
     CALLERS_FIELD_NUMBER: _ClassVar[int]
     node: str
     is_stopping: bool
+    object_store: ObjectStoreFailures
     callers: _containers.RepeatedCompositeFieldContainer[CertificateUse]
-    def __init__(self, node: _Optional[str] = ..., is_stopping: bool = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...
+    def __init__(self, node: _Optional[str] = ..., is_stopping: bool = ..., object_store: _Optional[_Union[ObjectStoreFailures, _Mapping]] = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...

@@ -1,7 +1,8 @@
-"""Prometheus metrics: the RPCs, which are counted here, and the node's own measurements."""
+"""Prometheus metrics: the RPCs and files, which are counted here, and the node's own measurements."""
 
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Mapping
+from itertools import product
 from typing import Final
 
 from prometheus_client import ProcessCollector
@@ -148,6 +149,38 @@ CALLS: Final = Calls()
 """The calls to this process."""
 
 
+class Outcomes(Collector):
+    """A counter with labels. Each series exists from the start, so that Prometheus sees its first increase."""
+
+    def __init__(self, name: str, description: str, **labels: tuple[str, ...]) -> None:
+        self._name = name
+        self._description = description
+        self._labels = tuple(labels)
+        self.counts = dict.fromkeys(product(*labels.values()), 0)
+
+    def count(self, *values: str) -> None:
+        self.counts[values] += 1
+
+    def collect(self) -> Iterator[Metric]:
+        family = CounterMetricFamily(self._name, self._description, labels=self._labels)
+        for values, count in self.counts.items():
+            family.add_metric(values, count)
+        yield family
+
+
+STORE_REQUESTS: Final = Outcomes(
+    "konik_object_store_requests_total",
+    "Requests to the object store for callers' files.",
+    operation=("read", "write"),
+    outcome=("success", "error"),
+)
+REFUSED_UPLOADS: Final = Outcomes(
+    "konik_uploads_refused_total",
+    "Uploads that this node has refused, because it lacked disk space or had too many.",
+    reason=("disk", "concurrency"),
+)
+
+
 class NodeCollector(Collector):
     """Converts one set of measurements to Prometheus' metric families."""
 
@@ -190,9 +223,11 @@ def _family(name: str, labels: tuple[str, ...]) -> CounterMetricFamily | GaugeMe
 
 
 def registry(node: NodeCollector) -> CollectorRegistry:
-    """Returns a registry with the RPC, node and standard process metrics."""
+    """Returns a registry with the RPC, file, node and standard process metrics."""
     made = CollectorRegistry()
     made.register(CALLS)
+    made.register(STORE_REQUESTS)
+    made.register(REFUSED_UPLOADS)
     made.register(node)
     ProcessCollector(registry=made)
     return made

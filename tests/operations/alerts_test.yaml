@@ -449,6 +449,24 @@ tests:
           summary: "A run of report of tenant t has used 75% of the fuel limit.",
           description: "Its runs will fail if their data keeps growing.", runbook: workflow-near-limit}}]}
 
+  - name: an object store fails on one node, for some requests, or only once
+    interval: 1m
+    input_series:
+      - {series: 'konik_health_nodes_answered{job="dead", node="n1"}', values: '1x20'}
+      - {series: 'konik_problem{job="dead", node="n1", kind="object-store-failing", subject="n2"}', values: '1x20'}
+      - {series: 'konik_object_store_requests_total{job="dead", operation="write", outcome="error"}', values: '0+9x20'}
+      - {series: 'konik_object_store_requests_total{job="flaky", operation="write", outcome="error"}', values: '0+2x20'}
+      - {series: 'konik_object_store_requests_total{job="flaky", operation="write", outcome="success"}', values: '0+8x20'}
+      - {series: 'konik_object_store_requests_total{job="well", operation="read", outcome="error"}', values: '0x8 1x11'}
+      - {series: 'konik_object_store_requests_total{job="well", operation="read", outcome="success"}', values: '0+8x20'}
+    alert_rule_test:
+      - {alertname: KonikProblem, eval_time: 12m}
+      - {alertname: KonikObjectStoreFails, eval_time: 12m, exp_alerts: [
+          {exp_labels: {job: dead, severity: warning, subject: n2}, exp_annotations: {summary: "The object store of n2 fails.",
+          description: "Callers cannot upload or download files. The nodes' logs have the cause.", runbook: object-store}},
+          {exp_labels: {job: flaky, severity: warning}, exp_annotations: {summary: "The object store of cluster flaky fails.",
+          description: "Callers cannot upload or download files. The nodes' logs have the cause.", runbook: object-store}}]}
+
   - name: alerts name the failing task, the refused method, the caller and the partition
     interval: 1m
     input_series:

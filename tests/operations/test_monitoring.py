@@ -29,7 +29,7 @@ MONITORING = ROOT / "deploy" / "helm" / "konik" / "monitoring"
 ALERT_TESTS = yaml.safe_load((Path(__file__).parent / "alerts_test.yaml").read_text())
 ALERTS = MONITORING / "alerts.yaml"
 DASHBOARDS = ("overview", "internals")
-CALLS = {"rpcs_total", "rpc_seconds"}
+CALLS = {"rpcs_total", "rpc_seconds", "object_store_requests_total", "uploads_refused_total"}
 
 
 def rules() -> list[dict[str, Any]]:

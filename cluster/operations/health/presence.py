@@ -2,7 +2,7 @@
 
 A gateway announces its stop to partition 0 on every other node, and announces again when it is ready. A crash announces
 nothing. A gateway in its own process also keeps announcing itself to its own node, which thus notices if it hangs.
-The certificates of its callers take the same way.
+The certificates of its callers, and the failures of its object stores, take the same way.
 """
 
 import asyncio
@@ -12,7 +12,7 @@ from copy import deepcopy
 from time import monotonic
 from typing import Final
 
-from konik.api.pb.health_pb2 import Announcement, CertificateUse, Presence
+from konik.api.pb.health_pb2 import Announcement, CertificateUse, ObjectStoreFailures, Presence
 from konik.cluster.operations import requests
 from konik.cluster.operations.health import callers
 from konik.cluster.partitions.interface import Partitions
@@ -30,6 +30,9 @@ READY_SECONDS_MAX: Final = 5.0
 PULSE_SECONDS: Final = 2.0
 PULSE_SILENT_SECONDS_MAX: Final = 3 * PULSE_SECONDS
 
+STORE_FAILURE_SECONDS_MAX: Final = 10.0
+"""How long an object store's failure counts. The gateway repeats it, and the announcement of its end may be lost."""
+
 
 class Announcements:
     """What a replica of partition 0 has been told."""
@@ -39,6 +42,8 @@ class Announcements:
         self._stopped_at: dict[str, float] = {}
         self._pulse_at: float | None = None
         self._callers: list[CertificateUse] = []
+        self._object_store = ObjectStoreFailures()
+        self._object_store_at = now()
         self.operations = {requests.ANNOUNCE: self._on_announcement, requests.PRESENCE: self._presence}
 
     async def _on_announcement(self, raw: bytes) -> Result:
@@ -46,6 +51,9 @@ class Announcements:
         if uses := announcement.callers:
             # Copies, because a part of a message keeps all of it in memory.
             self._callers = callers.merged([*self._callers, *map(deepcopy, uses)], uses[-1].used_ms)
+        elif announcement.HasField("object_store"):
+            self._object_store = announcement.object_store
+            self._object_store_at = self._now()
         elif announcement.node == self._node:
             self._pulse_at = self._now()
         elif announcement.is_stopping:
@@ -59,6 +67,8 @@ class Announcements:
         self._stopped_at = {node: at for node, at in self._stopped_at.items() if now - at < RESTART_SECONDS_MAX}
         is_silent = self._pulse_at is not None and now - self._pulse_at > PULSE_SILENT_SECONDS_MAX
         presence = Presence(restarting=sorted(self._stopped_at), gateway_is_silent=is_silent, callers=self._callers)
+        if self._object_store.ListFields() and now - self._object_store_at < STORE_FAILURE_SECONDS_MAX:
+            presence.object_store.CopyFrom(self._object_store)
         return ok(presence.SerializeToString())
 
 
@@ -72,6 +82,10 @@ async def announce_ready(partitions: Partitions, node: str) -> None:
 
 async def announce_callers(partitions: Partitions, node: str, uses: Iterable[CertificateUse]) -> None:
     await _tell(partitions, [node], Announcement(node=node, callers=uses), READY_SECONDS_MAX)
+
+
+async def announce_object_store(partitions: Partitions, node: str, failures: ObjectStoreFailures) -> None:
+    await _tell(partitions, [node], Announcement(node=node, object_store=failures), READY_SECONDS_MAX)
 
 
 async def keep_pulsing(partitions: Partitions, node: str) -> None:

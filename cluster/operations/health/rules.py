@@ -40,6 +40,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_disks(survey),
         *_slow_links(survey, 1000 * min_election_timeout_s * ROUND_TRIP_SHARE_MAX),
         *_thin_links(survey),
+        *_object_stores(survey),
         *_clocks(survey),
         *_time_offsets(survey),
         *_admins(survey),
@@ -147,6 +148,18 @@ def _thin_links(survey: Survey) -> Iterator[Problem]:
             if rate:
                 message = f"the link from {sender} to {node} is saturated at {rate / 1e6:,.1f} Mbit/s, and delays calls"
                 yield kinds.LINK_THIN(message, sender, node)
+
+
+def _object_stores(survey: Survey) -> Iterator[Problem]:
+    """The message leaves out the store's error, which names a tenant's run, because every caller can read it."""
+    for node, facts in survey.facts.items():
+        failures = facts.presence.object_store
+        if failing := ["uploads"] * failures.writes + ["downloads"] * failures.reads:
+            yield kinds.OBJECT_STORE_FAILING(
+                f"{' and '.join(failing)} of files fail on {node}, because its object store refuses requests or does "
+                "not answer; the node's log has the cause",
+                node,
+            )
 
 
 def _clocks(survey: Survey) -> Iterator[Problem]:

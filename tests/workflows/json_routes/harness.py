@@ -11,6 +11,8 @@ from konik.server.auth.callers import Listener
 from konik.server.http.origins import SAME_ORIGIN
 from konik.server.http.plain.dispatch import PlainRoutes
 from konik.server.http.plain.file_store import FileStore
+from konik.server.http.plain.spool import Spool
+from konik.server.http.plain.store_requests import StoreRequests
 from konik.statemachine.entry import rejected
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Rejection
@@ -33,7 +35,8 @@ class Gateway:
 
     def __init__(self, *engines, origins=SAME_ORIGIN, files=None):
         self.engines, self.stale, self.principal, self.logged = engines, None, "anonymous", []
-        routes = PlainRoutes(self, Listener(self._identify), origins, FileStore(files and str(files), 2_000_000, files))
+        store = FileStore(files and str(files), 2_000_000, Spool(files, lambda: 0), StoreRequests())
+        routes = PlainRoutes(self, Listener(self._identify), origins, store)
         self._application = Starlette(routes=origins.shared([routes]))
 
     @property

@@ -186,6 +186,18 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the calls of {{ $labels.method }} are refused with RESOURCE_EXHAUSTED."
           description: The error message says whether a quota, a full disk or a node's capacity is the cause.
           runbook: refused-calls
+      # A store that fails only some requests passes the nodes' probes, so the share of errors counts too.
+      - alert: KonikObjectStoreFails
+        expr: >-
+          max by (namespace, job, subject) (konik:problem{kind="object-store-failing"})
+          or on (namespace, job) (sum by (namespace, job) (rate(konik_object_store_requests_total{outcome="error"}[5m]))
+          / sum by (namespace, job) (rate(konik_object_store_requests_total[5m])) > 0.1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The object store of {{ with $labels.subject }}{{ . }}{{ else }}cluster {{ $labels.job }}{{ end }} fails."
+          description: Callers cannot upload or download files. The nodes' logs have the cause.
+          runbook: object-store
       - alert: KonikTasksWait
         expr: >-
           time() - min by (namespace, job, tenant, task_def, queue)
@@ -338,7 +350,8 @@ groups:
       - alert: KonikProblem
         expr: >-
           konik:problem{kind!~"partition-unavailable|gateway-cut-off|node-down|replica-down|disk-full|disk-low",
-          kind!~"crash-loop|certificate-expires|caller-certificate-expires|backup-old|mixed-versions"}
+          kind!~"crash-loop|certificate-expires|caller-certificate-expires|backup-old|mixed-versions",
+          kind!~"object-store-failing"}
         for: 2m
         annotations:
           summary: "{{ $labels.kind }}{{ with $labels.subject }}: {{ . }}{{ else }} in cluster {{ $labels.job }}{{ end }}{{ with $labels.partition }} (partition {{ . }}){{ end }}."

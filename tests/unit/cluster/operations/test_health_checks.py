@@ -8,7 +8,7 @@ import pytest
 from konik.api.pb.health_pb2 import Announcement, Presence
 from konik.cluster.operations import requests
 from konik.cluster.operations.health.checker import LASTING_SECONDS_MIN, Checker
-from konik.cluster.operations.health.presence import RESTART_SECONDS_MAX, Announcements
+from konik.cluster.operations.health.presence import RESTART_SECONDS_MAX, STORE_FAILURE_SECONDS_MAX, Announcements
 from tests.unit.cluster.operations.surveys import Sketch
 from tests.unit.sdk.conftest import FakeClock
 
@@ -76,6 +76,25 @@ async def test_a_restart_is_excused_until_the_node_is_ready_or_overdue():
     assert await after(node="c", is_stopping=True) == Presence(restarting=["c"])
     clock.now += RESTART_SECONDS_MAX
     assert await after() == Presence(gateway_is_silent=True)
+
+
+async def test_an_object_store_fails_until_the_gateway_says_otherwise_or_stops_repeating_it():
+    clock = FakeClock()
+    told = Announcements("a", clock.monotonic)
+
+    async def announce(**failures):
+        await told.operations[requests.ANNOUNCE](Announcement(node="a", object_store=failures).SerializeToString())
+
+    async def presence():
+        return Presence.FromString((await told.operations[requests.PRESENCE](b"")).body)
+
+    await announce(writes=True)
+    assert await presence() == Presence(object_store={"writes": True})
+    await announce()
+    assert await presence() == Presence()
+    await announce(reads=True)
+    clock.now += STORE_FAILURE_SECONDS_MAX + 1
+    assert await presence() == Presence()
 
 
 @pytest.mark.parametrize("interval_s", [15, 61, 120, 300])
