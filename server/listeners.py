@@ -39,9 +39,6 @@ from konik.statemachine.registry import MethodKind
 
 CLIENTS = "clients"
 
-ANSWER_SECONDS_MAX = 60.0
-"""How long an HTTP client may take to read a response. It allows for slow networks."""
-
 log = structlog.get_logger()
 
 
@@ -108,8 +105,7 @@ class Server:
         files = FileStore(settings.files, settings.file_bytes_max, self._spool, self.store_requests)
         api = self._api(listener, Origins(settings.allowed_origins), files)
         application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, *api])
-        limits = self._connections_max, ANSWER_SECONDS_MAX
-        return Http(settings.listen, application, CLIENTS, certificates.context(), *limits)
+        return Http(settings.listen, application, CLIENTS, certificates.context(), self._connections_max)
 
     async def start(self) -> None:
         """Opens the ports for clients.

@@ -14,6 +14,8 @@ from starlette.routing import Route
 
 from konik.cluster.config import OAuth
 from konik.server.auth.provider import Provider, ProviderFailed, RequestRefused
+from konik.server.http import bodies
+from konik.server.http.calls import HTTP_STATUS, CallRefused
 
 PATH = "/login"
 LOGOUT_PATH = "/logout"
@@ -77,10 +79,10 @@ class Login:
 
     async def _finish(self, request: Request) -> Response:
         """Exchanges an authorization code or a refresh token. 401 ends the login, and 503 means to try again."""
-        if (body := await _body(request)) is None:
-            return _refusal(413, f"a login has {CALLBACK_BYTES_MAX} bytes at most")
         try:
-            grant = _GRANT.validate_json(body)
+            grant = _GRANT.validate_json(await bodies.read(request, CALLBACK_BYTES_MAX))
+        except CallRefused as refused:
+            return _unread(refused)
         except ValidationError:
             return _refusal(400, "the request needs the fields code, verifier and address, or refresh_token")
         try:
@@ -98,23 +100,19 @@ class Login:
     async def _end(self, request: Request) -> Response:
         """Revokes a refresh token, which can outlive the provider's session. The browser then ends that session."""
         try:
-            session = OpenLogin.model_validate_json(await _body(request) or b"")
+            session = OpenLogin.model_validate_json(await bodies.read(request, CALLBACK_BYTES_MAX))
             await self._provider.revoke(self._client, session.refresh_token)
+        except CallRefused as refused:
+            return _unread(refused)
         except ValidationError:
-            return _refusal(400, f"the request needs the field refresh_token, in {CALLBACK_BYTES_MAX} bytes at most")
+            return _refusal(400, "the request needs the field refresh_token")
         except ProviderFailed as failure:
             return _refusal(503, str(failure))
         return _answer({})
 
 
-async def _body(request: Request) -> bytes | None:
-    """Returns None if the body is too large."""
-    text = bytearray()
-    async for part in request.stream():
-        text += part
-        if len(text) > CALLBACK_BYTES_MAX:
-            return None
-    return bytes(text)
+def _unread(refused: CallRefused) -> Response:
+    return _refusal(refused.status or HTTP_STATUS[refused.code], refused.message)
 
 
 def _refusal(status: int, message: str) -> Response:

@@ -1,23 +1,18 @@
-"""What Connect and the plain JSON routes share: the context of a request, its body, and the HTTP statuses."""
+"""What Connect and the plain JSON routes share: the context of a request, and its refusal."""
 
 import asyncio
-import gzip
-import io
-import zlib
 from collections.abc import Awaitable, Mapping
+from http import HTTPStatus
 from typing import Final, NoReturn
 
 import grpc
 from starlette.requests import ClientDisconnect, Request
 
-from konik.server.http.server import CERTIFICATE
+from konik.server.http.connections import CERTIFICATE
 
 IDENTITY, GZIP = "identity", "gzip"
 TIMEOUT: Final = "connect-timeout-ms"
 HEADERS: Final = {"cache-control": "no-store", "x-content-type-options": "nosniff"}
-
-BODY_BYTES_MAX: Final = 2 << 20
-"""Parsing JSON of this size takes tens of milliseconds, during which the node does nothing else."""
 
 HTTP_STATUS: Final[Mapping[grpc.StatusCode, int]] = {
     grpc.StatusCode.CANCELLED: 499,
@@ -42,11 +37,21 @@ Trailers = tuple[tuple[str, str | bytes], ...]
 
 
 class CallRefused(Exception):
-    """The call has ended with a status."""
+    """The call has ended with a status. `status` is an HTTP status that says more than that of the code."""
 
-    def __init__(self, code: grpc.StatusCode, message: str, trailers: Trailers = ()) -> None:
+    def __init__(
+        self,
+        code: grpc.StatusCode,
+        message: str,
+        trailers: Trailers = (),
+        *,
+        status: HTTPStatus | None = None,
+        headers: Mapping[str, str] | None = None,
+    ) -> None:
         super().__init__(code, message)
         self.code, self.message, self.trailers = code, message, trailers
+        self.status = status
+        self.headers = dict(headers or {})
 
 
 class HttpContext:
@@ -91,29 +96,6 @@ class HttpContext:
 
 def content_type(request: Request) -> str:
     return request.headers.get("content-type", "").partition(";")[0].strip().lower()
-
-
-async def read_body(request: Request) -> bytes:
-    body = bytearray()
-    async for part in request.stream():
-        body += part
-        _check_size(body)
-    return bytes(body)
-
-
-def decompressed(body: bytes) -> bytes:
-    """Decompresses no more than the limit for a request allows. Raises CallRefused."""
-    try:
-        plain = gzip.GzipFile(fileobj=io.BytesIO(body)).read(BODY_BYTES_MAX + 1)
-    except (OSError, EOFError, zlib.error):
-        raise CallRefused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not valid gzip data") from None
-    _check_size(plain)
-    return plain
-
-
-def _check_size(body: bytes | bytearray) -> None:
-    if len(body) > BODY_BYTES_MAX:
-        raise CallRefused(grpc.StatusCode.RESOURCE_EXHAUSTED, f"a request has {BODY_BYTES_MAX} bytes at most")
 
 
 async def until_disconnect(request: Request, work: Awaitable[bytes], seconds: float | None) -> bytes:

@@ -29,17 +29,14 @@ from konik.server.auth.callers import Identify, as_anonymous
 from konik.server.auth.token_gate import authentication_error
 from konik.server.grpc.methods import SERVICES
 from konik.server.grpc.reflection import ADDITIONS, OWN_PACKAGE, wire_path
+from konik.server.http import bodies
 from konik.server.http.calls import (
-    GZIP,
     HEADERS,
     HTTP_STATUS,
-    IDENTITY,
     CallRefused,
     HttpContext,
     Trailers,
     content_type,
-    decompressed,
-    read_body,
     until_disconnect,
 )
 from konik.server.http.json_messages import InvalidJson, from_json, to_json
@@ -118,7 +115,7 @@ class Connect:
             return await self._call(request)
         except CallRefused as refused:
             if (kind := content_type(request)) in STREAMED:  # A Connect stream always has the HTTP status 200.
-                return Response(_end_of_stream(refused), headers=_headers(()), media_type=kind)
+                return Response(_end_of_stream(refused), headers=_headers(()) | refused.headers, media_type=kind)
             return _refusal(refused)
         except ClientDisconnect:
             return Response(status_code=HTTP_STATUS[grpc.StatusCode.CANCELLED])  # the client never receives it
@@ -264,20 +261,15 @@ def _event(data: bytes | memoryview, name: str = "") -> bytes:
 async def _message(request: Request, kind: type[Message]) -> bytes:
     """The request's message, serialised. Raises CallRefused."""
     media_type = content_type(request)
-    header = "connect-content-encoding" if media_type in STREAMED else "content-encoding"
-    encoding = request.headers.get(header, IDENTITY).strip().lower()
-    if encoding not in (IDENTITY, GZIP):
-        raise CallRefused(
-            grpc.StatusCode.UNIMPLEMENTED, f"{header} {encoding} is not supported; use {GZIP} or {IDENTITY}"
-        )
-    body, is_compressed = await read_body(request), encoding == GZIP
+    body = await bodies.read(request)
     if media_type in STREAMED:
+        may_be_compressed = bodies.is_gzip(request, "connect-content-encoding")
         flags, size = ENVELOPE.unpack_from(body) if len(body) >= ENVELOPE.size else (0, -1)
-        if size != len(body) - ENVELOPE.size or flags not in (0, COMPRESSED if is_compressed else 0):
+        if size != len(body) - ENVELOPE.size or flags not in (0, COMPRESSED if may_be_compressed else 0):
             raise CallRefused(grpc.StatusCode.INVALID_ARGUMENT, "the request is not exactly one Connect envelope")
-        body, is_compressed = body[ENVELOPE.size :], flags == COMPRESSED
-    if is_compressed:
-        body = await asyncio.to_thread(decompressed, body)
+        body = body[ENVELOPE.size :]
+        if flags == COMPRESSED:
+            body = await bodies.decompressed(body)
     if media_type not in (JSON, JSON_STREAM):
         return body
     # A generated client may be newer than this node. In a handwritten request, an unknown field is more likely a typo.
@@ -308,7 +300,9 @@ def _headers(trailers: Trailers) -> dict[str, str]:
 
 
 def _refusal(refused: CallRefused) -> Response:
-    return JSONResponse(_error(refused), HTTP_STATUS[refused.code], _headers(refused.trailers))
+    """Connect clients take the code from the body, so the status can be more exact than the protocol's."""
+    status = refused.status or HTTP_STATUS[refused.code]
+    return JSONResponse(_error(refused), status, _headers(refused.trailers) | refused.headers)
 
 
 def _unsupported_media_type(kind: str) -> Response:

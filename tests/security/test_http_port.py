@@ -13,7 +13,7 @@ import pytest_asyncio
 
 from konik.cluster.config.address import Address
 from konik.cluster.replica.metrics import Measurements
-from konik.server.http import endpoints, server
+from konik.server.http import connections, endpoints
 from konik.server.http.server import Http
 from konik.server.telemetry.metrics import NodeCollector, registry
 
@@ -35,6 +35,7 @@ async def address(tmp_path: Path, unused_tcp_port: int) -> AsyncIterator[Address
         address,
         endpoints.application(endpoints.node_pages(node, AsyncMock(return_value=registry(NOTHING)))),
         endpoints.WHAT,
+        connections_max=10,
     )
     await served.start()
     yield address
@@ -55,12 +56,13 @@ async def answer(address: Address, request: bytes) -> bytes:
 
 
 async def test_who_does_not_finish_a_request_is_cut_off(address: Address, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server, "REQUEST_SECONDS_MAX", 0.05)
-    assert await answer(address, b"GET /healthz HTTP/1.1\r\n") == b""
+    monkeypatch.setattr(connections, "HEAD_SECONDS_MAX", 0.05)
+    assert (await answer(address, b"GET /healthz HTTP/1.1\r\n")).startswith(b"HTTP/1.1 408 ")
 
 
 async def test_who_does_not_read_the_answer_is_cut_off(address: Address, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server, "REQUEST_SECONDS_MAX", 0.05)
+    monkeypatch.setattr(connections, "ANSWER_SECONDS_MAX", 0.05)
+    monkeypatch.setattr(connections, "BYTES_PER_SECOND_MIN", 100 * LONG)
     monkeypatch.setattr(endpoints, "generate_latest", lambda metrics: bytes(LONG))
     reader, writer = await asyncio.open_connection(*address, limit=1)
     writer.write(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -72,10 +74,7 @@ async def test_who_does_not_read_the_answer_is_cut_off(address: Address, monkeyp
             await asyncio.sleep(0.01)
 
 
-async def test_a_probe_is_answered_while_a_crowd_says_nothing(
-    address: Address, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(server, "CALLERS_MAX", 10)
+async def test_a_probe_is_answered_while_a_crowd_says_nothing(address: Address) -> None:
     crowd = [asyncio.create_task(answer(address, b"")) for _ in range(50)]
     async with asyncio.timeout(SECONDS_MAX):
         while sum(each.done() for each in crowd) < 40:

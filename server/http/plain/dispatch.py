@@ -1,6 +1,5 @@
 """Finds a request's route, authenticates its caller, checks its parameters and reads its body."""
 
-import asyncio
 import re
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
@@ -18,7 +17,7 @@ from konik.api.programs.http_routes import IDEMPOTENCY_KEY, JSON, JsonRoute
 from konik.api.programs.json_schema import Schema
 from konik.cluster.gateway.router import Router
 from konik.server.auth.callers import Listener, caller
-from konik.server.http import calls, openapi
+from konik.server.http import bodies, calls, openapi
 from konik.server.http.json_messages import ENCODING
 from konik.server.http.origins import Origins
 from konik.server.http.plain import files, forms, runs, tasks
@@ -92,9 +91,7 @@ class PlainRoutes(BaseRoute):
         except Rejection as rejection:
             response = Problem(rejected(rejection)).response()
         except calls.CallRefused as refused:
-            code = Code[refused.code.name]
-            status = HTTPStatus.REQUEST_ENTITY_TOO_LARGE if code is Code.RESOURCE_EXHAUSTED else None
-            response = Problem.of(code, refused.message, status).response()
+            response = Problem.of_call(refused).response()
         except Exception as error:
             log.error("unexpected error in a JSON route", exc_info=error)
             response = Problem.of(Code.INTERNAL, INTERNAL).response()
@@ -167,8 +164,8 @@ def _checked(what: str, value: str, schema: Schema) -> str:
 
 
 async def _body(request: Request) -> str:
-    body, encoding = await calls.read_body(request), request.headers.get("content-encoding", calls.IDENTITY).lower()
-    if body and (calls.content_type(request) != JSON or encoding not in (calls.IDENTITY, calls.GZIP)):
-        message = f"send the body with Content-Type: {JSON}, and with no encoding other than {calls.GZIP}"
+    body = await bodies.read(request)
+    if body and calls.content_type(request) != JSON:
+        message = f"send the body with Content-Type: {JSON}"
         raise Problem.of(Code.INVALID_ARGUMENT, message, HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
-    return (await asyncio.to_thread(calls.decompressed, body) if encoding == calls.GZIP else body).decode(ENCODING)
+    return body.decode(ENCODING)

@@ -1,7 +1,7 @@
 """The routes that upload and fetch a `File`. A caller gets only a file that is in a value which it can read."""
 
 import json
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import Iterable
 from http import HTTPStatus
 from typing import Final
 from urllib.parse import quote
@@ -17,11 +17,10 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs.json_schema import has_keyword
 from konik.objectstore.errors import ValueConversionError
 from konik.objectstore.names import ObjectName, Owner, objects_in
-from konik.server.http import calls
+from konik.server.http import bodies, calls
 from konik.server.http.plain import forms
 from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.responses import Problem, success
-from konik.server.http.server import ALLOW_TIME
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 
@@ -67,16 +66,8 @@ async def _upload(exchange: HttpExchange, run: str) -> Response:
     if calls.content_type(request) == "multipart/form-data":
         advice = "send the file's bytes as the body, as `curl --data-binary @FILE` does, and not as a multipart form"
         raise Problem.of(Code.INVALID_ARGUMENT, advice, HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
-    exchange.files.admit(int(request.headers.get("content-length", 0)))
-
-    async def chunks() -> AsyncIterator[bytes]:
-        allow_time = request.scope.get("state", {}).get(ALLOW_TIME, lambda: None)
-        allow_time()
-        async for chunk in request.stream():
-            allow_time()
-            yield chunk
-
-    path, size = await exchange.files.put(owner, chunks())
+    exchange.files.admit(bodies.declared_size(request))
+    path, size = await exchange.files.put(owner, bodies.chunks(request))
     media_type = calls.content_type(request)[:_NAME_CHARACTERS_MAX] or _DOWNLOAD
     return success({"name": name, "media_type": media_type, "size": size, "content": {"$stored": f"bytes:{path}"}})
 

@@ -8,7 +8,7 @@ from http import HTTPStatus
 from starlette.responses import Response
 
 from konik.api.programs.http_routes import JSON, PROBLEM_JSON
-from konik.server.http.calls import HEADERS, HTTP_STATUS
+from konik.server.http.calls import HEADERS, HTTP_STATUS, CallRefused
 from konik.server.responses import STATUS_CODES
 from konik.statemachine.entry import Result, refused
 from konik.statemachine.rejection import Code, RefusalTag, fields_of
@@ -38,6 +38,10 @@ class Problem(Exception):
     @classmethod
     def of(cls, code: Code, message: str, status: HTTPStatus | None = None, **headers: str) -> "Problem":
         return cls(refused(code, message), status, **headers)
+
+    @classmethod
+    def of_call(cls, call: CallRefused) -> "Problem":
+        return cls.of(Code[call.code.name], call.message, call.status, **call.headers)
 
     @property
     def is_transient(self) -> bool:

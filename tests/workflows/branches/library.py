@@ -1,11 +1,11 @@
 """Compiles a workflow from its body, and runs it on the state machine and on real asyncio with a virtual clock."""
 
-import asyncio
 import inspect
 import textwrap
 from datetime import timedelta
 
 from konik.testing import Cluster, rehearse
+from tests.virtual_loop import VirtualLoop
 from tests.workflows.python import locally, module_of, outcome_of
 from tests.workflows.values import assert_refused
 
@@ -57,27 +57,6 @@ async def shout(text: str) -> str:
 """
 
 
-class _VirtualLoop(asyncio.BaseEventLoop):
-    """An event loop without I/O, whose clock jumps to the next timer."""
-
-    def __init__(self):
-        super().__init__()
-        self._selector, self._now_s = self, 0.0
-
-    def time(self):
-        return self._now_s
-
-    def select(self, timeout):
-        self._now_s += timeout
-        return []
-
-    def _write_to_self(self):
-        """It never blocks, so nothing has to wake it."""
-
-    def _process_events(self, events):
-        pass
-
-
 def source_of(body, parameters="", options=""):
     """The workflow is async if its body needs that."""
     body = textwrap.dedent(body).strip()
@@ -102,7 +81,7 @@ def same_as_python(body):
 
 
 def _on_asyncio(flow):
-    loop = _VirtualLoop()
+    loop = VirtualLoop()
     try:
         return loop.run_until_complete(flow())
     except Exception as error:
