@@ -26,6 +26,7 @@ from konik.server.grpc.pulses import PulseHandler
 from konik.server.grpc.server import Handlers, Port, handlers
 from konik.server.grpc.unary import Unary
 from konik.server.http import console
+from konik.server.http.capacity import PortCapacity
 from konik.server.http.connect import Connect, Follow
 from konik.server.http.event_source import EventSources
 from konik.server.http.origins import Origins
@@ -34,7 +35,7 @@ from konik.server.http.plain.file_store import FileStore
 from konik.server.http.plain.spool import Spool
 from konik.server.http.plain.store_requests import StoreRequests
 from konik.server.http.server import CALLERS_MAX, Http
-from konik.server.runtime import client_budget
+from konik.server.runtime import RESERVED_DESCRIPTORS, client_budget
 from konik.statemachine.registry import MethodKind
 
 CLIENTS = "clients"
@@ -61,7 +62,11 @@ class Server:
         self._grpc_port = partial(Port, announcement=announced, pulses=pulses)
         self.certificate_uses = CertificateUses(partial(announce_callers, router.partitions, config.node))
         plain = config.plain_listener
-        self._connections_max = client_budget() // (len(config.listeners) + (plain is not None))
+        # The API routes of the HTTP port authenticate nobody, so they must give no more than plaintext gRPC does.
+        has_local_api = config.http is not None and config.http.is_loopback and plain is not None
+        local_share = _local_share() if has_local_api else 0
+        self.local_connections_max = CALLERS_MAX + local_share
+        self._connections_max = (client_budget() - local_share) // (len(config.listeners) + (plain is not None))
         self._ports: list[Port | Http] = []
         unverified = visitors.identify if visitors.are_allowed else as_anonymous
         if plain is not None:
@@ -74,12 +79,14 @@ class Server:
             self._ports.append(self._port(settings, listener))
         self.local_routes: list[BaseRoute] = []
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
-        # These routes authenticate nobody, so they must give local callers no more than plaintext gRPC already does.
-        if config.http is not None and config.http.is_loopback and plain is not None:
+        if has_local_api:
+            assert plain is not None
             files = FileStore(config.http_files, FILE_BYTES_MAX, self._spool, self.store_requests)
-            api = self._api(Listener(unverified, _own_address(config, plain)), Origins(is_local_only=True), files)
+            capacity = PortCapacity(self.local_connections_max, router.http_waits)
+            listener = Listener(unverified, _own_address(config, plain))
+            api = self._api(listener, Origins(is_local_only=True), files, capacity)
             self.local_routes += [visitors.LOGIN] if visitors.are_allowed else []
-            self.local_routes += [*console.routes(), EventSources(router, CALLERS_MAX // 4).route, *api]
+            self.local_routes += [*console.routes(), EventSources(router, capacity.readers_max).route, *api]
 
     def _handlers(self, listener: Listener) -> Handlers:
         return handlers(self._serving, self._admin(listener), listener)
@@ -87,10 +94,10 @@ class Server:
     def _admin(self, listener: Listener) -> AdminService:
         return AdminService(self._administration, self._serving, listener)
 
-    def _api(self, listener: Listener, origins: Origins, files: FileStore) -> list[BaseRoute]:
+    def _api(self, listener: Listener, origins: Origins, files: FileStore, capacity: PortCapacity) -> list[BaseRoute]:
         follows = followed(self._serving, self._admin(listener), listener)
-        connect = Connect(self._handlers(listener), follows, listener.identify, origins)
-        return origins.shared([PlainRoutes(self._serving, listener, origins, files), connect.route])
+        connect = Connect(self._handlers(listener), follows, listener.identify, origins, capacity)
+        return origins.shared([PlainRoutes(self._serving, listener, origins, files, capacity), connect.route])
 
     def _port(self, settings: ListenerConfig, listener: Listener) -> "Port | Http":
         certificates = Certificates(settings)
@@ -101,11 +108,13 @@ class Server:
             interceptors = [] if settings.oauth is None else [TokenInterceptor(listener.identify)]
             credentials = certificates.credentials()
             return self._grpc_port(settings.listen, credentials, served, self._connections_max, interceptors)
-        sources = EventSources(self._serving, self._connections_max // 2)
+        tls = certificates.context()
+        capacity = PortCapacity(self._connections_max, self._serving.http_waits, has_tls=tls is not None)
+        sources = EventSources(self._serving, capacity.readers_max)
         files = FileStore(settings.files, settings.file_bytes_max, self._spool, self.store_requests)
-        api = self._api(listener, Origins(settings.allowed_origins), files)
+        api = self._api(listener, Origins(settings.allowed_origins), files, capacity)
         application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, *api])
-        return Http(settings.listen, application, CLIENTS, certificates.context(), self._connections_max)
+        return Http(settings.listen, application, CLIENTS, tls, self._connections_max)
 
     async def start(self) -> None:
         """Opens the ports for clients.
@@ -121,6 +130,11 @@ class Server:
     async def stop(self, grace_s: float) -> None:
         """Stops accepting calls, and gives running ones `grace_s` to finish."""
         await asyncio.gather(*(port.stop(grace_s) for port in self._ports))
+
+
+def _local_share() -> int:
+    """Returns the connections that the HTTP port gets for its API routes. With few descriptors, listeners keep all."""
+    return max(0, client_budget() - RESERVED_DESCRIPTORS) // 4
 
 
 def _identify(settings: ListenerConfig, uses: CertificateUses) -> Identify:

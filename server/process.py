@@ -141,7 +141,7 @@ async def _serve_clients(
     http = None
     if config.http is not None:
         served = endpoints.application(endpoints.node_pages(monitoring, metrics), server.local_routes)
-        http = Http(config.http, served, endpoints.WHAT)
+        http = Http(config.http, served, endpoints.WHAT, connections_max=server.local_connections_max)
         running.push_async_callback(http.stop)
     await server.start()
     running.push_async_callback(server.stop, GRACE_SECONDS)

@@ -9,6 +9,9 @@ PREFIX: Final = "/v1/"
 JSON: Final = "application/json"
 PROBLEM_JSON: Final = "application/problem+json"
 
+WAIT_SECONDS: Final = 12
+"""How long a claim or another wait over HTTP lasts by default. Envoy ends a request after 15 s."""
+
 
 def _text(description: str, **keywords: object) -> Schema:
     return {"type": "string", "description": description, **keywords}
@@ -59,7 +62,7 @@ _CLAIMING: Final[Mapping[str, Schema]] = {
         "type": "integer",
         "minimum": 1,
         "maximum": 60,
-        "description": "Seconds to wait for a call; 20 by default.",
+        "description": f"Seconds to wait for a call; {WAIT_SECONDS} by default.",
     },
     "queue": _text("By default, the default queue."),
     "worker": _text("The name that the attempt shows for its worker, of at most 500 bytes.", maxLength=500),

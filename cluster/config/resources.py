@@ -18,8 +18,10 @@ IDLE_BYTES = 192 << 20
 class Memory:
     """The limits of the buffers in bytes. The defaults fit in DEFAULT_BYTES together, including object overhead."""
 
-    calls: int = 256 << 20
+    calls: int = 192 << 20
     """Requests whose results this node waits for."""
+    http_waits: int = 88 << 20
+    """Claims and other HTTP requests that wait, with their connections."""
     queue: int = 128 << 20
     """Commands that wait at the leader for an entry."""
     held: int = 64 << 20

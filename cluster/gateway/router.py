@@ -51,6 +51,8 @@ class Router:
         """The cluster's only partition, if it runs in this process. It is None from shortly after the first split."""
         self._bytes = Capacity(memory.calls)
         """The capacity for routed requests, which are kept until they are answered."""
+        self.http_waits = Capacity(memory.http_waits)
+        """The bytes for HTTP requests that wait, which all ports share."""
         self._quotas = QuotaCharges(partitions)
         self.tasks = TaskSources(partitions)
         self.streams = Exchange(partitions, partitions.config.node)
@@ -68,6 +70,7 @@ class Router:
         """Gives the gateway another share of the node's memory."""
         memory = Memory.within(memory_bytes)
         self._bytes.resize(memory.calls)
+        self.http_waits.resize(memory.http_waits)
         self.streams.waiting_bytes_max = memory.stream_readers
 
     def _on_routing(self, routing: Routing) -> None:

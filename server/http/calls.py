@@ -80,6 +80,11 @@ class HttpContext:
         client = self._request.client
         return "" if client is None else f"{'ipv6:[%s]' if ':' in client.host else 'ipv4:%s'}:%d" % tuple(client)
 
+    def wait_by_default(self, seconds: float) -> None:
+        """Gives the handler a deadline unless the caller has set one."""
+        if self._ends_at is None:
+            self._ends_at = asyncio.get_running_loop().time() + seconds
+
     def time_remaining(self) -> float | None:
         return None if self._ends_at is None else max(0.0, self._ends_at - asyncio.get_running_loop().time())
 

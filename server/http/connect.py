@@ -11,7 +11,7 @@ import base64
 import json
 import struct
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import aclosing
+from contextlib import ExitStack, aclosing
 from functools import partial
 from typing import Any, Final, cast
 
@@ -23,9 +23,11 @@ from google.rpc.status_pb2 import Status
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Route
+from starlette.types import Receive, Scope, Send
 
+from konik.api.programs.http_routes import WAIT_SECONDS
 from konik.cluster.replica.frontend import DRAINING
-from konik.server.auth.callers import Identify, as_anonymous
+from konik.server.auth.callers import Identify, as_anonymous, tenant_of
 from konik.server.auth.token_gate import authentication_error
 from konik.server.grpc.methods import SERVICES
 from konik.server.grpc.reflection import ADDITIONS, OWN_PACKAGE, wire_path
@@ -39,6 +41,7 @@ from konik.server.http.calls import (
     content_type,
     until_disconnect,
 )
+from konik.server.http.capacity import UNLIMITED, PortCapacity
 from konik.server.http.json_messages import InvalidJson, from_json, to_json
 from konik.server.http.origins import SAME_ORIGIN, Origins
 from konik.server.responses import DETAILS, STATUS_CODES, RpcContext
@@ -58,7 +61,7 @@ INLINE_BYTES_MAX: Final = 32 << 10
 
 EVENTS: Final = "text/event-stream"
 FOLLOWERS_MAX: Final = 50
-"""The limit for live queries on one port. Its other connections stay free for calls and probes."""
+"""The limit for live queries on one port, each of which is evaluated again after a change."""
 KEEPALIVE_SECONDS = 15.0
 
 PROTOCOL_VERSION: Final = "connect-protocol-version"
@@ -78,6 +81,10 @@ SERVED: Final = SERVICES | {
 }
 """Every service that reflection lists, except gRPC's own."""
 _METHODS: Final = {f"/{name}/{each.name}": each for name, service in SERVED.items() for each in service.methods}
+_WAITING: Final = frozenset(
+    path for path, method in _METHODS.items() if method.name.startswith(("Await", "GetOutcome"))
+)
+"""The methods that wait for a change of the state."""
 
 
 class Connect:
@@ -89,6 +96,7 @@ class Connect:
         followed: Mapping[str, Follow],
         identify: Identify = as_anonymous,
         origins: Origins = SAME_ORIGIN,
+        capacity: PortCapacity = UNLIMITED,
     ) -> None:
         """`served` maps paths to gRPC handlers, and `followed` to live queries.
 
@@ -102,17 +110,25 @@ class Connect:
         }
         self._followed, self._followers = followed, 0
         self._identify, self._origins = identify, origins
+        self._capacity = capacity
 
     @property
     def route(self) -> Route:
         """One Starlette route for all methods."""
-        return Route("/{service}/{method}", self._answer, methods=["POST"])
+        return Route("/{service}/{method}", self, methods=["POST"])
 
-    async def _answer(self, request: Request) -> Response:
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        with ExitStack() as held:
+            response = await self._answer(Request(scope, receive), held)
+            await response(scope, receive, send)
+
+    async def _answer(self, request: Request, held: ExitStack) -> Response:
+        """`held` keeps the call's capacity until the end of its response, which can be a stream."""
         try:
             if refusal := self._origins.refusal(request.headers):
                 raise CallRefused(grpc.StatusCode.PERMISSION_DENIED, refusal)
-            return await self._call(request)
+            held.enter_context(self._capacity.request())
+            return await self._call(request, held)
         except CallRefused as refused:
             if (kind := content_type(request)) in STREAMED:  # A Connect stream always has the HTTP status 200.
                 return Response(_end_of_stream(refused), headers=_headers(()) | refused.headers, media_type=kind)
@@ -120,7 +136,7 @@ class Connect:
         except ClientDisconnect:
             return Response(status_code=HTTP_STATUS[grpc.StatusCode.CANCELLED])  # the client never receives it
 
-    async def _call(self, request: Request) -> Response:
+    async def _call(self, request: Request, held: ExitStack) -> Response:
         path = wire_path(request.scope["path"])
         method, serve, stream = _METHODS.get(path), self._served.get(path), self._streams.get(path)
         if method is None or (serve is None and stream is None):
@@ -138,12 +154,17 @@ class Connect:
             raise CallRefused(STATUS_CODES[int(refusal.code)], refusal.message)
         body = await _message(request, GetMessageClass(method.input_type))
         output = GetMessageClass(method.output_type)
+        if is_enveloped or wants_events or path in _WAITING:
+            held.enter_context(self._capacity.wait(tenant_of(cast(RpcContext, context))))
         if is_enveloped:
             return self._envelopes(path, body, context, kind, output)
         if wants_events:
             return await (self._follow if stream is None else self._stream)(path, body, context, output)
         assert serve is not None
-        answer = await until_disconnect(request, serve(body, cast(RpcContext, context)), context.time_remaining())
+        seconds = context.time_remaining()
+        if path in _WAITING:
+            context.wait_by_default(WAIT_SECONDS)
+        answer = await until_disconnect(request, serve(body, cast(RpcContext, context)), seconds)
         if kind == JSON:
             answer = await _convert(answer, to_json, output)
         return Response(answer, headers=_headers(context.trailers), media_type=kind)

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Awaitable, Callable
+from contextlib import ExitStack, suppress
 from http import HTTPStatus
 from typing import Final, cast
 from urllib.parse import parse_qsl, unquote
@@ -18,6 +19,7 @@ from konik.api.programs.json_schema import Schema
 from konik.cluster.gateway.router import Router
 from konik.server.auth.callers import Listener, caller
 from konik.server.http import bodies, calls, openapi
+from konik.server.http.capacity import UNLIMITED, PortCapacity
 from konik.server.http.json_messages import ENCODING
 from konik.server.http.origins import Origins
 from konik.server.http.plain import files, forms, runs, tasks
@@ -73,29 +75,43 @@ _PATTERNS: Final = {each.path: re.compile(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", e
 class PlainRoutes(BaseRoute):
     """All plain routes of one listener. Starlette's own would decode a path first, but an id can contain a slash."""
 
-    def __init__(self, serving: Router, listener: Listener, origins: Origins, files: FileStore) -> None:
+    def __init__(
+        self,
+        serving: Router,
+        listener: Listener,
+        origins: Origins,
+        files: FileStore,
+        capacity: PortCapacity = UNLIMITED,
+    ) -> None:
         self._serving, self._listener, self._origins = serving, listener, origins
         self._files = files
+        self._capacity = capacity
 
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
         is_own = scope["path"].startswith(http_routes.PREFIX) or scope["path"] == _DOCUMENT.path
         return Match.FULL if is_own else Match.NONE, {}
 
     async def handle(self, scope: Scope, receive: Receive, send: Send) -> None:
+        with ExitStack() as held, suppress(ClientDisconnect):
+            response = await self._response(Request(scope, receive), held)
+            await response(scope, receive, send)
+
+    async def _response(self, request: Request, held: ExitStack) -> Response:
+        """`held` keeps the request's capacity until the end of its response, which can be a download."""
         try:
-            response = await self._answer(Request(scope, receive))
+            held.enter_context(self._capacity.request())
+            return await self._answer(request)
         except ClientDisconnect:
-            return
+            raise
         except Problem as problem:
-            response = problem.response()
+            return problem.response()
         except Rejection as rejection:
-            response = Problem(rejected(rejection)).response()
+            return Problem(rejected(rejection)).response()
         except calls.CallRefused as refused:
-            response = Problem.of_call(refused).response()
+            return Problem.of_call(refused).response()
         except Exception as error:
             log.error("unexpected error in a JSON route", exc_info=error)
-            response = Problem.of(Code.INTERNAL, INTERNAL).response()
-        await response(scope, receive, send)
+            return Problem.of(Code.INTERNAL, INTERNAL).response()
 
     async def _answer(self, request: Request) -> Response:
         """The body is read last, so that an unauthenticated caller cannot fill the node's memory."""
@@ -104,7 +120,8 @@ class PlainRoutes(BaseRoute):
         by = await caller(cast(RpcContext, calls.HttpContext(request)), self._listener)
         try:
             route, handler, path = _route(request)
-            exchange = HttpExchange(self._serving, request, by, route, path, _query(request, route), self._files)
+            query = _query(request, route)
+            exchange = HttpExchange(self._serving, request, by, route, path, query, self._files, self._capacity)
             if IDEMPOTENCY_KEY in route.headers:
                 exchange.idempotency_key = _idempotency_key(request)
             if route.method == "POST" and route not in http_routes.UPLOADS:

@@ -21,6 +21,7 @@ from konik.api.programs.http_routes import JsonRoute
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
 from konik.server.auth.callers import Caller
+from konik.server.http.capacity import PortCapacity
 from konik.server.http.plain.file_store import FileStore
 from konik.server.http.plain.responses import Problem
 from konik.server.responses import observed
@@ -51,6 +52,7 @@ class HttpExchange:
     query: Mapping[str, str]
     """The given parameters of the query string, which fit their schemas."""
     files: FileStore
+    capacity: PortCapacity
     body: str = ""
     idempotency_key: str = ""
 

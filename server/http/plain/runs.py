@@ -24,7 +24,7 @@ from konik.api.pb.schemas_pb2 import (
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs import http_routes
-from konik.server.http.calls import until_disconnect
+from konik.server.http.calls import CallRefused, until_disconnect
 from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.responses import Problem, no_content, success
 from konik.statemachine import version
@@ -187,7 +187,10 @@ async def _awaited(exchange: HttpExchange, request: GetOutcomeRequest) -> bytes:
         waiting = GetOutcomeRequest(wait=True)
         waiting.MergeFrom(request)
         try:
-            return await exchange.ask("GetOutcome", waiting, exchange.wait_seconds)
+            with exchange.capacity.wait(exchange.by.tenant):
+                return await exchange.ask("GetOutcome", waiting, exchange.wait_seconds)
+        except CallRefused as refused:
+            raise Problem.of_call(refused) from None
         except Problem as problem:
             if problem.result.code is not Code.DEADLINE_EXCEEDED:
                 raise

@@ -27,7 +27,7 @@ from konik.api.pb.task_requests_pb2 import (
     ReportTaskRun,
     ScheduledTask,
 )
-from konik.api.programs.http_routes import HEARTBEAT_SECONDS
+from konik.api.programs.http_routes import HEARTBEAT_SECONDS, WAIT_SECONDS
 from konik.cluster.gateway.router import Router
 from konik.cluster.replica.frontend import Call
 from konik.cluster.tickets.sources import AssignedTask, TaskSource
@@ -44,7 +44,6 @@ from konik.statemachine.runs.tasks import revisions
 from konik.statemachine.storage import keys
 from konik.statemachine.values.text import json_text
 
-_WAIT_SECONDS: Final = 20
 _ID: Final = re.compile(r"([ -}]+)~([ -}]+)~([0-9]{1,9})")
 """The run, the call's guid, and the attempt's number."""
 
@@ -61,15 +60,20 @@ async def claim(exchange: HttpExchange) -> Response:
     check_poll(poll)
     if refusal := await exchange.serving.admit(_call(exchange, "PollTask"), poll.SerializeToString()):
         raise Problem(refusal)
-    await exchange.require_version(version.LEASES, "a worker over JSON")
-    poll.task_def_revision = await _latest_revision(exchange, name)
-    await _record_presence(exchange)
+    with exchange.capacity.wait(exchange.by.tenant, "claims"):
+        await exchange.require_version(version.LEASES, "a worker over JSON")
+        poll.task_def_revision = await _latest_revision(exchange, name)
+        await _record_presence(exchange)
+        return await _poll(exchange, poll)
+
+
+async def _poll(exchange: HttpExchange, poll: PollTaskRequest) -> Response:
     ready = asyncio.Event()
     polls = exchange.serving.tasks.open(exchange.by.tenant, ready.set)
     try:
         polls.ask(poll)
         with suppress(CallRefused):  # The time is over. A call that has come meanwhile is still taken.
-            await until_disconnect(exchange.request, _woken(ready), exchange.wait_seconds or _WAIT_SECONDS)
+            await until_disconnect(exchange.request, _woken(ready), exchange.wait_seconds or WAIT_SECONDS)
         if (assigned := polls.take()) is not None:
             return await _deliver(exchange, polls, assigned)
         if polls.ended:

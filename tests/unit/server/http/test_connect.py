@@ -13,6 +13,7 @@ from starlette.applications import Starlette
 
 from konik.api.pb.cluster_pb2 import AuditPart, AuditRecord
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
+from konik.api.programs.http_routes import WAIT_SECONDS
 from konik.cluster.config.address import Address
 from konik.server.http.connect import Connect
 from konik.server.http.json_messages import InvalidJson, from_json
@@ -68,6 +69,14 @@ async def test_a_caller_waits_for_as_long_as_it_says(method: Method, unused_tcp_
     writer.close()
 
 
+@pytest.mark.parametrize(("headers", "low", "high"), [((), 0, WAIT_SECONDS), (("Connect-Timeout-Ms: 60000",), 15, 60)])
+async def test_a_wait_ends_before_envoys_timeout_unless_it_asks_for_more(method, unused_tcp_port, headers, low, high):
+    _, writer = await begin(unused_tcp_port, *headers)
+    await asyncio.wait_for(method.begun.wait(), SECONDS_MAX)
+    assert low < method.left_s <= high and WAIT_SECONDS < 15
+    writer.close()
+
+
 async def test_a_time_that_is_none_is_refused(method: Method, unused_tcp_port: int) -> None:
     reader, writer = await begin(unused_tcp_port, "Connect-Timeout-Ms: soon")
     assert b"a number of milliseconds" in await asyncio.wait_for(reader.read(), SECONDS_MAX)
@@ -77,7 +86,6 @@ async def test_a_time_that_is_none_is_refused(method: Method, unused_tcp_port: i
 async def test_what_nobody_waits_for_any_more_is_given_up(method: Method, unused_tcp_port: int) -> None:
     _, writer = await begin(unused_tcp_port)
     await asyncio.wait_for(method.begun.wait(), SECONDS_MAX)
-    assert method.left_s is None
     writer.close()
     await asyncio.wait_for(method.given_up.wait(), SECONDS_MAX)
 
@@ -85,7 +93,8 @@ async def test_what_nobody_waits_for_any_more_is_given_up(method: Method, unused
 async def test_an_answer_may_take_longer_than_a_request(
     method: Method, unused_tcp_port: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("konik.server.http.server.REQUEST_SECONDS_MAX", 0.05)
+    monkeypatch.setattr("konik.server.http.connections.HEAD_SECONDS_MAX", 0.05)
+    monkeypatch.setattr("konik.server.http.connections.IDLE_SECONDS_MAX", 0.2)
     reader, writer = await begin(unused_tcp_port)
     with pytest.raises(TimeoutError):
         await asyncio.wait_for(reader.read(), 0.3)
