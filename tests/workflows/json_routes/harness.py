@@ -8,6 +8,7 @@ from urllib.parse import unquote
 from starlette.applications import Starlette
 
 from konik.server.auth.callers import Listener
+from konik.server.http.capacity import UNLIMITED
 from konik.server.http.origins import SAME_ORIGIN
 from konik.server.http.plain.dispatch import PlainRoutes
 from konik.server.http.plain.file_store import FileStore
@@ -33,10 +34,10 @@ class Answer(NamedTuple):
 class Gateway:
     """Stands in for the router. A query never waits, and `stale` answers the stale ones if it is set."""
 
-    def __init__(self, *engines, origins=SAME_ORIGIN, files=None):
+    def __init__(self, *engines, origins=SAME_ORIGIN, files=None, capacity=UNLIMITED):
         self.engines, self.stale, self.principal, self.logged = engines, None, "anonymous", []
         store = FileStore(files and str(files), 2_000_000, Spool(files, lambda: 0), StoreRequests())
-        routes = PlainRoutes(self, Listener(self._identify), origins, store)
+        routes = PlainRoutes(self, Listener(self._identify), origins, store, capacity)
         self._application = Starlette(routes=origins.shared([routes]))
 
     @property

@@ -6,8 +6,10 @@ import pytest
 from pydantic import TypeAdapter, ValidationError
 
 from konik.api.pb.security_pb2 import PutPrincipalRequest
+from konik.cluster.callers.fairness import Capacity
 from konik.cluster.config import types
 from konik.sdk import workflow
+from konik.server.http.capacity import PortCapacity
 from konik.server.http.origins import Origins
 from konik.statemachine.entry import refused
 from konik.statemachine.rejection import Code
@@ -21,6 +23,15 @@ from tests.workflows.schemas.loans import GOOD, reviewed
 def grant(kit, name, action, *resources):
     acls = {"acls": [{"resources": resources, "allowed_actions": [action]}]}
     kit.engine.call("PutPrincipal", PutPrincipalRequest(id=name, per_tenant_acls={"default": acls}))
+
+
+def test_a_start_is_accepted_without_its_wait_if_too_many_requests_wait(kit):
+    kit.deploy(cart)
+    http = Gateway(kit.engine, capacity=PortCapacity(100, Capacity(0)))
+    assert http.post("/v1/workflows/cart?id=a&wait=1").json == {"id": "a", "status": "accepted"}
+    refusal = http.get("/v1/runs/a?wait=1")
+    assert (refusal.status, refusal.headers["retry-after"]) == (429, "1")
+    assert http.get("/v1/runs/a").json["status"] == "running"
 
 
 def test_a_run_takes_events_and_requests_until_it_completes(kit, http):
