@@ -51,11 +51,11 @@ class Connections:
 
     def __init__(self, count_max: int) -> None:
         self._count_max = count_max
-        self.phases: dict[Connection, _Phase] = {}
-        self._unused: dict[Connection, None] = {}
+        self.phases: dict[HttpConnection, _Phase] = {}
+        self._unused: dict[HttpConnection, None] = {}
         """Those without a request in progress, the oldest first."""
 
-    def add(self, new: "Connection") -> None:
+    def add(self, new: "HttpConnection") -> None:
         while len(self.phases) >= self._count_max:
             unread = (connection for connection, phase in self.phases.items() if phase is _Phase.READER)
             if (oldest := next(iter(self._unused), None) or next(unread, None)) is None:
@@ -63,13 +63,13 @@ class Connections:
                 return
             oldest.evict()
 
-    def on_phase(self, connection: "Connection", phase: _Phase) -> None:
+    def on_phase(self, connection: "HttpConnection", phase: _Phase) -> None:
         self.phases[connection] = phase
         self._unused.pop(connection, None)
         if phase not in (_Phase.APPLICATION, _Phase.READER):
             self._unused[connection] = None
 
-    def remove(self, connection: "Connection") -> None:
+    def remove(self, connection: "HttpConnection") -> None:
         self.phases.pop(connection, None)
         self._unused.pop(connection, None)
 
@@ -86,7 +86,7 @@ class _UvicornTransport:
         return getattr(self._transport, name)
 
 
-class Connection(H11Protocol):
+class HttpConnection(H11Protocol):
     """One connection. Every phase but APPLICATION has a deadline."""
 
     def __init__(self, config: Config, state: ServerState, port: Connections) -> None:

@@ -11,7 +11,7 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 from uvicorn.server import ServerState
 
 from konik.cluster.config.address import Address
-from konik.server.http.connections import Connection, Connections
+from konik.server.http.connections import HttpConnection, Connections
 
 CALLERS_MAX: Final = 100
 """The connections of a port that serves only probes and metrics."""
@@ -53,7 +53,7 @@ class Http:
         """Raises OSError if the address cannot be used."""
         self.address.require_free(self._what)
         self._server = await asyncio.get_running_loop().create_server(
-            partial(Connection, self._config, self._state, self._connections),
+            partial(HttpConnection, self._config, self._state, self._connections),
             self.address.interface,
             self.address.port,
             ssl=self._tls,
