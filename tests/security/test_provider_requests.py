@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import grpc
 import pytest
+from starlette.requests import Request
 
 from konik.sdk import TokenError, from_environment
 from konik.sdk.transport import tokens as sdk_tokens
@@ -190,21 +191,24 @@ async def test_the_console_is_told_the_scope_and_the_providers_reason_for_a_fail
     told = json.loads((await start(None)).body)
     assert (told["scope"], told["parameters"]) == ("openid k", {"audience": "a"})
 
-    async def body():
-        yield b'{"code": "c", "verifier": "v", "address": "https://localhost/"}'
-
+    callback = {"code": "c", "verifier": "v", "address": "https://localhost/"}
     provider.failures = [(403, {"error": "invalid_grant", "error_description": "Code expired"}, {})]
     provider.failures.append((200, {"access_token": "issued"}, {}))
-    assert b"invalid_grant: Code expired" in (await finish(SimpleNamespace(stream=body))).body
-    assert json.loads((await finish(SimpleNamespace(stream=body))).body) == {"token": "issued"}
+    assert "invalid_grant: Code expired" in (await post(finish, **callback))[1]["message"]
+    assert await post(finish, **callback) == (200, {"token": "issued"})
 
 
 async def post(endpoint, **fields):
     async def body():
-        yield json.dumps(fields).encode()
+        return {"type": "http.request", "body": json.dumps(fields).encode()}
 
-    response = await endpoint(SimpleNamespace(stream=body))
+    response = await endpoint(Request({"type": "http", "headers": []}, body))
     return response.status_code, json.loads(response.body)
+
+
+async def test_a_login_or_logout_that_is_too_large_gets_413(provider):
+    _, *routes = Login(provider.settings(login_client="console")).routes()
+    assert [(await post(route.endpoint, refresh_token="x" * 20_000))[0] for route in routes] == [413, 413]
 
 
 async def test_a_login_is_renewed_until_the_provider_refuses_and_survives_its_outage(provider):
