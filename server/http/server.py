@@ -11,7 +11,7 @@ from uvicorn.protocols.http.h11_impl import H11Protocol
 from uvicorn.server import ServerState
 
 from konik.cluster.config.address import Address
-from konik.server.http.connections import HttpConnection, Connections
+from konik.server.http.connections import Connections, HttpConnection
 
 CALLERS_MAX: Final = 100
 """The connections of a port that serves only probes and metrics."""
