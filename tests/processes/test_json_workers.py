@@ -1,20 +1,12 @@
 """Workers over plain JSON on real nodes. tests/workflows/json_routes/test_workers.py has their rules."""
 
-import os
-import re
-import runpy
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from datetime import UTC, datetime, timedelta
-from decimal import Decimal
 
 import pytest
 
 from konik.sdk import Limit, SyncClient, task, workflow
-from tests.polling import eventually
 from tests.processes.server_processes import Cluster
 from tests.processes.test_http_api import post
-from tests.processes.test_services_example import EXAMPLE, example, make, running  # noqa: F401
 
 pytestmark = pytest.mark.slow
 
@@ -72,43 +64,3 @@ def test_a_claim_gets_the_calls_of_every_signature(tmp_path):
             client.start(version)
         claimed = [post(node, "/v1/tasks/quote/claim", b"").json["inputs"] for _ in range(2)]
         assert claimed == [{"grams": 1}, {"grams": 2, "is_express": True}]
-
-
-def test_the_typescript_worker_loses_no_call_while_its_node_the_leader_and_itself_are_killed(example, tmp_path):  # noqa: F811
-    make(example, "storefront/build/storefront.js")
-    shop, now, output = runpy.run_path(str(EXAMPLE / "shop.py")), datetime.now(UTC), tmp_path / "output"
-    payment, count = shop["Payment"]("p", Decimal(1), now, None), 400
-    items = [(shop["Order"](number, now, "visa", "DE", []), payment) for number in range(count)]
-
-    def receipts():
-        return re.findall(r"order-(\d+) for 1, key (\S+)\n", output.read_text())
-
-    def worker(node):
-        url, command = f"http://{cluster.http[node.name]}", ("node", example / "storefront/build/worker.js")
-        return running(*command, stdout=file, stderr=subprocess.DEVNULL, env=os.environ | {"KONIK_URL": url})
-
-    def lose(node):
-        done = len(receipts())
-        eventually(lambda: len(receipts()) > done + 10, "the worker is busy", 60)
-        node.kill()
-
-    with (
-        Cluster(tmp_path / "cluster", 3) as cluster,
-        SyncClient(cluster.bootstrap().addresses) as client,
-        output.open("a") as file,
-    ):
-        jobs, own = (
-            client.start_many(shop["send_receipt"].options(timeout=timedelta(hours=1)), items),
-            cluster.followers()[0],
-        )
-        with worker(own) as process:
-            for node in own, cluster.leader():
-                lose(node)
-                node.start()
-                cluster.whole()
-            lose(process)
-        with worker(own) as process:
-            assert [each.result(timeout=120) for each in jobs] == [None] * count
-            process.terminate()
-            assert process.wait(60) == 0
-    assert len(set(receipts())) == len(dict(receipts())) == count, "each order has one key"

@@ -47,16 +47,20 @@ PARCELS, DOWNLOAD, DECLINED, REFUNDED = CUSTOMERS = range(4)
 
 @pytest.fixture
 def example(tmp_path, monkeypatch):
-    """A copy without the output of earlier builds."""
     for name in ("java", "mvn", "go", "node", "npm", "nginx"):
         programs.require(name)
     for name, value in UNOPTIMISED.items():
         monkeypatch.setenv(name, value)
     monkeypatch.setenv("PROTOC", shlex.join(PROTOC))
+    return copy_of_example(tmp_path)
+
+
+def copy_of_example(folder):
+    """It lacks the output of earlier builds."""
     generated = [Path(each).name for each in (EXAMPLE / ".gitignore").read_text().split()]
     ignored = shutil.ignore_patterns("build", "node_modules", *generated)
-    (tmp_path / "deploy").symlink_to(ROOT / "deploy")
-    return shutil.copytree(EXAMPLE, tmp_path / "examples" / "services", ignore=ignored)
+    (folder / "deploy").symlink_to(ROOT / "deploy")
+    return shutil.copytree(EXAMPLE, folder / "examples" / "services", ignore=ignored)
 
 
 def make(example, *targets):
