@@ -74,7 +74,7 @@ class LocalPartition:
     def _no_leader(self) -> str:
         return (
             f"no leader of partition {self.number} could be reached; try again. If this lasts, most of its replicas "
-            "are down or have lost their data, and `konik health` says what to do"
+            "are down, cut off or without their data, and `konik health` says what to do"
         )
 
     def _refusal(self, call: Call, request: bytes | None) -> Result | None:

@@ -6,7 +6,7 @@ from konik.sdk.admin.status import ClusterStatus, MemberStatus
 def failures_survived(status: ClusterStatus) -> int:
     """Returns how many more nodes may fail, whichever they are, before a partition loses its majority.
 
-    The number is negative if a partition has no majority.
+    The number is negative if no majority of a partition answers. It may still serve other callers.
     """
     return min(_spare_votes(status.partition(number)) for number in range(max(len(status.partitions), 1)))
 
@@ -15,7 +15,7 @@ def describe(status: ClusterStatus) -> str:
     """Returns `failures_survived` as a sentence."""
     count = failures_survived(status)
     if count < 0:
-        return "A partition has no majority." if status.partitions else "The cluster has no majority."
+        return f"No majority of {'a partition' if status.partitions else 'the cluster'} can be reached from here."
     if count == 0:
         return "The cluster survives no further node failure."
     return f"The cluster survives the failure of any {'one node' if count == 1 else f'{count} nodes'}."

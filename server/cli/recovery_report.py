@@ -77,5 +77,8 @@ _UNKNOWN = """\
   no reply, or assumed that they had failed."""
 
 _INSTEAD = """
+This node cannot tell whether the others are lost or only cut off. A majority that is cut off keeps serving, and a
+recovery creates a second cluster beside it. Check their machines first (runbook unreachable-majority).
+
 If a majority of the members can be brought back with their disks, do that instead: nothing is lost then. If several
 nodes survive, recover only the one whose last entry has the highest term and, within that term, the highest index."""

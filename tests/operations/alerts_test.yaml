@@ -53,7 +53,7 @@ tests:
       - {series: 'konik_problem{job="konik", node="n1", kind="node-down", subject="n3"}', values: '1x40'}
     alert_rule_test:
       - {alertname: KonikNoLeader, eval_time: 5m, exp_alerts: [{exp_labels: {job: konik, severity: critical, runbook: lost-majority}, exp_annotations: {
-          summary: "Cluster konik has no leader, so it serves no calls.",
+          summary: "Cluster konik has no leader among the nodes that report.",
           description: "A majority of the members must run and reach each other. `konik health` names the cause.", runbook: lost-majority}}]}
     promql_expr_test:
       - expr: ALERTS{alertname="KonikMemberMissing", alertstate="firing"}
@@ -205,7 +205,7 @@ tests:
       - {series: 'konik_problem{job="konik", node="n1", kind="replica-down", partition="2", subject="n1"}', values: '1x30'}
     alert_rule_test:
       - {alertname: KonikNoLeader, eval_time: 5m, exp_alerts: [{exp_labels: {job: konik, partition: "1", severity: critical, runbook: lost-partition},
-          exp_annotations: {summary: "Partition 1 has no leader, so it serves no calls.",
+          exp_annotations: {summary: "Partition 1 has no leader among the nodes that report.",
           description: "A majority of the members must run and reach each other. `konik health` names the cause.", runbook: lost-partition}}]}
     promql_expr_test:
       - expr: count by (alertname, partition) (ALERTS{alertstate="firing"})

@@ -7,7 +7,7 @@ from pathlib import Path
 import yaml
 
 from konik.api.pb.cluster_pb2 import Problem
-from konik.cluster.operations.health.kinds import KINDS, LOST_NODE_RUNBOOK, PARTITION_RUNBOOK
+from konik.cluster.operations.health.kinds import KINDS, LOST_NODE_RUNBOOK, PARTITION_RUNBOOK, RECOVERY_RUNBOOK
 from konik.sdk.admin.health import CLUSTER_UNREACHABLE
 from konik.server.telemetry.metrics import FIGURES
 
@@ -25,7 +25,7 @@ def text(page: str) -> str:
 def test_each_alert_names_a_section_that_helps() -> None:
     sections = set(re.findall(r"^## (.+)$", text("operations/runbooks.md"), re.MULTILINE))
     assert {rule["annotations"]["runbook"] for rule in RULES} - {"{{ $labels.runbook }}"} <= sections
-    assert {kind.runbook for kind in KINDS} | {PARTITION_RUNBOOK, LOST_NODE_RUNBOOK} <= sections
+    assert {kind.runbook for kind in KINDS} | {RECOVERY_RUNBOOK, PARTITION_RUNBOOK, LOST_NODE_RUNBOOK} <= sections
 
 
 def test_the_manual_lists_each_kind_of_problem_with_its_severity_and_runbook() -> None:

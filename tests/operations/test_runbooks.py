@@ -1,7 +1,9 @@
 """Each runbook does what it says, typed as it stands in the document."""
 
 import asyncio
+import json
 import shutil
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,7 +14,9 @@ from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.sdk import SyncClient, task
 from konik.sdk.client.environment import from_environment
 from konik.server.pki import ca
-from tests.operations.machines import Machines, blocks
+from tests.chaos.network import Network
+from tests.chaos.privileges import permitted_or_skipped
+from tests.operations.machines import PROGRAMS, Machines, blocks
 from tests.polling import eventually
 from tests.processes import defective_server
 from tests.processes.health import health
@@ -65,6 +69,26 @@ def test_lost_node(machines: Machines) -> None:
     machines.follow(remove)
     machines.whole(3)
     nothing_is_lost(machines)
+
+
+@pytest.fixture
+def network() -> Iterator[Network]:
+    yield from permitted_or_skipped(lambda: Network(("konik-1", "konik-2", "konik-3")))
+
+
+@pytest.mark.slow
+def test_unreachable_majority(tmp_path: Path, network: Network) -> None:
+    with Machines(tmp_path, network=network) as machines:
+        machines.start()
+        network.unplug("konik-3")
+        command = (PROGRAMS / "konik", "health", "--output", "json", "--server", machines.nodes["konik-3"].client)
+        inside = subprocess.run((*network.command("konik-3"), *command), stdout=subprocess.PIPE)
+        outage = json.loads(inside.stdout)["problems"][0]
+        assert outage["message"].startswith("konik-3 cannot tell whether the cluster is serving")
+        [block] = blocks(outage["runbook"])
+        assert "leader konik-" in machines.follow(block)
+        network.plug("konik-3")
+        machines.whole(3)
 
 
 @pytest.mark.slow

@@ -96,7 +96,7 @@ def test_the_commands_and_the_metric_agree_without_a_leader(tmp_path):
             node.kill()
         expected = "partition-unavailable 0", "node-down node-2", "node-down node-3"
         report = until_problems([survivor.client], *expected)
-        assert report.problems[0].runbook == "lost-majority" and names(report) == set(expected)
+        assert report.problems[0].runbook == "unreachable-majority" and names(report) == set(expected)
         for command in ("health", "status"):
             result = konik(command, "-o", "json", "--server", survivor.client)
             assert result.returncode == 1

@@ -27,7 +27,7 @@ class ProblemKind(NamedTuple):
         )
 
 
-PARTITION_UNAVAILABLE: Final = ProblemKind("partition-unavailable", Problem.CRITICAL, "lost-majority")
+PARTITION_UNAVAILABLE: Final = ProblemKind("partition-unavailable", Problem.CRITICAL, "unreachable-majority")
 GATEWAY_CUT_OFF: Final = ProblemKind("gateway-cut-off", Problem.CRITICAL, "unreachable-link")
 DISK_FULL: Final = ProblemKind("disk-full", Problem.CRITICAL, "full-disk")
 WRITES_STALLED: Final = ProblemKind("writes-stalled", Problem.CRITICAL, "slow-cluster")
@@ -61,6 +61,9 @@ BACKUP_UNENCRYPTED: Final = ProblemKind("backup-unencrypted", Problem.WARNING, "
 CLUSTER_PAUSED: Final = ProblemKind("cluster-paused", Problem.WARNING, "backup")
 MIXED_VERSIONS: Final = ProblemKind("mixed-versions", Problem.WARNING, "upgrade")
 VERSION_NOT_HELD: Final = ProblemKind("version-not-held", Problem.WARNING, "upgrade")
+
+RECOVERY_RUNBOOK: Final = "lost-majority"
+"""Only for a majority that is certain to be gone. A recovery beside one that is merely cut off forks the cluster."""
 
 PARTITION_RUNBOOK: Final = "lost-partition"
 """Replaces `lost-majority` in a cluster with several partitions."""

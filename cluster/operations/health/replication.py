@@ -197,10 +197,20 @@ class _Partition:
             causes = f"{reason}; {causes}" if causes else reason
             of_cut = kinds.CERTIFICATE_EXPIRES if any(map(self._has_expired, cut)) else kinds.LINK_DOWN
             runbook = (of_cut if cut else kinds.REPLICA_BEHIND).runbook
-        # Nodes that are too old may have a majority of their own, which this node cannot see.
-        where = " on the upgraded nodes" if runbook == kinds.RELEASE_TOO_OLD.runbook else ""
-        message = f"{self._name} has no working leader and serves no calls{where}: {causes}"
-        return kinds.PARTITION_UNAVAILABLE(message, partition=self._number, runbook=runbook)
+        if runbook == kinds.RELEASE_TOO_OLD.runbook:  # The old nodes may have a majority of their own.
+            finding = f"{self._name} has no working leader and serves no calls on the upgraded nodes"
+        elif self._may_serve_elsewhere():
+            finding = (
+                f"{self._survey.node} cannot tell whether {self._name} is serving. It reaches no majority, "
+                "which may be down, or running behind a network failure"
+            )
+        else:
+            finding = f"{self._name} has no working leader and serves no calls"
+        return kinds.PARTITION_UNAVAILABLE(f"{finding}: {causes}", partition=self._number, runbook=runbook)
+
+    def _may_serve_elsewhere(self) -> bool:
+        """Whether the voters that have not answered are a majority. A dead node looks like one that is cut off."""
+        return self._is_majority_without(self._survey.facts.keys() | self._survey.rejoining)
 
     def _cure(self) -> str:
         """Returns the runbook that restores a majority. A recovery loses commands, so it is the last resort."""
@@ -208,7 +218,9 @@ class _Partition:
         causes = {node: self._cause(node) for node in self._faults if node not in survey.restarting}
         if self._is_majority_without(node for node, kind in causes.items() if kind not in _CURABLE):
             return next((kind for kind in _CURABLE if kind in causes.values()), kinds.NODE_DOWN).runbook
-        return kinds.PARTITION_RUNBOOK if len(survey.table.placements) > 1 else kinds.PARTITION_UNAVAILABLE.runbook
+        if self._may_serve_elsewhere():
+            return kinds.PARTITION_UNAVAILABLE.runbook
+        return kinds.PARTITION_RUNBOOK if len(survey.table.placements) > 1 else kinds.RECOVERY_RUNBOOK
 
     def _cause(self, node: str) -> ProblemKind:
         """A process that cannot start on a full disk cannot report it either, but the node's other replicas do."""

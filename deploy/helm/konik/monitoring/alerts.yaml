@@ -23,7 +23,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ with $labels.partition }}Partition {{ . }}{{ else }}Cluster {{ $labels.job }}{{ end }} has no leader, so it serves no calls."
+          summary: "{{ with $labels.partition }}Partition {{ . }}{{ else }}Cluster {{ $labels.job }}{{ end }} has no leader among the nodes that report."
           description: A majority of the members must run and reach each other. `konik health` names the cause.
           runbook: "{{ $labels.runbook }}"
       - alert: KonikGatewayCutOff

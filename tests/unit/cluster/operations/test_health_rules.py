@@ -34,13 +34,40 @@ def test_a_node_that_only_the_checking_node_cannot_reach_is_not_down(cluster):
     assert list(cluster.problems()) == ["link-down a d"]
 
 
-def test_a_lost_majority_names_its_causes_and_the_runbook_for_one_partition(cluster):
+def test_a_silent_majority_of_one_partition_is_named_with_its_causes(cluster):
     cluster.kill("d", "e")
     cluster.lose_leader(2)
     first, *others = cluster.problems().values()
-    assert (first.kind, first.partition, first.runbook) == ("partition-unavailable", 2, "lost-partition")
+    assert (first.kind, first.partition, first.runbook) == ("partition-unavailable", 2, "unreachable-majority")
     assert first.message.endswith("d does not answer; e does not answer")
     assert {each.kind for each in others} == {"node-down", "under-replicated"}
+
+
+@pytest.mark.parametrize(
+    ("nodes", "placements", "silent"), [("abc", [], "bc"), ("abcde", [], "cde"), ("abcde", ["acd", "cde"], "cde")]
+)
+def test_a_node_that_is_cut_off_cannot_tell_whether_the_others_serve(nodes, placements, silent):
+    cluster = Sketch(nodes, placements)
+    cluster.kill(*silent)
+    for number in range(len(placements) + 1):
+        cluster.lose_leader(number)
+    problems = cluster.problems().values()
+    outages = [problem for problem in problems if problem.kind == "partition-unavailable"]
+    assert len(outages) == len(placements) + 1
+    for outage in outages:
+        assert outage.message.startswith("a cannot tell whether") and "no calls" not in outage.message
+    assert {problem.runbook for problem in problems} == {"unreachable-majority", "unreachable-node"}
+
+
+@pytest.mark.parametrize(("placements", "runbook"), [([], "lost-majority"), (["abc"], "lost-partition")])
+def test_a_recovery_is_advised_once_the_silent_nodes_cannot_be_a_majority(placements, runbook):
+    cluster = Sketch("abc", placements)
+    cluster.kill("b", "c")
+    cluster.lose_leader(0)
+    for member in cluster.listings("b", [0]):
+        member.asks_to_rejoin = True
+    outage = cluster.problems()["partition-unavailable 0"]
+    assert outage.runbook == runbook and "serves no calls" in outage.message
 
 
 def test_replicas_that_only_lack_a_connection_are_not_sent_to_a_recovery(cluster):
@@ -102,11 +129,11 @@ def test_a_curable_cause_comes_first_and_no_recovery_is_advised(cluster, damage,
     assert problems["partition-unavailable 2"].runbook == runbook
 
 
-def test_a_cure_that_restores_no_majority_does_not_hide_the_recovery(cluster):
+def test_a_cure_that_restores_no_majority_does_not_hide_the_silent_nodes(cluster):
     fill_disk(cluster, "c")
     cluster.kill("d", "e")
     cluster.lose_leader(2)
-    assert next(iter(cluster.problems().values())).runbook == "lost-partition"
+    assert next(iter(cluster.problems().values())).runbook == "unreachable-majority"
 
 
 def test_a_node_with_an_expired_certificate_does_not_take_the_others_for_lost():

@@ -12,8 +12,8 @@ from konik.statemachine.rejection import Code
 from konik.statemachine.topology import routing
 
 NO_LEADER_OF_0 = (
-    "no leader of partition 0 could be reached; try again. If this lasts, most of its replicas are down or have lost "
-    "their data, and `konik health` says what to do"
+    "no leader of partition 0 could be reached; try again. If this lasts, most of its replicas are down, cut off or "
+    "without their data, and `konik health` says what to do"
 )
 
 
