@@ -1,6 +1,8 @@
 """People log in at the identity provider of their cluster."""
 
+import json
 from pathlib import Path
+from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from playwright.sync_api import Browser, expect
@@ -74,3 +76,27 @@ def test_the_login_requests_the_configured_scope_and_shows_why_it_failed(
     [query] = [query for path, query in provider.requests if path == "/authorize"]
     expected = {"policy": "sign-in", "scope": "openid api://konik/access", "audience": "https://konik"}
     assert expected.items() <= query.items()
+
+
+def test_a_logout_has_the_id_token_as_its_hint_except_at_entra_id(tmp_path: Path, browser: Browser) -> None:
+    id_token = "x" * 5000
+    hints = {
+        "https://example.okta.com/oauth2/default": [id_token],
+        "https://keycloak.example.org/realms/login.microsoftonline.com": [id_token],
+        "https://login.microsoftonline.com/tenant/v2.0": None,
+        "https://login.microsoftonline.us/tenant/v2.0": None,
+        "https://sts.windows.net/tenant/": None,
+    }
+    with Cluster(tmp_path, size=1) as cluster:
+        (address,) = cluster.bootstrap().http.values()
+        endpoint = f"http://{address}/end-session"
+        for issuer, hint in hints.items():
+            provider = {"client": "console", "metadata": {"issuer": issuer, "end_session_endpoint": endpoint}}
+            session = {"token": "t", "tokens": json.dumps({"id_token": id_token}), "provider": json.dumps(provider)}
+            with browser.new_context() as context:
+                page = context.new_page()
+                page.add_init_script(f"Object.assign(sessionStorage, {json.dumps(session)})")
+                page.goto(f"http://{address}")
+                with page.expect_request(lambda request: request.url.startswith(endpoint)) as logout:
+                    page.get_by_role("button", name="Log out").click()
+                assert parse_qs(urlsplit(logout.value.url).query).get("id_token_hint") == hint, issuer

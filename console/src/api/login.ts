@@ -11,7 +11,9 @@ import {
 import { session, store, stored, type Tokens } from "./session";
 
 const REVOCATION_TIMEOUT_MS = 3000;
-const HINT_CHARACTERS_MAX = 1800;
+/** The hosts of Entra ID's issuers: v2 and v1 tokens, in each of Microsoft's clouds, and external tenants. */
+const ENTRA_ID =
+  /^(login\.microsoftonline\.(com|us)|login\.partner\.microsoftonline\.cn|sts\.(windows\.net|chinacloudapi\.cn)|.+\.ciamlogin\.com)$/;
 const STORAGE_KEY = "login";
 const PROVIDER_KEY = "provider";
 /** After a logout, the next login asks for the password, even if the provider could not end its session. */
@@ -81,11 +83,12 @@ export async function logOut(): Promise<void> {
   addEventListener("pageshow", () => location.reload());
   const endpoint = provider?.metadata.end_session_endpoint;
   if (!endpoint) return location.reload();
+  // Okta requires the hint. Entra ID needs none, and refuses the long address of a token that lists many groups.
+  const takesHint = !ENTRA_ID.test(new URL(provider.metadata.issuer).hostname);
   redirect(endpoint, {
     client_id: provider.client,
     post_logout_redirect_uri: redirectUri(),
-    // A token that lists many groups makes the address too long. Without it, the provider asks for a confirmation.
-    ...(id_token && id_token.length <= HINT_CHARACTERS_MAX && { id_token_hint: id_token }),
+    ...(id_token && takesHint && { id_token_hint: id_token }),
   });
 }
 

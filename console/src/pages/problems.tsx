@@ -10,11 +10,14 @@ export function moodOf(problems: Problem[]): string {
 export function Problems({ report }: { report?: HealthReport }) {
   if (!report) return <p class="notice neutral">Checking the cluster's health…</p>;
   const { problems = [], restarting = [] } = report;
-  const count = problems.length === 1 ? "1 problem" : `${problems.length || "no"} problems`;
+  // A node that is cut off sees problems that the rest of the cluster does not have.
+  const summary = problems.length
+    ? `${report.node} sees ${problems.length} problem${problems.length > 1 ? "s" : ""}.`
+    : "The cluster has no problems.";
   return (
     <>
       <p class={`notice ${moodOf(problems)}`} role="status">
-        The cluster has {count}. {restarting.length > 0 && `Restarting: ${restarting.join(", ")}.`}
+        {summary} {restarting.length > 0 && `Restarting: ${restarting.join(", ")}.`}
       </p>
       {problems.length > 0 && (
         <Panel title="Problems">
