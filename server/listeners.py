@@ -151,7 +151,7 @@ def _identify(settings: ListenerConfig, uses: CertificateUses) -> Identify:
 def _login(settings: ListenerConfig) -> list[Route]:
     if settings.oauth is None or settings.oauth.login_client is None:
         return []
-    from konik.server.auth.login import Login
+    from konik.server.http.login import Login
 
     return Login(settings.oauth).routes()
 

@@ -11,8 +11,8 @@ from konik.sdk import TokenError, from_environment
 from konik.sdk.transport import tokens as sdk_tokens
 from konik.sdk.transport.tokens import ClientCredentials
 from konik.server.auth import tokens as node_tokens
-from konik.server.auth.login import Login
 from konik.server.auth.tokens import Tokens
+from konik.server.http.login import Login
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.security.identity import CallerIdentity
 from tests.processes.authority import Authority
