@@ -28,12 +28,13 @@ from konik.bench.workloads import orders
 from konik.cluster.config import load
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, founders
 from konik.cluster.journal.identity import Identity
-from konik.cluster.journal.journal import LINEAGE_TERMS, bootstrap
+from konik.cluster.journal.journal import bootstrap
 from konik.cluster.raft.messages import Entry
 from konik.cluster.store.checkpoint_record import MEMBERS, Checkpoint
 from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.statemachine.indexing import samples
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.topology.routes import ID_BYTES, sorted_id
 from konik.testing import Cluster

@@ -25,40 +25,41 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import empty_pb2 as google_dot_protobuf_dot_empty__pb2
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 from konik.api.pb import enums_pb2 as konik_dot_v1_dot_enums__pb2
+from konik.api.pb import founding_pb2 as konik_dot_v1_dot_founding__pb2
 from konik.api.pb import output_topic_pb2 as konik_dot_v1_dot_output__topic__pb2
 from konik.api.pb import run_actions_pb2 as konik_dot_v1_dot_run__actions__pb2
 from konik.api.pb import wf_run_pb2 as konik_dot_v1_dot_wf__run__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/changes.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x1bkonik/v1/output_topic.proto\x1a\x1akonik/v1/run_actions.proto\x1a\x15konik/v1/wf_run.proto\"\xc9\x01\n\x0cSubscription\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12#\n\x05kinds\x18\x03 \x03(\x0e\x32\x14.konik.v1.ChangeKind\x12\x11\n\tmax_bytes\x18\x04 \x01(\x04\x12.\n\ncreated_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x11\n\tworkflows\x18\x06 \x03(\t\x12$\n\x08statuses\x18\x07 \x03(\x0e\x32\x12.konik.v1.LHStatus\"\xad\x01\n\x16PutSubscriptionRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12#\n\x05kinds\x18\x02 \x03(\x0e\x32\x14.konik.v1.ChangeKind\x12\x11\n\tmax_bytes\x18\x03 \x01(\x04\x12\x14\n\x0cunless_known\x18\x04 \x01(\x08\x12\x11\n\tworkflows\x18\x05 \x03(\t\x12$\n\x08statuses\x18\x06 \x03(\x0e\x32\x12.konik.v1.LHStatus\")\n\x19\x44\x65leteSubscriptionRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\"\xd7\x01\n\x13SubscriptionSummary\x12,\n\x0csubscription\x18\x01 \x01(\x0b\x32\x16.konik.v1.Subscription\x12\x0f\n\x07waiting\x18\x02 \x01(\x04\x12\x31\n\rwaiting_since\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x12\n\nsize_bytes\x18\x04 \x01(\x04\x12\x0f\n\x07has_gap\x18\x05 \x01(\x08\x12)\n\x0b\x61\x64\x64\x65\x64_kinds\x18\x06 \x03(\x0e\x32\x14.konik.v1.ChangeKind\"B\n\x10SubscriptionList\x12.\n\x07results\x18\x01 \x03(\x0b\x32\x1d.konik.v1.SubscriptionSummary\"D\n\nFeedCursor\x12\x12\n\nfirst_slot\x18\x01 \x01(\r\x12\x10\n\x08\x65nd_slot\x18\x02 \x01(\r\x12\x10\n\x08position\x18\x03 \x01(\x04\"e\n\x13\x41waitChangesRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12#\n\x05\x61\x66ter\x18\x03 \x01(\x0b\x32\x14.konik.v1.FeedCursor\x12\x0f\n\x07no_wait\x18\x04 \x01(\x08\"\xae\x02\n\x06\x43hange\x12\n\n\x02id\x18\x01 \x01(\t\x12\x10\n\x08position\x18\x02 \x01(\x04\x12\"\n\x04kind\x18\x03 \x01(\x0e\x32\x14.konik.v1.ChangeKind\x12\x0f\n\x07time_ms\x18\x04 \x01(\x03\x12-\n\x06record\x18\x05 \x01(\x0b\x32\x1b.konik.v1.OutputTopicRecordH\x00\x12\x39\n\ndefinition\x18\x06 \x01(\x0b\x32#.konik.v1.MetadataOutputTopicRecordH\x00\x12\"\n\x07\x64\x65leted\x18\x07 \x01(\x0b\x32\x0f.konik.v1.WfRunH\x00\x12&\n\x06\x61\x63tion\x18\xf4\x12 \x01(\x0b\x32\x13.konik.v1.RunActionH\x00\x12\x10\n\x08workflow\x18\x08 \x01(\tB\t\n\x07\x63ontent\"\x8a\x01\n\x0b\x43hangeBatch\x12\n\n\x02id\x18\x01 \x01(\t\x12!\n\x07\x63hanges\x18\x02 \x03(\x0b\x32\x10.konik.v1.Change\x12$\n\x06\x63ursor\x18\x03 \x01(\x0b\x32\x14.konik.v1.FeedCursor\x12\x14\n\x0c\x61\x63knowledged\x18\x04 \x01(\x04\x12\x10\n\x08has_more\x18\x05 \x01(\x08\"[\n\x19\x41\x63knowledgeChangesRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12$\n\x06\x63ursor\x18\x03 \x01(\x0b\x32\x14.konik.v1.FeedCursor*\xa0\x02\n\nChangeKind\x12\x0e\n\nCHANGE_GAP\x10\x00\x12\x13\n\x0f\x43HANGE_TASK_RUN\x10\x01\x12\x19\n\x15\x43HANGE_WORKFLOW_EVENT\x10\x02\x12\x11\n\rCHANGE_WF_RUN\x10\x03\x12\x18\n\x14\x43HANGE_USER_TASK_RUN\x10\x04\x12\x13\n\x0f\x43HANGE_VARIABLE\x10\x05\x12\x19\n\x15\x43HANGE_EXTERNAL_EVENT\x10\x06\x12\x1b\n\x17\x43HANGE_CORRELATED_EVENT\x10\x07\x12\x1a\n\x16\x43HANGE_TASK_CHECKPOINT\x10\x08\x12\x15\n\x11\x43HANGE_DEFINITION\x10\t\x12\x12\n\x0e\x43HANGE_DELETED\x10\n\x12\x11\n\rCHANGE_ACTION\x10\x0b\x32\x93\x03\n\x07\x43hanges\x12M\n\x0fPutSubscription\x12 .konik.v1.PutSubscriptionRequest\x1a\x16.konik.v1.Subscription\"\x00\x12S\n\x12\x44\x65leteSubscription\x12#.konik.v1.DeleteSubscriptionRequest\x1a\x16.google.protobuf.Empty\"\x00\x12I\n\x11ListSubscriptions\x12\x16.google.protobuf.Empty\x1a\x1a.konik.v1.SubscriptionList\"\x00\x12\x46\n\x0c\x41waitChanges\x12\x1d.konik.v1.AwaitChangesRequest\x1a\x15.konik.v1.ChangeBatch\"\x00\x12Q\n\x12\x41\x63knowledgeChanges\x12#.konik.v1.AcknowledgeChangesRequest\x1a\x14.konik.v1.FeedCursor\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/changes.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x17konik/v1/founding.proto\x1a\x1bkonik/v1/output_topic.proto\x1a\x1akonik/v1/run_actions.proto\x1a\x15konik/v1/wf_run.proto\"\xc9\x01\n\x0cSubscription\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12#\n\x05kinds\x18\x03 \x03(\x0e\x32\x14.konik.v1.ChangeKind\x12\x11\n\tmax_bytes\x18\x04 \x01(\x04\x12.\n\ncreated_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x11\n\tworkflows\x18\x06 \x03(\t\x12$\n\x08statuses\x18\x07 \x03(\x0e\x32\x12.konik.v1.LHStatus\"\xad\x01\n\x16PutSubscriptionRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12#\n\x05kinds\x18\x02 \x03(\x0e\x32\x14.konik.v1.ChangeKind\x12\x11\n\tmax_bytes\x18\x03 \x01(\x04\x12\x14\n\x0cunless_known\x18\x04 \x01(\x08\x12\x11\n\tworkflows\x18\x05 \x03(\t\x12$\n\x08statuses\x18\x06 \x03(\x0e\x32\x12.konik.v1.LHStatus\")\n\x19\x44\x65leteSubscriptionRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\"\xd7\x01\n\x13SubscriptionSummary\x12,\n\x0csubscription\x18\x01 \x01(\x0b\x32\x16.konik.v1.Subscription\x12\x0f\n\x07waiting\x18\x02 \x01(\x04\x12\x31\n\rwaiting_since\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x12\n\nsize_bytes\x18\x04 \x01(\x04\x12\x0f\n\x07has_gap\x18\x05 \x01(\x08\x12)\n\x0b\x61\x64\x64\x65\x64_kinds\x18\x06 \x03(\x0e\x32\x14.konik.v1.ChangeKind\"\x8c\x01\n\x10SubscriptionList\x12.\n\x07results\x18\x01 \x03(\x0b\x32\x1d.konik.v1.SubscriptionSummary\x12$\n\x08\x66ounding\x18\x02 \x01(\x0b\x32\x12.konik.v1.Founding\x12\x15\n\x08restores\x18\x03 \x01(\rH\x00\x88\x01\x01\x42\x0b\n\t_restores\"D\n\nFeedCursor\x12\x12\n\nfirst_slot\x18\x01 \x01(\r\x12\x10\n\x08\x65nd_slot\x18\x02 \x01(\r\x12\x10\n\x08position\x18\x03 \x01(\x04\"e\n\x13\x41waitChangesRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12#\n\x05\x61\x66ter\x18\x03 \x01(\x0b\x32\x14.konik.v1.FeedCursor\x12\x0f\n\x07no_wait\x18\x04 \x01(\x08\"\xae\x02\n\x06\x43hange\x12\n\n\x02id\x18\x01 \x01(\t\x12\x10\n\x08position\x18\x02 \x01(\x04\x12\"\n\x04kind\x18\x03 \x01(\x0e\x32\x14.konik.v1.ChangeKind\x12\x0f\n\x07time_ms\x18\x04 \x01(\x03\x12-\n\x06record\x18\x05 \x01(\x0b\x32\x1b.konik.v1.OutputTopicRecordH\x00\x12\x39\n\ndefinition\x18\x06 \x01(\x0b\x32#.konik.v1.MetadataOutputTopicRecordH\x00\x12\"\n\x07\x64\x65leted\x18\x07 \x01(\x0b\x32\x0f.konik.v1.WfRunH\x00\x12&\n\x06\x61\x63tion\x18\xf4\x12 \x01(\x0b\x32\x13.konik.v1.RunActionH\x00\x12\x10\n\x08workflow\x18\x08 \x01(\tB\t\n\x07\x63ontent\"\x8a\x01\n\x0b\x43hangeBatch\x12\n\n\x02id\x18\x01 \x01(\t\x12!\n\x07\x63hanges\x18\x02 \x03(\x0b\x32\x10.konik.v1.Change\x12$\n\x06\x63ursor\x18\x03 \x01(\x0b\x32\x14.konik.v1.FeedCursor\x12\x14\n\x0c\x61\x63knowledged\x18\x04 \x01(\x04\x12\x10\n\x08has_more\x18\x05 \x01(\x08\"[\n\x19\x41\x63knowledgeChangesRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\n\n\x02id\x18\x02 \x01(\t\x12$\n\x06\x63ursor\x18\x03 \x01(\x0b\x32\x14.konik.v1.FeedCursor*\xa0\x02\n\nChangeKind\x12\x0e\n\nCHANGE_GAP\x10\x00\x12\x13\n\x0f\x43HANGE_TASK_RUN\x10\x01\x12\x19\n\x15\x43HANGE_WORKFLOW_EVENT\x10\x02\x12\x11\n\rCHANGE_WF_RUN\x10\x03\x12\x18\n\x14\x43HANGE_USER_TASK_RUN\x10\x04\x12\x13\n\x0f\x43HANGE_VARIABLE\x10\x05\x12\x19\n\x15\x43HANGE_EXTERNAL_EVENT\x10\x06\x12\x1b\n\x17\x43HANGE_CORRELATED_EVENT\x10\x07\x12\x1a\n\x16\x43HANGE_TASK_CHECKPOINT\x10\x08\x12\x15\n\x11\x43HANGE_DEFINITION\x10\t\x12\x12\n\x0e\x43HANGE_DELETED\x10\n\x12\x11\n\rCHANGE_ACTION\x10\x0b\x32\x93\x03\n\x07\x43hanges\x12M\n\x0fPutSubscription\x12 .konik.v1.PutSubscriptionRequest\x1a\x16.konik.v1.Subscription\"\x00\x12S\n\x12\x44\x65leteSubscription\x12#.konik.v1.DeleteSubscriptionRequest\x1a\x16.google.protobuf.Empty\"\x00\x12I\n\x11ListSubscriptions\x12\x16.google.protobuf.Empty\x1a\x1a.konik.v1.SubscriptionList\"\x00\x12\x46\n\x0c\x41waitChanges\x12\x1d.konik.v1.AwaitChangesRequest\x1a\x15.konik.v1.ChangeBatch\"\x00\x12Q\n\x12\x41\x63knowledgeChanges\x12#.konik.v1.AcknowledgeChangesRequest\x1a\x14.konik.v1.FeedCursor\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.changes_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_CHANGEKIND']._serialized_start=1622
-  _globals['_CHANGEKIND']._serialized_end=1910
-  _globals['_SUBSCRIPTION']._serialized_start=201
-  _globals['_SUBSCRIPTION']._serialized_end=402
-  _globals['_PUTSUBSCRIPTIONREQUEST']._serialized_start=405
-  _globals['_PUTSUBSCRIPTIONREQUEST']._serialized_end=578
-  _globals['_DELETESUBSCRIPTIONREQUEST']._serialized_start=580
-  _globals['_DELETESUBSCRIPTIONREQUEST']._serialized_end=621
-  _globals['_SUBSCRIPTIONSUMMARY']._serialized_start=624
-  _globals['_SUBSCRIPTIONSUMMARY']._serialized_end=839
-  _globals['_SUBSCRIPTIONLIST']._serialized_start=841
-  _globals['_SUBSCRIPTIONLIST']._serialized_end=907
-  _globals['_FEEDCURSOR']._serialized_start=909
-  _globals['_FEEDCURSOR']._serialized_end=977
-  _globals['_AWAITCHANGESREQUEST']._serialized_start=979
-  _globals['_AWAITCHANGESREQUEST']._serialized_end=1080
-  _globals['_CHANGE']._serialized_start=1083
-  _globals['_CHANGE']._serialized_end=1385
-  _globals['_CHANGEBATCH']._serialized_start=1388
-  _globals['_CHANGEBATCH']._serialized_end=1526
-  _globals['_ACKNOWLEDGECHANGESREQUEST']._serialized_start=1528
-  _globals['_ACKNOWLEDGECHANGESREQUEST']._serialized_end=1619
-  _globals['_CHANGES']._serialized_start=1913
-  _globals['_CHANGES']._serialized_end=2316
+  _globals['_CHANGEKIND']._serialized_start=1722
+  _globals['_CHANGEKIND']._serialized_end=2010
+  _globals['_SUBSCRIPTION']._serialized_start=226
+  _globals['_SUBSCRIPTION']._serialized_end=427
+  _globals['_PUTSUBSCRIPTIONREQUEST']._serialized_start=430
+  _globals['_PUTSUBSCRIPTIONREQUEST']._serialized_end=603
+  _globals['_DELETESUBSCRIPTIONREQUEST']._serialized_start=605
+  _globals['_DELETESUBSCRIPTIONREQUEST']._serialized_end=646
+  _globals['_SUBSCRIPTIONSUMMARY']._serialized_start=649
+  _globals['_SUBSCRIPTIONSUMMARY']._serialized_end=864
+  _globals['_SUBSCRIPTIONLIST']._serialized_start=867
+  _globals['_SUBSCRIPTIONLIST']._serialized_end=1007
+  _globals['_FEEDCURSOR']._serialized_start=1009
+  _globals['_FEEDCURSOR']._serialized_end=1077
+  _globals['_AWAITCHANGESREQUEST']._serialized_start=1079
+  _globals['_AWAITCHANGESREQUEST']._serialized_end=1180
+  _globals['_CHANGE']._serialized_start=1183
+  _globals['_CHANGE']._serialized_end=1485
+  _globals['_CHANGEBATCH']._serialized_start=1488
+  _globals['_CHANGEBATCH']._serialized_end=1626
+  _globals['_ACKNOWLEDGECHANGESREQUEST']._serialized_start=1628
+  _globals['_ACKNOWLEDGECHANGESREQUEST']._serialized_end=1719
+  _globals['_CHANGES']._serialized_start=2013
+  _globals['_CHANGES']._serialized_end=2416
 # @@protoc_insertion_point(module_scope)

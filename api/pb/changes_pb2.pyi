@@ -3,6 +3,7 @@ import datetime
 from google.protobuf import empty_pb2 as _empty_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
+from konik.api.pb import founding_pb2 as _founding_pb2
 from konik.api.pb import output_topic_pb2 as _output_topic_pb2
 from konik.api.pb import run_actions_pb2 as _run_actions_pb2
 from konik.api.pb import wf_run_pb2 as _wf_run_pb2
@@ -99,10 +100,14 @@ class SubscriptionSummary(_message.Message):
     def __init__(self, subscription: _Optional[_Union[Subscription, _Mapping]] = ..., waiting: _Optional[int] = ..., waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., size_bytes: _Optional[int] = ..., has_gap: bool = ..., added_kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ...) -> None: ...
 
 class SubscriptionList(_message.Message):
-    __slots__ = ("results",)
+    __slots__ = ("results", "founding", "restores")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
+    FOUNDING_FIELD_NUMBER: _ClassVar[int]
+    RESTORES_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[SubscriptionSummary]
-    def __init__(self, results: _Optional[_Iterable[_Union[SubscriptionSummary, _Mapping]]] = ...) -> None: ...
+    founding: _founding_pb2.Founding
+    restores: int
+    def __init__(self, results: _Optional[_Iterable[_Union[SubscriptionSummary, _Mapping]]] = ..., founding: _Optional[_Union[_founding_pb2.Founding, _Mapping]] = ..., restores: _Optional[int] = ...) -> None: ...
 
 class FeedCursor(_message.Message):
     __slots__ = ("first_slot", "end_slot", "position")

@@ -40,13 +40,6 @@ TAIL_DIRECTORY = "tail"
 FOUNDING_BYTES = 1 << 20
 """How much `LmdbJournal.found` grows the map, so that a full map cannot block a recovery."""
 
-LINEAGE_TERMS = 1 << 20
-"""How many terms a restored or recovered cluster skips.
-
-The original cluster may have continued, and may still be running. The state machine's ids consist of term and index,
-and must be unique across both. The new cluster therefore starts in a term that the original will not reach.
-"""
-
 _NOTHING = Entry(0, 0, b"")
 """The base of a new cluster's log, before its first entry."""
 

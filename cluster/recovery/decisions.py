@@ -23,12 +23,12 @@ from konik.api.pb.recovery_pb2 import PartitionRecovery, RecoveryPlan, Surviving
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster import entries
 from konik.cluster.consensus.network import Hello
-from konik.cluster.journal.journal import LINEAGE_TERMS
 from konik.cluster.peers.fence import has_data
 from konik.cluster.raft import quorum
 from konik.cluster.raft.membership import Membership, is_membership
 from konik.cluster.replica.services import Services
 from konik.statemachine.partitions import definitions
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.splits import plans
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.topology import slots

@@ -14,13 +14,13 @@ from konik.cluster.audit.archive import Archive
 from konik.cluster.audit.trail import archived
 from konik.cluster.config import Config
 from konik.cluster.data_directory import AUDIT_DIRECTORY, STATE_DIRECTORY
-from konik.cluster.journal.journal import LINEAGE_TERMS
 from konik.cluster.raft.membership import Membership
 from konik.cluster.recovery.recover import replay, survivor, write_state
 from konik.cluster.store.checkpoint_record import MEMBERS
 from konik.cluster.store.store import Store
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions, generations
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Transaction
 from konik.statemachine.topology import routing

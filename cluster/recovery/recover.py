@@ -28,7 +28,7 @@ from konik.cluster.config import Config, ConfigurationError
 from konik.cluster.data_directory import AUDIT_DIRECTORY, LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.entries import UnreadableEntry
 from konik.cluster.journal.identity import Identity
-from konik.cluster.journal.journal import LINEAGE_TERMS, LmdbJournal
+from konik.cluster.journal.journal import LmdbJournal
 from konik.cluster.journal.records import CorruptLog
 from konik.cluster.raft.invariant import BrokenInvariant
 from konik.cluster.raft.log import recover
@@ -44,6 +44,7 @@ from konik.statemachine import meta, version
 from konik.statemachine.entry import Accepted
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions import definitions
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.splits import plans, records
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import Routing

@@ -33,7 +33,7 @@ from konik.cluster.data_directory import (
 )
 from konik.cluster.files import sync_directory
 from konik.cluster.journal.identity import DirectoryRefused, Identity, WrongDirectory
-from konik.cluster.journal.journal import LINEAGE_TERMS, bootstrap
+from konik.cluster.journal.journal import bootstrap
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.placement.planner import first_placements
 from konik.cluster.raft.messages import Entry
@@ -45,6 +45,7 @@ from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.state_checksum import MODULUS, pair_hash
 from konik.statemachine import meta, version
 from konik.statemachine.partitions import backups, restores
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import DEFINITIONS, SINGLE, Routing
 from konik.statemachine.version.release import THIS

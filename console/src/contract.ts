@@ -3019,6 +3019,8 @@ export interface Subscription {
 
 export interface SubscriptionList {
   results?: SubscriptionSummary[];
+  founding?: Founding;
+  restores?: number;
 }
 
 export interface SubscriptionSummary {

@@ -6,11 +6,24 @@ Neither key needs the version gate: every node of the cluster is restored by a r
 
 from typing import Final
 
+from konik.statemachine import meta
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.transaction import Readable
 
 ORIGIN_KEY: Final = keys.META + b"restored from"
 PAUSED_KEY: Final = keys.META + b"restored paused"
+
+LINEAGE_TERMS: Final = 1 << 20
+"""How many terms a restored or recovered cluster skips.
+
+The original cluster may have continued, and may still be running. The state machine's ids consist of term and index,
+and must be unique across both. The new cluster therefore starts in a term that the original will not reach.
+"""
+
+
+def count(state: Readable) -> int:
+    """Returns how often the partition was restored or recovered, by any release."""
+    return meta.term(state) // LINEAGE_TERMS
 
 
 def origin(state: Readable) -> int:

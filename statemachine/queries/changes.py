@@ -10,10 +10,11 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb import changes_pb2 as pb
 from konik.api.pb.feed_pb2 import FeedRow
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
-from konik.statemachine import limits
+from konik.statemachine import limits, meta
 from konik.statemachine.context import Reader
 from konik.statemachine.feed import queues, subscriptions
 from konik.statemachine.feed.queues import Queue
+from konik.statemachine.partitions import restores
 from konik.statemachine.queries.form_masks import FormMasks
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import query
@@ -41,7 +42,7 @@ _RUN_IDS: Final[dict[pb.ChangeKind, Callable[[Any], Any]]] = {
 
 @query("ListSubscriptions", Empty, (ACL_WORKFLOW, READ))
 def list_subscriptions(reader: Reader, request: Empty) -> pb.SubscriptionList:
-    listed = pb.SubscriptionList()
+    listed = pb.SubscriptionList(founding=meta.founding(reader.txn), restores=restores.count(reader.txn))
     for subscription in subscriptions.of(reader):
         queue = Queue(reader, subscription.id)
         state = queue.state

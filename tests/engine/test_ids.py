@@ -3,7 +3,7 @@
 from konik.api.pb.event_requests_pb2 import PutExternalEventRequest
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId
-from konik.cluster.journal.journal import LINEAGE_TERMS
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from tests.engine.workshop import Cluster
 
 TICK = PutExternalEventRequest(wf_run_id=WfRunId(id="run"), external_event_def_id=ExternalEventDefId(name="tick"))

@@ -6,9 +6,9 @@ import pytest
 
 from konik.api.pb.internal_pb2 import SetRandomSecret
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
-from konik.cluster.journal.journal import LINEAGE_TERMS
 from konik.sdk import Event, parallel, sleep, spawn, task, task_context, wf_run_id, workflow
 from konik.statemachine.machine import Machine
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.testing import Cluster
 
 HOUR = timedelta(hours=1)

@@ -1,9 +1,9 @@
 """Recovers partitions of the harness from earlier states."""
 
 from konik.api.pb.incidents_pb2 import IncidentRun
-from konik.cluster.journal.journal import LINEAGE_TERMS
 from konik.statemachine import meta
 from konik.statemachine.machine import Machine
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.runs import deliveries
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS

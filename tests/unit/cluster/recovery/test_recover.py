@@ -13,7 +13,7 @@ from konik.cluster import entries
 from konik.cluster.config import Config, ConfigurationError
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.journal.identity import DirectoryInUse, NotBootstrapped, WrongDirectory
-from konik.cluster.journal.journal import DEFAULT_LIMITS, LINEAGE_TERMS, LmdbJournal
+from konik.cluster.journal.journal import DEFAULT_LIMITS, LmdbJournal
 from konik.cluster.journal.writer import Limits
 from konik.cluster.raft.membership import Member, Membership, unpack
 from konik.cluster.raft.messages import Entry
@@ -23,6 +23,7 @@ from konik.cluster.store.errors import ForeignState
 from konik.cluster.store.image import MAP_BYTES, Image
 from konik.cluster.store.startup import open_store
 from konik.statemachine import entry
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.version import KNOWN, UnknownVersion
 from tests.samples import sample
 from tests.unit.cluster.recovery.survivor_making import (

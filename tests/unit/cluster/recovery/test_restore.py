@@ -12,7 +12,6 @@ from konik.cluster.config import Config, ConfigurationError
 from konik.cluster.data_directory import AUDIT_DIRECTORY, STATE_DIRECTORY, make_data_directory, restored_from
 from konik.cluster.journal import layout
 from konik.cluster.journal.identity import DirectoryRefused, NotBootstrapped, WrongDirectory
-from konik.cluster.journal.journal import LINEAGE_TERMS
 from konik.cluster.journal.layout import Extent
 from konik.cluster.raft.membership import unpack
 from konik.cluster.raft.messages import Entry
@@ -24,6 +23,7 @@ from konik.cluster.store.checkpoint_record import MEMBERS
 from konik.cluster.store.seals import SEAL_BYTES, seal
 from konik.cluster.store.startup import open_store
 from konik.statemachine import meta
+from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.version import KNOWN, UnknownVersion
 from tests.samples import sample
 from tests.unit.cluster.recovery.backup_making import INDEX, OLD, TERM, backup_of, configuration, state
