@@ -63,7 +63,7 @@ def verify(
 
     It does the work of `konik restore` in TMPDIR, and prints the restored time, the number of runs and how long it
     took. In a directory or bucket, it verifies the latest time of the continuous backup, and the latest single backup.
-    The exit code is 1 if a restore would fail.
+    The exit code is 1 if a restore would fail. Files and Stored values are not in a backup, and are not checked.
     """
 
     def report(restorable_ms: int = 0, problem: str = "") -> None:
@@ -136,5 +136,6 @@ def _summary(verified: Verified) -> str:
     return (
         f"verified {verified.name}{log}\n"
         f"  cluster {verified.cluster_id} as of {shown(verified.time_ms)}, with {counted(verified.runs)}\n"
-        f"  a restore takes {verified.restore_s:.1f} s on this machine"
+        f"  a restore takes {verified.restore_s:.1f} s on this machine\n"
+        "  it contains no files or Stored values, which are in the object store, no sealing keys and no audit trail"
     )

@@ -52,16 +52,20 @@ def connected[C: Connection, Answer](
     kind: type[C], servers: str | None, certificates: Path | None, operation: Callable[[C], Awaitable[Answer]]
 ) -> Answer:
     """Runs `operation` with a connection to these servers, and returns its result."""
+
+    async def asked() -> Answer:
+        async with kind(**client_settings(servers, certificates)) as client:
+            return await operation(client)
+
+    return asyncio.run(asked())
+
+
+def client_settings(servers: str | None, certificates: Path | None) -> environment.Settings:
     if certificates is not None and not (certificates := certificates.expanduser()).is_dir():
         raise UsageError(f"--certificates or {environment.CERTIFICATES} names {certificates}, which is not a directory")
     options = {environment.SERVERS: servers, environment.CERTIFICATES: certificates and str(certificates)}
     given = {name: value for name, value in options.items() if value}
-
-    async def asked() -> Answer:
-        async with kind(**environment.from_environment(os.environ | given)) as client:
-            return await operation(client)
-
-    return asyncio.run(asked())
+    return environment.from_environment(os.environ | given)
 
 
 def diagnosed[C: Connection, Answer](operation: Callable[[C], Awaitable[Answer]]) -> Callable[[C], Awaitable[Answer]]:

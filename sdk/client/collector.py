@@ -3,13 +3,16 @@
 A run's objects are under its root's id. They are removed when the cluster says that neither the root nor a descendant
 exists. The change feed only prompts that question, and a periodic sweep asks it for the rest.
 
+An unused object is first marked, and stays for as long as a backup may need it. It starts over if it is used again. A
+run may use every object under its id, so an id that is used again keeps the objects of its earlier runs.
+
 Objects also reach other runs: those of a schedule or a keyed event, and any that a workflow sends in untyped content.
 The feed shows which, and the collector notes a *hold* for each. Such an object is released when its owner no longer has
 it, and a later sweep removes it unless it is held. If the feed was not complete during its life, it is kept.
 
 The collector keeps the objects whose users it cannot know. That affects those that travel in schedules and events, if
-they were written before a gap in the feed, or up to 70 minutes after a gap or the first collector's start. Masked or
-sealed events with untyped parts delay the removal of all earlier objects.
+they were written before a gap in the feed, or up to 70 minutes after a gap or the first collector's start. A handover
+counts as a gap. Masked or sealed events with untyped parts delay the removal of all earlier objects.
 
 Objects that are older than their tenant stay, and so do those that a schedule or an event gives to a run with a very
 long id. In the test kit, objects age by the real clock.
@@ -17,7 +20,7 @@ long id. In the test kit, objects age by the real clock.
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from collections.abc import AsyncIterator, Callable, Container, Iterable, Iterator
 from contextlib import aclosing, suppress
 from datetime import timedelta
 from functools import partial
@@ -44,6 +47,8 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Change
 from konik.sdk.client.feed_acks import OUTAGES
 from konik.sdk.client.object_claim import Claim
+from konik.sdk.client.object_handover import NotHandedOver
+from konik.sdk.client.object_marks import Mark, Marks, object_at
 from konik.sdk.client.object_owners import founded_s, open_events, possible_ancestor, record_of
 from konik.sdk.client.object_records import Holder, Note, Records, any_key, any_owner
 from konik.sdk.errors import ClientClosed, NotFound, SettingError, ValueAccessError, ValueConversionError
@@ -62,9 +67,12 @@ log = logger(__name__)
 
 
 MIN_AGE: Final = timedelta(days=7)
+KEEP_UNUSED: Final = timedelta(days=15)
+"""Outlasts the 14 nightly backups that the chart keeps."""
 UPLOADS_S_MAX: Final = 24 * HOUR_S
 """From the first to the last object of one request. An envelope's content can name objects that were written before."""
 POLL_INTERVAL_S: Final = 5
+HANDOVER_INTERVAL_S: Final = 60
 SWEEP_INTERVAL_S: Final = 6 * HOUR_S
 BATCH_MAX: Final = 200
 
@@ -75,29 +83,41 @@ _YOUNG: Final = "too young (the minimum age counts from the end of the hour in w
 _IN_USE: Final = "still in use"
 _UNTRACED: Final = "whose runs the change feed does not show"
 _RELEASED: Final = "released, for a later pass"
+_UNUSED: Final = "unused, for a restore"
 _FOREIGN: Final = "not known to be this cluster's"
 _HIDDEN: Final = "perhaps in a masked or sealed event that a workflow has sent without declaring all its types"
 
 
-async def collect_objects(client: Client, *, min_age: timedelta = MIN_AGE, follow: bool = True) -> int:
-    """Removes the tenant's `Stored` values that no run, schedule or event can use any more.
+async def collect_objects(
+    client: Client, *, min_age: timedelta = MIN_AGE, keep_unused: timedelta = KEEP_UNUSED, follow: bool = True
+) -> int:
+    """Removes the tenant's files and `Stored` values that no run, schedule or event can use any more.
 
     It runs until it is cancelled, also through outages. With `follow=False` it makes one pass, and returns how many
     objects it has removed. It logs how many it has kept, and why. An object stays for `min_age` after the end of the
-    hour in which it was written, because its run may be about to start. Nothing is removed until the cluster has
-    shown that it uses one of the objects.
+    hour in which it was written, because its run may be about to start. Once it is then found unused, it stays for
+    `keep_unused`, because a backup may need it. Nothing is removed until the cluster has shown that it uses one of the
+    objects. In a restored cluster, it waits for `konik objects take-over`, and one pass raises SettingError.
 
     Raises SettingError if the location was collected for another cluster, and ValueAccessError if there is none.
     """
-    if min_age < timedelta(seconds=CLOCK_SKEW_S_MAX):
-        raise SettingError(f"the minimum age of an object must be at least {CLOCK_SKEW_S_MAX // 60} minutes")
-    collector, sweep_due_s = _Collector(client, min_age.total_seconds()), 0.0
+    check_periods(min_age, keep_unused)
+    new_collector = partial(_Collector, client, min_age.total_seconds(), keep_unused.total_seconds())
+    collector = new_collector()
+    sweep_due_s = 0.0
     while True:
         try:
             await collector.read_feed()
             if object_names.now() >= sweep_due_s:
                 await collector.sweep()
                 sweep_due_s = object_names.now() + SWEEP_INTERVAL_S
+        except NotHandedOver as refusal:
+            if not follow:
+                raise
+            log.warning("%s", refusal)
+            collector = new_collector()  # What it has learnt may be about another cluster.
+            sweep_due_s = 0.0
+            await client.clock.sleep(HANDOVER_INTERVAL_S)
         except (*OUTAGES, ValueAccessError) as error:
             if not follow or isinstance(error, ClientClosed):
                 raise
@@ -107,11 +127,21 @@ async def collect_objects(client: Client, *, min_age: timedelta = MIN_AGE, follo
         await client.clock.sleep(POLL_INTERVAL_S)
 
 
+def check_periods(min_age: timedelta, keep_unused: timedelta) -> None:
+    """Raises SettingError."""
+    if min_age < timedelta(seconds=CLOCK_SKEW_S_MAX):
+        raise SettingError(f"the minimum age of an object must be at least {CLOCK_SKEW_S_MAX // 60} minutes")
+    if keep_unused < timedelta():
+        raise SettingError("the time for which an unused object stays cannot be negative")
+
+
 class _Collector:
-    def __init__(self, client: Client, min_age_s: float) -> None:
+    def __init__(self, client: Client, min_age_s: float, keep_unused_s: float) -> None:
         self.removed = 0
         self._client, self._tenant, self._min_age_s = client, tenant_of(client), min_age_s
+        self._keep_unused_s = keep_unused_s
         self._store = settings.store()
+        self._marks = Marks(self._store, self._tenant)
         self._records = Records(self._store, self._tenant)
         self._claim = Claim(client, self._store, self._records)
         self._founded_s = self._subscribed_s = self._read_until_s = 0.0
@@ -139,7 +169,10 @@ class _Collector:
         self._read_until_s = started_s
 
     async def _on_changes(self, changes: list[Change]) -> None:
-        deleted = {each.root_id for each in changes if each.kind == "deleted" and each.root_id}
+        if not changes:
+            return
+        await self._claim.verify()
+        roots = {each.root_id for each in changes if each.kind == "deleted" and each.root_id}
         noted = list(filter(_needs_note, changes))
         if any(each.kind != "wf_run" for each in noted):
             await self._read_new_specs()
@@ -147,10 +180,19 @@ class _Collector:
         await self._claim.examine(
             filter(None, (each.record for each in changes)), filter(None, (each.deleted for each in changes))
         )
-        listed = await _in_threads(partial(self._paths, Owner(self._tenant, "runs", (root,))) for root in deleted)
+        listed = await _in_threads(partial(self._on_deleted, root) for root in roots)
         await self._collect(path for paths in listed for path in paths)
-        if changes:
-            await changes[-1].ack()
+        await changes[-1].ack()
+
+    def _on_deleted(self, root: str) -> list[str]:
+        """Returns the run's objects. It may have used marked ones, and no sweep need have seen it."""
+        paths = self._paths(Owner(self._tenant, "runs", (root,)))
+        self._on_used(filter(None, map(object_at, paths)))
+        return paths
+
+    def _on_used(self, names: Iterable[ObjectName]) -> None:
+        for owner in {name.owner for name in names if not self._is_young(name)}:
+            self._marks.clear(owner)
 
     async def _read_new_specs(self) -> None:
         """Updates `_sent_events`. They are noted, because the receiver may outlive the sender's definition."""
@@ -186,6 +228,7 @@ class _Collector:
 
     def _note_event(self, event: ExternalEvent | CorrelatedEvent, time_s: float, holder: Holder) -> None:
         names, is_complete = _objects_within(event.content)
+        self._on_used(name for name in names if name.owner.tenant == self._tenant)
         for owner, hour_s in {(each.owner, each.hour_s) for each in names}:
             if owner != self._as_owner(holder.kind, holder.id) and owner.tenant == self._tenant:
                 self._records.note_hold(owner, hour_s, holder)
@@ -206,25 +249,53 @@ class _Collector:
 
     async def sweep(self) -> None:
         """Drops the holds of deleted runs, and examines every object."""
+        await self._claim.verify()
         self._read_specs.clear()  # A deleted version's number can be given again.
         await self._read_new_specs()
         await self._claim.load()
         await self._claim.examine_store()
         async for holds in self._batches(self._records.all_holds() if self._claim.is_confirmed else iter(())):
             await self._drop_ended(holds)
-        kept = Counter[str]()
+        # Skipping the marked objects saves a request for each. Hashes take less memory, and a collision only delays.
+        waiting = set[int]()
+        async for marks in self._batches(self._marks.all() if self._claim.is_confirmed else iter(())):
+            waiting.update(hash(mark.name.path) for mark in await self._review(marks))
+        kept = +Counter({_UNUSED: len(waiting)})
         for kind in FOLDERS:
             async for paths in self._batches(self._store.paths(f"{segment(self._tenant)}/{kind}")):
-                kept += await self._collect(paths)
+                kept += await self._collect(path for path in paths if hash(path) not in waiting)
         if kept[_FOREIGN] and not self._claim.is_confirmed:
             log.warning("%s", self._claim.advice)
-        log.info("Objects kept: %s", ", ".join(f"{count} {why}" for why, count in kept.most_common()) or "none")
+        reasons = ", ".join(f"{count} {why}" for why, count in kept.most_common())
+        log.info("Objects kept: %s (tenant %s)", reasons or "none", self._tenant)
+
+    async def _review(self, marks: list[Mark]) -> list[Mark]:
+        """Drops the marks on objects that are used again or gone. Returns the others that are not due."""
+        offered = {owner: await self._offered_from_s(owner) for owner in {mark.name.owner for mark in marks}}
+        await self._claim.verify()
+        waiting = []
+        for mark in marks:
+            is_used = mark.name.hour_s >= offered[mark.name.owner]
+            if not is_used and not self._is_due(mark):
+                waiting.append(mark)
+            elif is_used or not await asyncio.to_thread(self._store.has, mark.name.path):
+                await asyncio.to_thread(self._store.remove, mark.path)
+        return waiting
+
+    def _is_young(self, name: ObjectName) -> bool:
+        return name.hour_s + HOUR_S + self._min_age_s > object_names.now()
+
+    def _is_due(self, mark: Mark) -> bool:
+        """This cluster may have used the object between another cluster's mark and the handover."""
+        since_s = max(mark.hour_s + HOUR_S, self._claim.handover_s)
+        return not self._keep_unused_s or since_s + self._keep_unused_s <= object_names.now()
 
     async def _drop_ended(self, notes: list[Note]) -> None:
         """A holder may have sent its objects on, so its end counts only when the feed has caught up with it."""
         holders = {(each.kind, each.subject) for each in notes if each.is_hold}
         gone = {each for each in holders if await record_of(self._client, self._as_owner(*each)) is None}
         ended = [each for each in notes if (each.kind, each.subject) in gone]
+        await self._claim.verify()
         if ended:
             await self._read_new_specs()
         if self._sent_events:
@@ -246,19 +317,19 @@ class _Collector:
         """Returns how many objects it has kept for each reason."""
         old, kept = defaultdict[Owner, list[ObjectName]](list), Counter[str]()
         for path in paths:
-            name = object_names.parse(path.partition(".")[0])  # A writer that crashed has left a file with a suffix.
-            if name is None:
+            if (name := object_at(path)) is None:
                 continue
-            if name.hour_s + HOUR_S + self._min_age_s > object_names.now():
+            if self._is_young(name):
                 kept[_YOUNG] += 1
             # An object from before the cluster was founded cannot be one of its own.
             elif not self._claim.is_confirmed or name.hour_s + _SETTLED_S < self._founded_s:
                 kept[_FOREIGN] += 1
             else:
-                old[name.owner].append(name._replace(path=path))
+                old[name.owner].append(name)
         offered = {owner: await self._offered_from_s(owner) for owner in old}
-        if any(offered.values()):  # Only now, so that it includes the workflows of the runs that are gone.
-            await self._read_new_specs()
+        if any(offered.values()):
+            await self._claim.verify()  # Only now, so that it covers the cluster that has given these answers.
+            await self._read_new_specs()  # Only now, so that it includes the workflows of the runs that are gone.
         for owner, names in old.items():
             if owner.kind == "runs" and not offered[owner] and not self._sent_events:
                 kept[_IN_USE] += len(names)
@@ -275,7 +346,8 @@ class _Collector:
         else:
             notes_of_name = []
         unknown = await asyncio.to_thread(self._records.notes, any_owner(self._tenant)) if self._sent_events else []
-        kept, unused = Counter[str](), list[str]()
+        kept = Counter[str]()
+        unused: dict[ObjectName, list[Note]] = {}
         for name in names:
             releases = [each for each in notes if each.kind == "free" and each.subject == name.file]
             released_s = max((each.hour_s for each in releases), default=None)
@@ -299,17 +371,37 @@ class _Collector:
             elif holds or (released_s is not None and not self._is_read(released_s)):
                 kept[_RELEASED] += 1
             else:
-                await _in_threads(partial(self._store.remove, each.path) for each in releases)
-                unused.append(name.path)
-        await _in_threads(partial(self._store.remove, path) for path in unused)
-        if unused:
-            self.removed += len(unused)
-            log.info("Removed %d of the objects in %s", len(unused), owner.folder)
-        return kept
+                unused[name] = releases
+        due = await self._mark(names, unused.keys()) if offered_s else {}
+        await _in_threads(partial(self._store.remove, note.path) for name in due for note in unused[name])
+        await _in_threads(partial(self._store.remove, name.path) for name in due)
+        await _in_threads(partial(self._store.remove, mark.path) for marks in due.values() for mark in marks)
+        if due:
+            self.removed += len(due)
+            log.info("Removed %d of the objects in %s", len(due), owner.folder)
+        return kept + Counter({_UNUSED: len(unused) - len(due)})
+
+    async def _mark(self, names: list[ObjectName], unused: Container[ObjectName]) -> dict[ObjectName, list[Mark]]:
+        """Marks the unused objects, and unmarks the others. Returns those that are due, with their marks."""
+        found = defaultdict[ObjectName, list[Mark]](list)
+        for mark in await asyncio.to_thread(self._marks.beside, names):
+            found[mark.name].append(mark)
+        due = {}
+        writes = list[Callable[[], None]]()
+        for name in names:
+            if name not in unused:
+                writes += (partial(self._store.remove, mark.path) for mark in found[name])
+            elif not found[name] and self._keep_unused_s:
+                writes.append(partial(self._marks.add, name, object_names.now()))
+            elif all(map(self._is_due, found[name])):
+                due[name] = found[name]
+        await _in_threads(writes)
+        return due
 
     def _traced_from_s(self, owner: Owner) -> float:
         """Returns the time from which on the holds of the owner's objects are complete."""
-        feed_s = max(self._subscribed_s, self._records.last_s("gap")) + CLOCK_SKEW_S_MAX
+        # The original cluster has dropped the holds of runs that a restore may have brought back.
+        feed_s = max(self._subscribed_s, self._records.last_s("gap"), self._claim.handover_s) + CLOCK_SKEW_S_MAX
         sends_s = max(feed_s, self._records.last_s("upgrade") + CLOCK_SKEW_S_MAX)
         if any(since_s < sends_s for since_s in self._sent_events.values()):
             return sends_s

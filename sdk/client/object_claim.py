@@ -2,7 +2,8 @@
 
 Another cluster would call every object unused. Nothing is therefore removed until the cluster has shown that it knows
 one of the objects, or a client has noted that it writes objects for that cluster (`resources/owners.py`).
-The location then names the cluster's subscription, and refuses every other cluster.
+The location then names the cluster's subscription, and refuses every other cluster. A restored cluster has that
+subscription too, so it also needs a handover (`object_handover.py`).
 """
 
 import asyncio
@@ -20,6 +21,7 @@ from konik.objectstore.names import CLOCK_SKEW_S_MAX, FOLDERS, HOUR_S, Owner, se
 from konik.objectstore.stores import ObjectStore
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.changes import Kind, SubscriptionStatus
+from konik.sdk.client.object_handover import require_handover
 from konik.sdk.client.object_owners import record_of, values_of
 from konik.sdk.client.object_records import Records
 from konik.sdk.errors import SettingError
@@ -39,11 +41,19 @@ class Claim:
 
     def __init__(self, client: Client, store: ObjectStore, records: Records) -> None:
         self.is_confirmed = False
+        self.handover_s = 0.0
+        """A time after the location's handover to this cluster, or 0. Earlier notes may be another cluster's."""
         self._client, self._tenant, self._store, self._records = client, tenant_of(client), store, records
         self._name: str | None = None
 
+    async def verify(self) -> None:
+        """Raises NotHandedOver. It precedes each write, because a restore can change the cluster behind an address."""
+        self.handover_s = await require_handover(self._client, self._store)
+
     async def subscription(self) -> SubscriptionStatus:
         """Returns the location's subscription, and creates the first one. Raises SettingError for another cluster."""
+        if self._name is None:
+            await self.verify()
         name = self._name or await asyncio.to_thread(self._records.subscription) or await self._subscribe()
         if (found := await self._status(name)) is None and await self._may_take_over(name):
             found = await self._status(name := await self._subscribe())
@@ -69,7 +79,10 @@ class Claim:
         return name
 
     async def _may_take_over(self, name: str) -> bool:
-        """An earlier collector may have asked the wrong cluster."""
+        """A restored backup may be older than the subscription, or a collector may have asked the wrong cluster."""
+        await self.verify()
+        if self.handover_s:
+            return True
         return not await asyncio.to_thread(self._records.is_confirmed, name) and await self._knows_an_object()
 
     @property

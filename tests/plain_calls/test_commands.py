@@ -144,6 +144,7 @@ backups list backups
 backups fetch backups two.backup
 backups verify one.backup
 backups forget
+objects take-over
 partition split 0
 member add node-4
 member remove node-4

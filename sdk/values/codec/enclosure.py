@@ -126,8 +126,8 @@ def _download(path: str, key: Key | None, label: str) -> bytes:
     store = settings.store()
     if (data := store.get(path)) is None:
         raise ValueAccessError(
-            f"the stored value {path} is not in {store}. Check that every client and worker has the same "
-            f"{settings.OBJECTS}, and that only Konik's collector removes objects"
+            f"the stored value {path} is not in {store}. Either it was removed, or its writer had another "
+            f"{settings.OBJECTS}. A backup contains no objects, so a restore does not bring back a removed one"
         )
     if key is not None:
         return key.open(data, label)

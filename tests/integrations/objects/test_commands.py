@@ -85,8 +85,14 @@ def test_a_retry_has_its_own_copy_of_a_file_when_the_first_run_is_collected(koni
     caplog.set_level("INFO", "konik.sdk.client.collector")
     assert konik("objects", "collect", "--once") == "removed 0 objects"
     assert "Objects kept: 2 too young" in caplog.text
-    assert konik("objects", "collect", "--once", "--min-age", "2d").endswith("removed 1 object")
+    assert konik("objects", "collect", "--once", "--min-age", "2d").endswith("removed 0 objects")
+    assert konik("objects", "collect", "--once", "--min-age", "2d", "--keep-unused", "0s").endswith("removed 1 object")
     assert konik("result", second) == "x" * 2_000_000
+
+
+def test_a_collector_refuses_options_that_cannot_be_meant(konik):
+    assert "has no unit" in konik("objects", "collect", "--keep-unused", "30", exit_code=2)
+    assert "Leave out --all-tenants" in konik("objects", "collect", "--once", "--all-tenants", exit_code=2)
 
 
 def test_a_schedule_needs_an_id_and_a_file_must_exist(konik, tmp_path):

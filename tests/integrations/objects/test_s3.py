@@ -87,6 +87,8 @@ async def test_100_megabytes_pass_through_a_run_and_are_removed_after_it(konik_s
         monkeypatch.setattr(object_names, "now", lambda: time.time() + 8 * 86_400)
         assert await collect_objects(client, follow=False) == 0
         await client.call("DeleteWfRun", DeleteWfRunRequest(id=WfRunId(id=run.id)), Empty)
+        assert await collect_objects(client, follow=False) == 0
+        monkeypatch.setattr(object_names, "now", lambda: time.time() + 24 * 86_400)
         assert await collect_objects(client, follow=False) == 2
 
         assert sizes_in(bucket) == [4, 52]

@@ -189,6 +189,7 @@ class History:
         self.is_traced = self.chance.random() < 0.8
         """Whether the collector has seen every change."""
         self.removed = 0
+        self.keep_unused = timedelta() if seed % 2 else HOUR
         self.plain_texts = {}
         """The content of each sealed value, by the text that its envelope has."""
         carried.clear()
@@ -398,11 +399,14 @@ class History:
     def ask_another_cluster(self):
         other = Cluster(now=self.cluster.now - 400 * DAY, retries=False)
         with suppress(SettingError):
-            assert asyncio.run(collect_objects(other.client(), min_age=HOUR, follow=False)) == 0
+            assert asyncio.run(collect_objects(other.client(), min_age=HOUR, keep_unused=0 * HOUR, follow=False)) == 0
 
     def collect(self):
         try:
-            self.removed += asyncio.run(collect_objects(self.cluster.client(), min_age=HOUR, follow=False))
+            collecting = collect_objects(
+                self.cluster.client(), min_age=HOUR, keep_unused=self.keep_unused, follow=False
+            )
+            self.removed += asyncio.run(collecting)
         except SettingError:
             assert "ask_another_cluster" in self.log and not self.is_traced
         self.assert_nothing_is_lost()

@@ -69,7 +69,7 @@ class World:
         """Lets the time pass, makes the two passes that a removal may need, and returns the contents that are left."""
         self.cluster.skip(time)
         for _ in range(2):
-            await collect_objects(self.client, min_age=DAY, follow=False)
+            await collect_objects(self.client, min_age=DAY, keep_unused=timedelta(), follow=False)
             self.cluster.skip(timedelta(hours=2))
         kinds = ("runs", "schedules", "events")
         return sorted(each.read_bytes() for kind in kinds for each in files(self.objects / "default" / kind))
@@ -130,7 +130,7 @@ async def test_a_sweep_says_how_many_objects_it_has_kept_and_why(world, caplog):
     assert await collect_objects(world.client, min_age=timedelta(minutes=10), follow=False) == 0
     assert caplog.messages[-1] == (
         "Objects kept: 2 too young (the minimum age counts from the end of the hour in which an object was written), "
-        "1 still in use"
+        "1 still in use (tenant default)"
     )
 
 
@@ -349,7 +349,7 @@ async def test_a_following_collector_outlasts_a_failure_of_the_store(world, monk
         loop.call_soon_threadsafe(is_removed.set)
 
     monkeypatch.setattr(type(objects), "unlink", fail_once)
-    following = asyncio.create_task(collect_objects(world.client))
+    following = asyncio.create_task(collect_objects(world.client, keep_unused=timedelta()))
     await asyncio.wait([following, asyncio.create_task(is_removed.wait())], return_when=asyncio.FIRST_COMPLETED)
 
     assert following.cancel()

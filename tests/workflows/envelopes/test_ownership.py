@@ -323,7 +323,7 @@ def waits() -> None:
 
 
 def collected(cluster):
-    return asyncio.run(collect_objects(cluster.client(), min_age=HOUR, follow=False))
+    return asyncio.run(collect_objects(cluster.client(), min_age=HOUR, keep_unused=0 * HOUR, follow=False))
 
 
 @pytest.mark.parametrize("is_early", [False, pytest.param(True, marks=pytest.mark.slow)])
