@@ -21,6 +21,7 @@ BACKUP = "konik-20260101T000000000000Z.backup"
 VOLUME = {"persistentVolumeClaim": {"claimName": "backups"}}
 CERT_MANAGER = {"source": "certManager", "certManager": {"nodes": {"name": "a"}, "clients": {"name": "b"}}}
 NIGHTLY = {"schedule": "@daily", "continuous": True, "verifySchedule": "@daily", "place": "s3://backups/konik"}
+FILES = {"http_files": "s3://example/konik"}
 PUBLIC_KEYS = ["age1" + 58 * letter for letter in "qp"]
 
 
@@ -53,6 +54,13 @@ def pods(objects):
     [
         ({"backup": {"schedule": "@daily"}}, "Set backup.volume"),
         ({"restore": {"name": BACKUP}}, "Set backup.volume"),
+        ({"settings": FILES, "backup": NIGHTLY | {"keepFor": "3w"}}, "Raise collector.keepUnusedDays"),
+        ({"settings": FILES, "backup": NIGHTLY | {"keep": 30}}, "Raise collector.keepUnusedDays"),
+        ({"settings": FILES | {"listeners": {"web": {"files": "s3://other"}}}}, "one object store"),
+        (
+            {"settings": FILES, "tls": {"source": "secrets", "secrets": {"nodes": "a", "clients": "b"}}},
+            "The collector needs the certificate",
+        ),
         ({"backup": {"continuous": True}}, "Set backup.volume"),
         ({"backup": {"verifySchedule": "@daily"}}, "Set backup.volume"),
         ({"backup": NIGHTLY | {"encryptTo": PUBLIC_KEYS}}, "Set backup.keySecret"),
@@ -218,6 +226,28 @@ def test_the_alert_for_a_cluster_that_is_down_names_the_job_of_the_release():
     objects = render(monitoring={"serviceMonitor": True, "alerts": True})
     rules = {rule["alert"]: rule["expr"] for rule in objects["PrometheusRule", "konik"]["spec"]["groups"][0]["rules"]}
     assert rules["KonikClusterDown"] == 'absent(konik_role{namespace="work", job="konik-nodes"})'
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        {"settings": FILES, "backup": NIGHTLY},
+        {"settings": {"listeners": {"web": {"files": "s3://example/konik"}}}, "collector": None},
+        {"collector": {"objects": "s3://example/konik"}, "clients": {"allowAnonymous": True}},
+    ],
+    ids=["http_files", "listener", "workers only"],
+)
+def test_a_cluster_with_an_object_store_has_a_collector(values):
+    mounts = [{"name": "keys", "mountPath": "/keys"}, {"name": "data", "mountPath": "/data"}]
+    access = {"extraEnv": [{"name": "AWS_REGION", "value": "eu"}], "extraVolumes": [{"name": "keys", "emptyDir": {}}]}
+    spec = pod(render(**values, **access, extraVolumeMounts=mounts)["Deployment", "konik-collector"])["spec"]
+    [collector] = spec["containers"]
+    variables = {each["name"]: each["value"] for each in collector["env"]}
+
+    assert collector["args"] == ["--all-tenants", "--keep-unused=15d"]
+    assert (variables["KONIK_OBJECTS"], variables["AWS_REGION"]) == ("s3://example/konik", "eu")
+    assert ("KONIK_CERTIFICATES" in variables) == ("clients" not in values)
+    assert [each["name"] for each in collector["volumeMounts"]] == [each["name"] for each in spec["volumes"]]
 
 
 def test_the_values_of_the_last_release_are_enough(tmp_path):

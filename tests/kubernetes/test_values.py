@@ -27,6 +27,7 @@ TAKE = {"backup.schedule": "@daily", "backup.volume": VOLUME}
 FOLLOW = {"backup.continuous": True, "backup.volume": VOLUME}
 VERIFY = {"backup.verifySchedule": "@daily", "backup.volume": VOLUME}
 RESTORE = {"restore.name": "2026-12-24 09:30:00 UTC", "backup.volume": VOLUME}
+COLLECT = {"collector.objects": "s3://example/konik"}
 SECRETS = {"tls.source": "secrets", "tls.secrets.nodes": "a", "tls.secrets.clients": "b"}
 ISSUERS = {"tls": CERT_MANAGER}
 MONITOR = {"monitoring.serviceMonitor": True}
@@ -68,6 +69,8 @@ FOR_KONIK = [
     ("backup.keySecret", "mine", VERIFY | RESTORE, {"restore.keys": ["mine"], "backups_verify.keys": ["mine"]}),
     ("restore.name", BACKUP, RESTORE, {"backups_fetch.name": BACKUP, "restore.paused": False}),
     ("restore.name", "2026-12-24T10:30:00+01:00", RESTORE, {"restore.time": datetime(2026, 12, 24, 9, 30, tzinfo=UTC)}),
+    ("collector.keepUnusedDays", 31, COLLECT, {"objects_collect.keep_unused": 31 * 86400}),
+    ("clients.service.port", 443, COLLECT, {"objects_collect.server": "konik.work:443"}),
     ("restore.paused", True, RESTORE, {"restore.paused": True}),
 ]
 
@@ -104,6 +107,15 @@ FOR_KUBERNETES = [
     ("backup.verifySchedule", "0 4 * * *", VERIFY),
     ("backup.env", [{"name": "AWS_REGION", "value": "marked"}], TAKE),
     ("backup.serviceAccountName", "marked", TAKE),
+    ("collector.enabled", True, COLLECT | {"collector.enabled": False}, "konik-collector"),
+    ("collector.objects", "s3://marked", {}),
+    ("collector.env", [{"name": "AWS_REGION", "value": "marked"}], COLLECT),
+    ("collector.serviceAccountName", "marked", COLLECT),
+    ("collector.resources.claims", [{"name": "marked"}], COLLECT),
+    *(
+        (f"collector.{name}", {"marked": "1"}, COLLECT)
+        for name in ("podLabels", "resources.requests", "resources.limits")
+    ),
     ("drainSeconds", 0, {}, '["sleep", "0"]'),
     ("monitoring.serviceMonitor", True, {}, "ServiceMonitor"),
     ("monitoring.alerts", True, {}, "PrometheusRule"),

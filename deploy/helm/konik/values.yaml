@@ -85,6 +85,17 @@ backup:
   serviceAccountName: ""        # of the backup pods; by default the nodes' account, with serviceAccount.annotations
   podLabels: {}                 # of the backup pods, such as {azure.workload.identity/use: "true"}
 
+# Removes the files and Stored values that no run can use any more. It runs if the cluster has an object store. A
+# directory must be in extraVolumes and extraVolumeMounts.
+collector:
+  enabled: true
+  objects: ""                   # the workers' KONIK_OBJECTS; by default the `files` of a listener in `settings`
+  keepUnusedDays: 15            # must outlast the backups, which contain no objects
+  env: []                       # for a bucket; by default extraEnv
+  resources: {}                 # by default a limit of 256Mi
+  serviceAccountName: ""        # by default the nodes' account; it must list and delete in the whole location
+  podLabels: {}
+
 # Creates a new cluster from a backup. It needs empty volumes, and a clusterId other than that of the backup. Remove
 # this once the cluster runs, so that a new node, or one that loses its volume, joins the others. The continuous
 # backup starts only then.

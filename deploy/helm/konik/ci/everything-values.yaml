@@ -56,4 +56,11 @@ backup:
   volume: {persistentVolumeClaim: {claimName: backups}}
   serviceAccountName: backups
   podLabels: {team: orders}
+collector:
+  objects: s3://example/konik
+  keepUnusedDays: 31
+  env: [{name: AWS_REGION, value: eu-central-1}]
+  resources: {limits: {memory: 512Mi}}
+  serviceAccountName: collector
+  podLabels: {team: orders}
 restore: {name: konik-20261224T020000000000Z.backup, paused: true}
