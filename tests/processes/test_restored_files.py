@@ -138,6 +138,9 @@ def test_a_drill_and_a_restore_after_a_deletion_lose_no_file(live, site, tmp_pat
     assert restored.call(claim) == b"claim"
     assert "handed over to another cluster" in drill.collect(day=72, code=2)
 
+    shutil.rmtree(tmp_path / "objects/default/files")
+    assert b"A backup contains no files" in restored.call(claim)
+
 
 def test_a_recovered_copy_removes_nothing(live, site):
     live.start("early")

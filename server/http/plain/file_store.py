@@ -104,7 +104,10 @@ class FileStore:
             probe=lambda: self._store.get_part(path, 0, 1),
         )
         if found is None:
-            message = "the file is not in the object store. The listener's `files` must be the workers' KONIK_OBJECTS"
+            message = (
+                "the file is not in the object store. Either it was removed, or it was written to another store. "
+                "A backup contains no files, so a restore does not bring back a removed one"
+            )
             raise Problem.of(Code.NOT_FOUND, message)
         return found
 
