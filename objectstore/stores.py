@@ -230,4 +230,6 @@ class Bucket:
             yield
         except OSError as error:
             cause = f". A permission is lacking{other_cause}" if isinstance(error, PermissionError) else ""
+            if "TimedOut" in str(error):  # obstore says so only after its first line.
+                cause = ". It did not answer in time"
             raise ValueAccessError(f"the object store {self} has failed: {first_line(error)}{cause}") from error

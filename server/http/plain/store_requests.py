@@ -12,6 +12,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
+from time import monotonic
 from typing import Final, Literal, NoReturn
 
 import structlog
@@ -34,6 +35,8 @@ log = structlog.get_logger()
 @dataclass
 class _Failure:
     probe: Callable[[], object]
+    started: float
+    """When the newest of the failed requests started."""
     probing: Future[object] | None = None
 
 
@@ -57,14 +60,17 @@ class StoreRequests:
         `probe` is a cheap request of the same kind.
         """
         key = location, operation
-        is_queued = slots.locked()
+        queued = monotonic()
         async with slots:
-            if is_queued and key in self._failures:  # A queue would multiply the store's timeout.
+            # A long queue would multiply the store's timeout. An older request says nothing about the store's present.
+            if key in self._failures and self._failures[key].started > queued:
                 _fail(operation, "the requests before this one have failed")
+            started = monotonic()
             try:
                 result = await asyncio.wrap_future(_in_thread(request))
             except (ValueAccessError, SettingError) as error:
-                self._failures.setdefault(key, _Failure(probe))
+                failure = self._failures.setdefault(key, _Failure(probe, started))
+                failure.started = max(failure.started, started)
                 _fail(operation, str(error))
         STORE_REQUESTS.count(operation, "success")
         self._on_success(location, operation)

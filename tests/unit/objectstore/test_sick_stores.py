@@ -69,7 +69,7 @@ def unmount(monkeypatch, tmp_path):
 @pytest.mark.parametrize("request_name", REQUESTS)
 def test_a_request_that_a_bucket_does_not_answer_fails_and_is_not_repeated(s3, opened, request_name):
     s3.is_hanging = True
-    with pytest.raises(ValueAccessError, match="has failed"):
+    with pytest.raises(ValueAccessError, match="has failed: .* did not answer in time"):
         REQUESTS[request_name](opened(LOCATION, 0.1))
     assert len(s3.hung) <= 1
 

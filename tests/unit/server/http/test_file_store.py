@@ -3,6 +3,7 @@
 import asyncio
 import os
 import shutil
+import threading
 from collections import Counter
 from contextlib import contextmanager
 from types import SimpleNamespace
@@ -10,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from konik.objectstore import stores
+from konik.objectstore.errors import ValueAccessError
 from konik.objectstore.names import Owner
 from konik.server.http.plain import file_store, store_requests
 from konik.server.http.plain.file_store import CHUNK_BYTES, FileStore
@@ -97,14 +99,31 @@ async def test_unanswered_requests_delay_no_other_file(s3, files):
     await asyncio.gather(*hung)
 
 
-async def test_requests_that_wait_for_a_hung_one_fail_with_it(s3, requests, tmp_path, monkeypatch):
+async def test_a_queue_does_not_wait_out_a_hung_store_once_for_each_request(s3, requests, tmp_path, monkeypatch):
     monkeypatch.setattr(stores, "STALL_SECONDS", 0.1)
     monkeypatch.setattr(file_store, "READS_MAX", 1)
     files = FileStore(LOCATION, 1, Spool(tmp_path, lambda: 0), requests)
     s3.is_hanging = True
     problems = await asyncio.gather(*(files.peek("a") for _ in range(5)), return_exceptions=True)
     assert [problem.status for problem in problems] == [503] * 5
-    assert len(s3.hung) <= 1
+    assert len(s3.hung) <= 2
+
+
+async def test_a_request_that_has_waited_for_a_failed_one_still_tries_the_store(requests):
+    slots, has_started, may_fail = asyncio.Semaphore(1), threading.Event(), threading.Event()
+
+    def lost():
+        has_started.set()
+        may_fail.wait()
+        raise ValueAccessError("no answer")
+
+    first = asyncio.create_task(requests.make(LOCATION, "read", slots, lost, probe=lost))
+    await until(has_started.is_set)
+    second = asyncio.create_task(requests.make(LOCATION, "read", slots, lambda: b"content", probe=lost))
+    await asyncio.sleep(0)
+    may_fail.set()
+    problem, content = await asyncio.gather(first, second, return_exceptions=True)
+    assert (problem.status, content) == (503, b"content")
 
 
 @pytest.mark.parametrize("operation", ["read", "write"])
