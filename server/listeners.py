@@ -32,7 +32,7 @@ from konik.server.http.event_source import EventSources
 from konik.server.http.origins import Origins
 from konik.server.http.plain.dispatch import PlainRoutes
 from konik.server.http.plain.file_store import FileStore
-from konik.server.http.plain.spool import Spool
+from konik.server.http.plain.spool import UploadSpool
 from konik.server.http.plain.store_requests import StoreRequests
 from konik.server.http.server import CALLERS_MAX, Http
 from konik.server.runtime import RESERVED_DESCRIPTORS, client_budget
@@ -55,7 +55,7 @@ class Server:
     def __init__(self, router: Router, config: Config) -> None:
         """Raises OSError if a certificate or key cannot be used."""
         self._serving, self._administration = router, Administration(router.partitions, config)
-        self._spool = Spool(config.data_dir, partial(reserve_bytes, config))
+        self._spool = UploadSpool(config.data_dir, partial(reserve_bytes, config))
         self.store_requests = StoreRequests()
         self.health = self._administration.health
         announced, pulses = partial(announcement, router.partitions), PulseHandler(router.partitions)

@@ -10,7 +10,7 @@ from typing import Final
 from konik.objectstore.names import Owner
 from konik.objectstore.stores import ObjectStore, object_store
 from konik.server.http.plain.responses import Problem
-from konik.server.http.plain.spool import Spool, Spooled
+from konik.server.http.plain.spool import Spooled, UploadSpool
 from konik.server.http.plain.store_requests import StoreRequests
 from konik.server.telemetry.metrics import REFUSED_UPLOADS
 from konik.statemachine.rejection import Code
@@ -30,7 +30,7 @@ PROBE: Final = b"Konik has written this file to check the object store.\n"
 class FileStore:
     """The files of one listener. Each method raises Problem."""
 
-    def __init__(self, location: str | None, bytes_max: int, spool: Spool, requests: StoreRequests) -> None:
+    def __init__(self, location: str | None, bytes_max: int, spool: UploadSpool, requests: StoreRequests) -> None:
         self._configured = location
         self._bytes_max = bytes_max
         self._spool = spool

@@ -46,7 +46,7 @@ class Spooled:
         self.file.flush()
 
 
-class Spool:
+class UploadSpool:
     """The uploads of all listeners of a node. Each method raises Problem."""
 
     def __init__(self, directory: Path, reserve_bytes: Callable[[], int]) -> None:

@@ -12,7 +12,7 @@ from konik.server.http.capacity import UNLIMITED
 from konik.server.http.origins import SAME_ORIGIN
 from konik.server.http.plain.dispatch import PlainRoutes
 from konik.server.http.plain.file_store import FileStore
-from konik.server.http.plain.spool import Spool
+from konik.server.http.plain.spool import UploadSpool
 from konik.server.http.plain.store_requests import StoreRequests
 from konik.statemachine.entry import rejected
 from konik.statemachine.registry import METHODS
@@ -36,7 +36,7 @@ class Gateway:
 
     def __init__(self, *engines, origins=SAME_ORIGIN, files=None, capacity=UNLIMITED):
         self.engines, self.stale, self.principal, self.logged = engines, None, "anonymous", []
-        store = FileStore(files and str(files), 2_000_000, Spool(files, lambda: 0), StoreRequests())
+        store = FileStore(files and str(files), 2_000_000, UploadSpool(files, lambda: 0), StoreRequests())
         routes = PlainRoutes(self, Listener(self._identify), origins, store, capacity)
         self._application = Starlette(routes=origins.shared([routes]))
 
