@@ -1,5 +1,6 @@
 """Converts Python values to VariableValues and back. docs/reference/values.md specifies the format."""
 
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, overload
 
@@ -73,8 +74,12 @@ def require_readable(value: object, declared: Any) -> None:
 
     Writing accepts any value that has a wire format. Reading it back is what compares it with its type.
     """
-    with setting(IS_PROBING, True):
-        from_value(to_value(value, declared), declared)
+    with setting(IS_PROBING, True), suppress(RecursionError, NameError):  # The conversion itself explains these.
+        shape = shape_of(declared, Dialect.VARIABLE)
+        if shape.holds_envelope and not isinstance(value, VariableValue):
+            shape.read(shape.write(value), exact=False)  # JSON cannot hold the bytes that a probe leaves in a record.
+        else:
+            from_value(to_value(value, declared), declared)
 
 
 def _encode(value: object, declared: Any, dialect: Dialect) -> VariableValue:
