@@ -12,14 +12,16 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.objectstore.names import Owner
 from konik.sdk.cli.errors import as_usage_error
 from konik.sdk.client.async_client import Client
-from konik.sdk.resources.input_types import Enclosed
+from konik.sdk.resources.input_types import Enclosed, LocalFile
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.starts import generated_id, serving_id
 from konik.sdk.values import transfers
-from konik.sdk.values.codec.enclosure import content_of, enclose, marking_of_envelope
+from konik.sdk.values.codec.enclosure import content_of, enclose, is_file_envelope, marking_of_envelope
 from konik.sdk.values.codec.messages import document_of, message_of
 from konik.sdk.values.codec.shape import Document
+from konik.sdk.values.conversion import within_json
 from konik.sdk.values.envelopes import envelopes_in, with_parts
+from konik.sdk.values.files import File
 from konik.sdk.values.markers import MARKINGS, Marking
 from konik.sdk.values.narrowing import is_plain_dict
 
@@ -47,6 +49,8 @@ async def starting(client: Client, id: str | None) -> AsyncGenerator[RunWfReques
 
 def from_text(name: str, text: str, declared: Enclosed) -> Document:
     """Returns the envelope for an argument. For a `Stored` one, `@PATH` reads a file. Raises UsageError."""
+    if declared == (Marking.SEALED, File.__name__) and text.startswith("@"):
+        return enclose(declared.marking, lambda: enclosed(LocalFile(name, text[1:])))
     data = text.encode(errors="surrogateescape")
     is_file = Marking.STORED in declared.marking and text.startswith("@")
     content: Document
@@ -76,12 +80,17 @@ def _parsed(text: str, declared: Enclosed, is_file: bool) -> Document:
 
 
 def enclosed(document: Document) -> Document:
-    """Replaces each `{"$sealed": {"value": …}}` by its envelope, and likewise for the other markers.
+    """Replaces each `{"$sealed": {"value": …}}` by its envelope, likewise for the other markers, and uploads files.
 
     The object of an existing envelope is copied, because it would be removed with its own run.
     """
+    if isinstance(document, LocalFile):
+        with as_usage_error(OSError, ValueError, about=document.place):
+            file = File.read(Path(document.path).expanduser())
+        return document_of(within_json(file, File))
     if marking := marking_of_envelope(document):
-        return enclose(marking, lambda: enclosed(content_of(document)))
+        is_file = marking is Marking.STORED and is_file_envelope(document)
+        return enclose(marking, lambda: enclosed(content_of(document)), is_file=is_file)
     match list(document.items()) if is_plain_dict(document) else None:
         case [(key, {"value": content, **others})] if key in MARKINGS and not others:
             return enclose(MARKINGS[key], lambda: enclosed(content))

@@ -13,15 +13,17 @@ from konik.api.pb.ids_pb2 import ExternalEventDefId, WfSpecId
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.values_pb2 import Array, InlineStructDef, Map, Struct, TypeDefinition, VariableValue
 from konik.api.pb.wf_spec_pb2 import WfSpec
+from konik.api.programs.json_schema import Schema, has_keyword
 from konik.sdk.cli.envelopes import enclosed, from_text
 from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.markers import places_in, places_of_event, require_markers
 from konik.sdk.client.async_client import Client
+from konik.sdk.client.form_values import with_local_files
 from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
 from konik.sdk.ids import wf_run_id
 from konik.sdk.registration.contracts import event_type
 from konik.sdk.registration.specs import latest_version, readable
-from konik.sdk.resources.input_types import InputType
+from konik.sdk.resources.input_types import InputType, LocalFile
 from konik.sdk.values.codec.times import parse_datetime
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.narrowing import is_dict, is_list
@@ -51,6 +53,12 @@ async def typed(
     """Parses the value of `name`. Structs, arrays and maps are written as JSON. Raises UsageError."""
     if python_type is not None and python_type.enclosed is not None:
         return to_value(from_text(name, text, python_type.enclosed))
+    if python_type is not None and python_type.has_files and not _may_be_json(text):
+        document, problems = python_type.read_argument(name, text)
+        if problems:
+            raise UsageError(f'{problems[0]}. Inside JSON, write a file as "@PATH"')
+        if isinstance(document, LocalFile):
+            return to_value(enclosed(document))
     if type.is_any:
         return _of_any_type(name, text, python_type)
     if _is_primitive(type):
@@ -58,9 +66,17 @@ async def typed(
     with as_usage_error(ValueError, about=name):
         document = parse_with_digits(text)
         if python_type is not None:
-            document, _ = python_type.read(name, document)  # Only to convert it. The StructDef checks the fields.
+            document, _ = python_type.read_argument(name, document)  # The StructDef checks the fields.
         document = with_floats(document)
     return await _from_json(client, name, enclosed(document), type)
+
+
+def _may_be_json(text: str) -> bool:
+    """Whether it is a JSON value, or the start of a broken object or array."""
+    with suppress(ValueError):
+        parse_with_digits(text)
+        return True
+    return text.lstrip().startswith(("{", "["))
 
 
 def _of_any_type(name: str, text: str, python_type: InputType | None) -> VariableValue:
@@ -73,7 +89,8 @@ def _of_any_type(name: str, text: str, python_type: InputType | None) -> Variabl
         document = text
     if python_type is not None:
         readings = [document] if is_dict(document) or is_list(document) else [document, text]
-        document, problems = min((python_type.read(name, each) for each in readings), key=lambda read: bool(read[1]))
+        outcomes = (python_type.read_argument(name, reading) for reading in readings)
+        document, problems = min(outcomes, key=lambda outcome: bool(outcome[1]))
         if problems:
             raise UsageError(problems[0])
     with as_usage_error(ValueError, ValueConversionError, about=name):
@@ -90,7 +107,7 @@ def _primitive(name: str, text: str, kind: VariableType, python_type: InputType 
             return to_value(_signed_seconds(text))
         value = _parse(text, kind)
         if python_type is not None and (is_dict(value) or is_list(value) or isinstance(value, str | int)):
-            value, problems = python_type.read(name, value)
+            value, problems = python_type.read_argument(name, value)
             if problems:
                 raise UsageError(problems[0])
         return to_value(enclosed(with_floats(value)))
@@ -182,6 +199,23 @@ async def _fill(
     return VariableValue(struct=struct)
 
 
+def with_files(form: Schema, name: str, text: str) -> VariableValue | None:
+    """Parses a form's field that names local files, and returns None for any other. Raises UsageError.
+
+    It reads the form's schema, because a person who answers may not read the workflow's types.
+    """
+    field = form.get("properties", {}).get(name, {})
+    if not has_keyword(form, field, "x-file"):
+        return None
+    given: object = text
+    with suppress(ValueError):  # `typed` names the mistake.
+        given = parse_with_digits(text)
+    if (document := with_local_files(form, field, given, name)) == given:
+        return None
+    with as_usage_error(ValueError, about=name):
+        return to_value(enclosed(with_floats(document)))
+
+
 async def event_content(client: Client, event: str, text: str | None, receiver: WfSpecId | str | None = None) -> object:
     """Parses an event's content as its definition declares it. Raises UsageError.
 
@@ -202,6 +236,8 @@ async def event_content(client: Client, event: str, text: str | None, receiver: 
             python_type, places = _event_type(spec, event), places_in(spec, ("event", event))
     elif not _is_primitive(declared) or declared.primitive_type in _JSON_KINDS:  # No other type holds an envelope.
         places = await places_of_event(client, event)
+        types = (InputType(place.described, allows_unknown_fields=True) for place in places)
+        python_type = next((found for found in types if found.has_files), None)
     if python_type is None:
         require_markers(places, event, text)
     value = await typed(client, event, text, declared, python_type)

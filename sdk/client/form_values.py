@@ -7,6 +7,7 @@ pattern that Python cannot interpret is skipped.
 import json
 import re
 from base64 import b64decode, b64encode
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime
@@ -18,6 +19,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs.json_schema import Schema, has_keyword, parts_of
 from konik.sdk.client.marked_places import is_enclosed
 from konik.sdk.ids import wf_run_id, wf_run_id_text
+from konik.sdk.resources.input_types import LocalFile
 from konik.sdk.values.codec import times
 from konik.sdk.values.codec.enclosure import marking_of_envelope
 from konik.sdk.values.codec.messages import document_of
@@ -26,6 +28,7 @@ from konik.sdk.values.conversion import to_value, within_json
 from konik.sdk.values.narrowing import is_dict, is_list
 
 _ENVELOPE: Final = "x-envelope"
+_FILE: Final = "x-file"
 _RUST_SYNTAX: Final = re.compile(r"\[[^]]*(\[|&&|--|~~|\|\|)|\\[<>]|\\b\{")
 """Nested sets, operations on sets and word boundaries, which `re` compiles with another meaning than pydantic."""
 
@@ -83,6 +86,39 @@ def _is_exposed(root: Schema, schema: Schema, document: Document) -> bool:
         return True
     # An unknown key may be a misspelt marked one.
     return any(of is None or _is_exposed(root, of, each) for _, of, each in _members(schema, document))
+
+
+def with_local_files(root: Schema, schema: Schema, document: Document, place: str) -> Document:
+    """Replaces "@PATH" by a LocalFile where the schema has a `File` and no string, as `InputType` does for an input."""
+    choices = list(_choices(root, schema))
+    if isinstance(document, str):
+        is_file = any(choice.get("properties", {}).get("content", {}).get(_FILE) for choice in choices)
+        is_string = any("string" in choice.get("type", "string") for choice in choices)
+        return LocalFile(place, document[1:]) if document.startswith("@") and is_file and not is_string else document
+    if not (is_dict(document) or is_list(document)):
+        return document
+    members = defaultdict[object, list[Schema]](list)
+    for choice in choices:
+        for key, member, _ in _members(choice, document):
+            members[key] += [] if member is None else [member]
+    if is_dict(document):
+        return {
+            key: with_local_files(root, {"anyOf": members[key]}, part, f"{place}.{key}")
+            for key, part in document.items()
+        }
+    return [
+        with_local_files(root, {"anyOf": members[index]}, item, f"{place}[{index}]")
+        for index, item in enumerate(document)
+    ]
+
+
+def _choices(root: Schema, schema: Schema) -> Iterator[Schema]:
+    """Yields the members of a union, or else the schema itself. None of them is a reference."""
+    if "$ref" not in schema and "anyOf" not in schema:
+        yield schema
+        return
+    for part in parts_of(root, schema):
+        yield from _choices(root, part)
 
 
 def missed_patterns(schema: str, results: Mapping[str, VariableValue]) -> dict[str, str]:

@@ -47,6 +47,7 @@ class MarkedPlaces:
     """Compares documents with one type."""
 
     def __init__(self, described: Described) -> None:
+        self.described = described
         self._type = described.type
         self._classes: Classes = described.classes
 

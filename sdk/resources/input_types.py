@@ -15,6 +15,7 @@ import math
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
+from dataclasses import dataclass
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any, NamedTuple, cast
@@ -108,6 +109,15 @@ class Enclosed(NamedTuple):
     """The name of the type inside."""
 
 
+@dataclass(frozen=True)
+class LocalFile:
+    """Stands for the `File` that an argument names as `@PATH`, until it is read."""
+
+    place: str
+    """The part of the argument, as in `claim.photos[2]`."""
+    path: str
+
+
 class InputType:
     """The Python type of one input of a workflow."""
 
@@ -139,6 +149,16 @@ class InputType:
         """Returns the document as the cluster reads it, such as "1h30m" in seconds, and a message for each mismatch."""
         reader = _Reader(self._classes, self._allows_unknown_fields)
         return reader.read(name, document, self._type), reader.problems
+
+    def read_argument(self, name: str, document: object) -> tuple[Any, list[str]]:
+        """Like `read`, but "@PATH" in the place of a `File` becomes a LocalFile."""
+        reader = _ArgumentReader(self._classes, self._allows_unknown_fields)
+        return reader.read(name, document, self._type), reader.problems
+
+    @property
+    def has_files(self) -> bool:
+        """Whether the type is a `File`, or has one in any part."""
+        return any(map(_is_file, Described.within(self._type, self._classes).classes.values()))
 
     @property
     def is_plain_json(self) -> bool:
@@ -194,6 +214,12 @@ def _is_duration(type: Type) -> bool:
     if isinstance(type, Checked | UnionOf):
         return all(each == "none" or _is_duration(each) for each in parts_of(type))
     return type == "timedelta"
+
+
+def _is_file(record: Record) -> bool:
+    """A stored type does not name the module of a class, so its fields must tell."""
+    names = [field.name for field in record.fields]
+    return names == ["name", "media_type", "size", "content"] and isinstance(record.fields[-1].type, Marked)
 
 
 def _unchecked(type: Type) -> Type:
@@ -383,6 +409,18 @@ class _Reader:
                 self.problems.append(f"{path} has no field {key!r}; {hint}")
         self.problems += [f"{path} lacks the field {key!r}" for key in required if key not in document]
         return {key: self.read(f"{path}.{key}", each, types.get(key, "any")) for key, each in document.items()}
+
+
+class _ArgumentReader(_Reader):
+    """Reads a value that a command sends."""
+
+    def _record(self, path: str, document: Any, reference: RecordRef) -> Any:
+        if not (isinstance(document, str) and _is_file(self._classes[reference.id])):
+            return super()._record(path, document, reference)
+        if document.startswith("@"):
+            return LocalFile(path, document[1:])
+        self._mismatch(path, document, "a file as @PATH")
+        return document
 
 
 class _ValueReader(_Reader):

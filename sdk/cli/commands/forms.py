@@ -23,7 +23,7 @@ from konik.sdk.cli.arguments import Reason
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.envelopes import sending_to
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.inputs import inputs_of, typed
+from konik.sdk.cli.inputs import inputs_of, typed, with_files
 from konik.sdk.cli.markers import places_in, require_markers
 from konik.sdk.cli.validations import require_accepted
 from konik.sdk.client import form_values, inbox, open_forms, run_forms
@@ -189,16 +189,19 @@ async def parsed_fields(client: Client, asked: Asked, given: dict[str, str]) -> 
     form, results = asked.task.user_task_def_id.name, dict[str, VariableValue]()
     types = {field.name: field.type for field in _fields(asked)}
     places = places_in(await _spec_of(client, asked.task), ("form", form))
+    schema = json.loads(await _schema_of(client, asked) or "{}")
     for name, text in given.items():
         if name not in types:
             raise UsageError(f"{form} has no field {name!r}; it has {', '.join(types)}")
         marked = [each.field(name) for each in places]
-        require_markers(marked, name, text)
         with sending_to(client, asked.task.id.wf_run_id):
-            results[name] = await typed(client, name, text, TypeDefinition(primitive_type=types[name]))
-        require_markers(marked, name, results[name])
+            if (value := with_files(schema, name, text)) is None:
+                require_markers(marked, name, text)
+                value = await typed(client, name, text, TypeDefinition(primitive_type=types[name]))
+        require_markers(marked, name, value)
+        results[name] = value
         if _LIKE_THOUSANDS.fullmatch(text.strip()):
-            _warn_of_point(json.loads(await _schema_of(client, asked) or "{}"), name, text.strip())
+            _warn_of_point(schema, name, text.strip())
     if not places and (exposed := form_values.exposed_fields(asked.schema, results)):
         raise UsageError(
             f"{exposed[0]} has a Stored or Sealed part; "

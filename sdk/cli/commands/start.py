@@ -42,7 +42,8 @@ Name = Annotated[
     str, typer.Argument(metavar="NAME", help="A workflow or a task. Write task:NAME if a workflow has the task's name.")
 ]
 Inputs = Annotated[
-    list[str] | None, typer.Argument(metavar="[NAME=VALUE]…", help="The inputs. Lists, objects and structs are JSON.")
+    list[str] | None,
+    typer.Argument(metavar="[NAME=VALUE]…", help="The inputs. Lists, objects and structs are JSON. A File is @PATH."),
 ]
 Content = Annotated[str | None, typer.Argument(help="The event's content: a string, or a value as JSON.")]
 NewId = Annotated[str | None, typer.Option(help="The run's id (default: a generated one).")]
