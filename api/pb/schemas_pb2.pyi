@@ -174,6 +174,31 @@ class ConvertReportRequest(_message.Message):
     json: str
     def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., name: _Optional[str] = ..., failure: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
 
+class ListCallFilesRequest(_message.Message):
+    __slots__ = ("task_run_id", "name", "attempt_number")
+    TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    task_run_id: _ids_pb2.TaskRunId
+    name: str
+    attempt_number: int
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., name: _Optional[str] = ..., attempt_number: _Optional[int] = ...) -> None: ...
+
+class CallFiles(_message.Message):
+    __slots__ = ("wf_run_id", "names")
+    class NamesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    NAMES_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    names: _containers.ScalarMap[str, str]
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., names: _Optional[_Mapping[str, str]] = ...) -> None: ...
+
 class GetOutcomeRequest(_message.Message):
     __slots__ = ("wf_run_id", "wf_spec_name", "request", "request_guid", "wait")
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]

@@ -26,6 +26,8 @@ HEADERS: Final[Mapping[str, Schema]] = {
     IDEMPOTENCY_KEY: _text(
         "For 24 hours, a repetition of this request with the same key has no further effect.", pattern="^[ -~]{1,255}$"
     ),
+    "Range": _text("One range, such as `bytes=1000-`. Several get the whole file."),
+    "If-Range": _text("The `ETag` of an earlier response. Any other value gets the whole file."),
 }
 """The request headers that only some routes take."""
 _KEYED: Final = (IDEMPOTENCY_KEY,)
@@ -103,11 +105,14 @@ REPORT_FAILURE: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/failures/{failu
 _NAMING: Final = {"filename": _text("The file's name.", minLength=1, maxLength=255)}
 UPLOAD_FOR_START: Final = JsonRoute("POST", "/v1/workflows/{name}/{id}/files", (200,), _NAMING, required=("filename",))
 UPLOAD_FOR_FORM: Final = JsonRoute("POST", "/v1/forms/{name}/{id}/files", (200,), _NAMING, required=("filename",))
-UPLOADS: Final = (UPLOAD_FOR_START, UPLOAD_FOR_FORM)
+UPLOAD_FOR_CALL: Final = JsonRoute("POST", "/v1/tasks/{name}/{id}/files", (200,), _NAMING, required=("filename",))
+UPLOADS: Final = (UPLOAD_FOR_START, UPLOAD_FOR_FORM, UPLOAD_FOR_CALL)
 """Their body is the file's content."""
-_RENAMING: Final = {"filename": _text("The name under which a browser saves the file.")}
-GET_RUN_FILE: Final = JsonRoute("GET", "/v1/runs/{id}/files/{file}", (200,), _RENAMING)
-GET_FORM_FILE: Final = JsonRoute("GET", "/v1/forms/{name}/{id}/files/{file}", (200,), _RENAMING)
+_RENAMING: Final = {"filename": _text("Replaces the file's name in the response.")}
+_RANGED: Final = ("Range", "If-Range")
+GET_RUN_FILE: Final = JsonRoute("GET", "/v1/runs/{id}/files/{file}", (200, 206), _RENAMING, _RANGED)
+GET_FORM_FILE: Final = JsonRoute("GET", "/v1/forms/{name}/{id}/files/{file}", (200, 206), _RENAMING, _RANGED)
+GET_CALL_FILE: Final = JsonRoute("GET", "/v1/tasks/{name}/{id}/files/{file}", (200, 206), _RENAMING, _RANGED)
 
 HEARTBEAT_SECONDS: Final = 10
 

@@ -90,6 +90,8 @@ _FILES: Final = (
     _RouteOperation(routes.UPLOAD_FOR_FORM, "uploadForForm", "Upload a file for an answer"),
     _RouteOperation(routes.GET_RUN_FILE, "getRunFile", "Fetch a file of a run"),
     _RouteOperation(routes.GET_FORM_FILE, "getFormFile", "Fetch a file of a form"),
+    _RouteOperation(routes.UPLOAD_FOR_CALL, "uploadForCall", "Upload a file for the report of a claimed call"),
+    _RouteOperation(routes.GET_CALL_FILE, "getCallFile", "Fetch a file in the arguments of a claimed call"),
 )
 _BYTES: Final = {"type": "string", "format": "binary"}
 _PATH_PARAMETERS: Final = {"file": {"description": "The part of the file's `content.$stored` after its last slash."}}
@@ -107,10 +109,18 @@ _FIXED: Final = {
 }
 """Each comes after those that it contains. The prefix leaves names such as `Status` to the user's classes."""
 
-_STATUSES: Final = {200: "The answer.", 202: "There is no result yet.", 204: "The cluster has stored the change."}
+_STATUSES: Final = {
+    200: "The answer.",
+    202: "There is no result yet.",
+    204: "The cluster has stored the change.",
+    206: "The requested range.",
+}
 _RESPONSE_HEADERS: Final = {
     "Location": "Where to ask for the result.",
     "Content-Disposition": "The file's name, and whether a browser shows the file or saves it.",
+    "ETag": "Identifies the file's content.",
+    "Accept-Ranges": "`bytes`.",
+    "Content-Range": "The range and the file's size. With the status 416, it has only the size.",
     "Retry-After": "The seconds to wait before a retry. Only an error that a retry can fix has it.",
     "WWW-Authenticate": "`Bearer`, if the status is 401.",
 }
@@ -278,7 +288,9 @@ class _DocumentBuilder:
             if operation.route in routes.UPLOADS:
                 described["requestBody"] = {"required": True, **_content(_BYTES, "application/octet-stream")}
             else:  # The file's first bytes decide its media type.
-                described["responses"]["200"] |= _content(_BYTES, "*/*") | _headers("Content-Disposition")
+                headers = "Content-Disposition", "ETag", "Accept-Ranges"
+                described["responses"]["200"] |= _content(_BYTES, "*/*") | _headers(*headers)
+                described["responses"]["206"] |= _content(_BYTES, "*/*") | _headers(*headers, "Content-Range")
 
     def finished(self) -> Schema:
         for schema, choices in self._choices:
@@ -294,7 +306,7 @@ class _DocumentBuilder:
             if known := {name: self._failures[name] for name in sorted(names & self._failures.keys())}:
                 error["x-failures"] = known
         problem = _content(self._linked(routes.PROBLEM), routes.PROBLEM_JSON) | _headers(
-            "Retry-After", "WWW-Authenticate"
+            "Retry-After", "WWW-Authenticate", "Content-Range"
         )
         return {
             "openapi": "3.1.0",

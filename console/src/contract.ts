@@ -321,6 +321,11 @@ export interface BulkRetention {
   retention?: Retention;
 }
 
+export interface CallFiles {
+  wfRunId?: WfRunId;
+  names?: Record<string, string>;
+}
+
 export interface Caller {
   name?: string;
   groups?: string[];
@@ -1262,6 +1267,12 @@ export interface ListAnswersRequest {
   format?: ListAnswersRequest_Format;
   limit?: number;
   bookmark?: string;
+}
+
+export interface ListCallFilesRequest {
+  taskRunId?: TaskRunId;
+  name?: string;
+  attemptNumber?: number;
 }
 
 export interface ListCallsRequest {
@@ -4215,6 +4226,7 @@ export interface Methods {
   "konik.v1.Overview/ConvertAnswer": [ConvertAnswerRequest, CompleteUserTaskRunRequest];
   "konik.v1.Overview/ConvertCall": [ConvertCallRequest, ConvertedCall];
   "konik.v1.Overview/ConvertReport": [ConvertReportRequest, ReportTaskRun];
+  "konik.v1.Overview/ListCallFiles": [ListCallFilesRequest, CallFiles];
   "konik.v1.Overview/GetOutcome": [GetOutcomeRequest, Outcome];
   "konik.v1.Overview/GetUnchangedDefinition": [Registration, UnchangedDefinition];
   "konik.v1.Overview/GetMachineVersion": [Record<string, never>, MachineVersion];

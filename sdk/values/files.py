@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Annotated
 
+from konik.api.inputs.media_types import media_type_of
 from konik.sdk.values.markers import FileContent
 
 
@@ -13,7 +14,7 @@ class File:
     """A file whose content is in the object store, like a `Stored` value. The cluster has the other fields.
 
     A form shows an image or a PDF beside its fields, and a field of this type uploads one. Make it with `File.of` or
-    `File.read`. `name` and `media_type` are what its sender has claimed.
+    `File.read`. Its sender chooses `name`, and also `media_type` unless the first bytes are those of such a format.
     """
 
     name: str
@@ -23,12 +24,8 @@ class File:
 
     @staticmethod
     def of(name: str, content: bytes, media_type: str | None = None) -> "File":
-        """By default, the media type follows from the name."""
-        import mimetypes  # It reads the system's tables, which most programs do not need.
-
-        return File(
-            name, media_type or mimetypes.guess_type(name)[0] or "application/octet-stream", len(content), content
-        )
+        """The content, `media_type` or else the name gives the type. Raises ValueError for JSON named as a photo."""
+        return File(name, media_type_of(name, content, media_type), len(content), content)
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> "File":

@@ -39,7 +39,7 @@ class Origins(NamedTuple):
             allow_methods=("GET", "POST"),
             allow_headers=("*",),
             allow_credentials=True,  # A client certificate counts as one.
-            expose_headers=("location", "retry-after"),
+            expose_headers=("location", "retry-after", "content-disposition", "content-range", "accept-ranges", "etag"),
         )
         return [Mount("", application)]
 

@@ -163,7 +163,7 @@ _FIELDS_BY_LIMIT: Final = {
         RunChildWfNode.passed[] RunChildWfNode.defaulted[]
         WfSpec.ParentWfSpecReference.wf_spec_name ConvertInputsRequest.wf_spec_name ConvertAnswerRequest.name
         GetOutcomeRequest.wf_spec_name GetOutcomeRequest.request_guid
-        ConvertReportRequest.name ConvertReportRequest.failure VarNameAndVal.var_name
+        ConvertReportRequest.name ConvertReportRequest.failure ListCallFilesRequest.name VarNameAndVal.var_name
         PutWorkflowMigrationPlanRequest.thread_migrations[] ThreadMigrationPlanRequest.new_thread_name
         ThreadMigrationPlanRequest.node_migrations[] NodeMigrationPlan.new_node_name
         ApplyWorkflowMigrationPlanRequest.migration_vars_by_thread[] MigrationVars.var_assignment_by_var_name[]

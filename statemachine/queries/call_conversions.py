@@ -3,9 +3,15 @@
 import json
 from itertools import chain, repeat
 
-from konik.api.pb.enums_pb2 import TASK_EXCEPTION, TASK_SUCCESS
+from konik.api.pb.enums_pb2 import TASK_EXCEPTION, TASK_RUNNING, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import TaskRunId
-from konik.api.pb.schemas_pb2 import ConvertCallRequest, ConvertedCall, ConvertReportRequest
+from konik.api.pb.schemas_pb2 import (
+    CallFiles,
+    ConvertCallRequest,
+    ConvertedCall,
+    ConvertReportRequest,
+    ListCallFilesRequest,
+)
 from konik.api.pb.security_pb2 import ACL_TASK, READ, RUN
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.api.pb.task_run_pb2 import TaskRun
@@ -19,13 +25,13 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries import schema_lists
-from konik.statemachine.queries.plain_json import incoming, outgoing
+from konik.statemachine.queries.plain_json import files, incoming, outgoing
 from konik.statemachine.queries.plain_json.incoming import ANY_TYPE, Conversion
 from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.registry import query
-from konik.statemachine.rejection import invalid, not_found
+from konik.statemachine.rejection import Code, Rejection, failed_precondition, invalid, not_found
 from konik.statemachine.runs import entrances, final_values, ownership
-from konik.statemachine.runs.tasks import revisions
+from konik.statemachine.runs.tasks import history, revisions
 from konik.statemachine.storage import tables
 from konik.statemachine.values.errors import shortened
 
@@ -46,8 +52,7 @@ def convert_call(reader: Reader, request: ConvertCallRequest) -> ConvertedCall:
 def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskRun:
     """Raises NOT_FOUND, or INVALID_ARGUMENT with the wrong fields."""
     call, plan = _require(reader, request.task_run_id)
-    if (name := call.task_def_id.name) != request.name:
-        raise not_found(f"this is the id of a call of {name}, and not of {request.name}")
+    _require_task(call, name := request.name)
     report = ReportTaskRun(task_run_id=call.id, status=TASK_EXCEPTION if request.failure else TASK_SUCCESS)
     if request.failure != request.failure.lower():
         raise invalid("the name of a business error is in lower case with hyphens, as in too-heavy")
@@ -70,6 +75,25 @@ def convert_report(reader: Reader, request: ConvertReportRequest) -> ReportTaskR
         raise refusal
     report.MergeFrom(ReportTaskRun(exception={"message": target.str}) if request.failure else ReportTaskRun(output={}))
     return report
+
+
+@query("ListCallFiles", ListCallFilesRequest, (ACL_TASK, RUN), "task_run_id")
+def list_call_files(reader: Reader, request: ListCallFilesRequest) -> CallFiles:
+    """Masked arguments count too, so the caller must be one that could get them by a poll."""
+    call, _ = _require(reader, request.task_run_id)
+    reader.require((ACL_TASK, READ), call.task_def_id.name)
+    if reader.only_views(ACL_TASK, call.task_def_id.name):
+        raise Rejection(Code.PERMISSION_DENIED, "the files of a call are for its worker, which needs READ on the task")
+    _require_task(call, request.name)
+    if call.status != TASK_RUNNING or history.latest_number(call) != request.attempt_number:
+        raise failed_precondition("this attempt is not running, so it has no files. Stop its work")
+    names = files.names_by_path(argument.value for argument in call.input_variables)
+    return CallFiles(wf_run_id=call.id.wf_run_id, names=names)
+
+
+def _require_task(call: TaskRun, name: str) -> None:
+    if call.task_def_id.name != name:
+        raise not_found(f"this is the id of a call of {call.task_def_id.name}, and not of {name}")
 
 
 def _require(reader: Reader, id: TaskRunId) -> tuple[TaskRun, Plan | None]:

@@ -231,6 +231,7 @@ def world():
         ("RenewLease", {"task_run_id": tasks[1]}),
         ("ConvertCall", {"task_run_id": tasks[1]}),
         ("ConvertReport", {"task_run_id": tasks[1], "name": "work"}),
+        ("ListCallFiles", {"task_run_id": tasks[1], "name": "work"}),
         ("AcquireTaskPermit", {"id": {"task_run_id": tasks[1], "number": 1}, "limit": "unused"}),
         ("ReleaseTaskPermit", {"id": {"task_run_id": tasks[1], "number": 1}}),
         ("RegisterTaskWorker", {"task_worker_id": "worker", "task_def_id": {"name": "work"}}),

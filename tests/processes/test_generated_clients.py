@@ -11,16 +11,17 @@ import requests
 
 from konik.sdk import SyncClient
 from tests import programs
-from tests.processes.other_languages.callers.ledger import book
+from tests.processes.other_languages.callers.ledger import assess, book
 from tests.processes.server_processes import Cluster
 from tests.processes.test_json_routes import blocks
 from tests.processes.test_services_example import EXAMPLE, UNOPTIMISED
 
-pytestmark = [pytest.mark.slow, pytest.mark.fuzz(minutes=3)]
+pytestmark = pytest.mark.slow
 
 CALLERS = Path(__file__).parent / "other_languages" / "callers"
 GENERATOR = "org.openapitools:openapi-generator-cli:7.27.0"
 OAPI_CODEGEN = "github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen@v2.9.0"
+QUIETLY = ("--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund")
 EXPECTED = ["39.80", "rejected", "Refund ['new'] post"]
 
 
@@ -28,10 +29,10 @@ EXPECTED = ["39.80", "rejected", "Refund ['new'] post"]
 def address(tmp_path_factory):
     folder = tmp_path_factory.mktemp("node")
     (folder / "quotes_for_clients.py").write_text(blocks("python"))
-    with pytest.MonkeyPatch.context() as patch, Cluster(folder, 1) as cluster:
+    with pytest.MonkeyPatch.context() as patch, Cluster(folder, 1, http_files=str(folder / "objects")) as cluster:
         patch.syspath_prepend(folder)
         with SyncClient(cluster.bootstrap().addresses) as client:
-            client.deploy(import_module("quotes_for_clients").quote, book)
+            client.deploy(import_module("quotes_for_clients").quote, book, assess)
         yield next(iter(cluster.http.values()))
 
 
@@ -56,6 +57,7 @@ def command(start):
     return next(shlex.split(line)[1:] for line in blocks("text").splitlines() if line.startswith(start))
 
 
+@pytest.mark.fuzz(minutes=1)
 def test_java(run, address, tmp_path):
     run("mvn", "-q", "-B", "dependency:copy", f"-Dartifact={GENERATOR}", "-DoutputDirectory=.", "-Dmdep.stripVersion")
     run("java", "-jar", "openapi-generator-cli.jar", *command("openapi-generator-cli"))
@@ -66,6 +68,7 @@ def test_java(run, address, tmp_path):
     assert run("java", "-cp", f"classes:{jars}", "Caller").splitlines() == EXPECTED
 
 
+@pytest.mark.fuzz(minutes=1)
 def test_go(run, address, tmp_path):
     (tmp_path / "oapi.yaml").write_text(blocks("yaml"))
     write_caller("main.go", "go", address, tmp_path)
@@ -75,12 +78,22 @@ def test_go(run, address, tmp_path):
     assert run("go", "run", ".").splitlines() == EXPECTED
 
 
-def test_typescript_and_the_lint(run, address, tmp_path):
+def test_typescript(run, address, tmp_path):
     for name in ("package.json", "package-lock.json", "tsconfig.json"):
         shutil.copy(EXAMPLE / "storefront" / name, tmp_path)
     write_caller("storefront.ts", "typescript", address, tmp_path)
     (tmp_path / "worker.ts").touch()
-    run("npm", "install", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", "@redocly/cli@2")
-    for tool in "redocly lint openapi.json", "openapi-typescript openapi.json -o konik.d.ts", "tsc":
+    (tmp_path / "kitchen.png").write_bytes(photo := b"\x89PNG\r\n\x1a\n" + bytes(range(256)) * 1000)
+    run("npm", "ci", *QUIETLY)
+    for tool in "openapi-typescript openapi.json -o konik.d.ts", "tsc":
         run("node", *f"node_modules/.bin/{tool}".split())
     assert run("node", "build/storefront.js").splitlines() == EXPECTED
+    file = requests.get(f"http://{address}/v1/runs/claim-1?wait=30").json()["result"]
+    fetched = requests.get(f"http://{address}/v1/runs/claim-1/files/{file['content']['$stored'].rpartition('/')[2]}")
+    assert (file["media_type"], fetched.content) == ("image/png", photo)
+
+
+@pytest.mark.fuzz(minutes=1)
+def test_the_document_passes_the_lint(run):
+    run("npm", "install", "--prefix", ".", *QUIETLY, "@redocly/cli@2")
+    run("node", "node_modules/.bin/redocly", "lint", "openapi.json")

@@ -534,7 +534,7 @@ def test_openapi_describes_the_routes_of_files_where_a_class_has_one(desk):
     upload = document["paths"]["/v1/workflows/{name}/{id}/files"]["post"]
     answer = upload["responses"]["200"]["content"]["application/json"]["schema"]["$ref"].rpartition("/")[2]
     assert "media_type" in document["components"]["schemas"][answer]["properties"]
-    assert sum("/files" in path for path in document["paths"]) == 4
+    assert sum("/files" in path for path in document["paths"]) == 6
 
 
 def test_a_dead_store_fails_only_files(tmp_path):

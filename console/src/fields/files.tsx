@@ -111,10 +111,8 @@ async function upload(route: string, file: File, progress: (share: number) => vo
   const response = await authenticated(send);
   if (!response.ok) throw await problemOf(response);
   const value = parseJson(await response.text());
-  uploads.set(
-    fileOf(value)!.id,
-    file.slice(0, file.size, INLINE.test(file.type) ? file.type : "application/octet-stream"),
-  );
+  const { id, mediaType } = fileOf(value)!;
+  uploads.set(id, file.slice(0, file.size, INLINE.test(mediaType) ? mediaType : "application/octet-stream"));
   return value;
 }
 

@@ -67,6 +67,8 @@ _HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (
     (http_routes.UPLOAD_FOR_FORM, files.upload_for_form),
     (http_routes.GET_RUN_FILE, files.get_of_run),
     (http_routes.GET_FORM_FILE, files.get_of_form),
+    (http_routes.UPLOAD_FOR_CALL, files.upload_for_call),
+    (http_routes.GET_CALL_FILE, files.get_of_call),
     (_DOCUMENT, _document),
 )
 _PATTERNS: Final = {each.path: re.compile(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", each.path)) for each, _ in _HANDLERS}

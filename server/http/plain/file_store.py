@@ -7,6 +7,7 @@ from functools import cached_property
 from http import HTTPStatus
 from typing import Final
 
+from konik.api.inputs.media_types import START_BYTES
 from konik.objectstore.names import Owner
 from konik.objectstore.stores import ObjectStore, object_store
 from konik.server.http.plain.responses import Problem
@@ -16,7 +17,6 @@ from konik.server.telemetry.metrics import REFUSED_UPLOADS
 from konik.statemachine.rejection import Code
 
 CHUNK_BYTES: Final = 1 << 20
-START_BYTES: Final = 1024
 UPLOADS_MAX: Final = 32
 """Bounds the temporary files."""
 READS_MAX: Final = 32

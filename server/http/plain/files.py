@@ -1,39 +1,33 @@
 """The routes that upload and fetch a `File`. A caller gets only a file that is in a value which it can read."""
 
 import json
-from collections.abc import Iterable
+from collections.abc import AsyncIterator, Iterable, Mapping
 from http import HTTPStatus
 from typing import Final
-from urllib.parse import quote
 
-from starlette.responses import Response, StreamingResponse
+from starlette.responses import Response
 
+from konik.api.inputs import media_types
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import ListVariablesRequest, VariableList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
+from konik.api.pb.schemas_pb2 import CallFiles, ListCallFilesRequest
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, CompleteUserTaskRunRequest
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs.json_schema import has_keyword
+from konik.objectstore import names as object_names
 from konik.objectstore.errors import ValueConversionError
-from konik.objectstore.names import ObjectName, Owner, objects_in
+from konik.objectstore.names import ObjectName, Owner
 from konik.server.http import bodies, calls
-from konik.server.http.plain import forms
+from konik.server.http.plain import downloads, forms, tasks
 from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.responses import Problem, success
+from konik.statemachine.queries.plain_json.files import names_by_path
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 
-_INLINE: Final = {
-    b"\x89PNG\r\n\x1a\n": "image/png",
-    b"\xff\xd8\xff": "image/jpeg",
-    b"GIF87a": "image/gif",
-    b"GIF89a": "image/gif",
-    b"%PDF-": "application/pdf",
-}
-"""By their first bytes. What a sender has claimed never counts, because SVG and HTML can run scripts."""
-_DOWNLOAD: Final = "application/octet-stream"
-_NAME_CHARACTERS_MAX: Final = 255
+_MEDIA_TYPE_CHARACTERS_MAX: Final = 255
 
 
 async def upload_for_start(exchange: HttpExchange) -> Response:
@@ -51,14 +45,17 @@ async def upload_for_form(exchange: HttpExchange) -> Response:
     return await _upload(exchange, _root(task.id.wf_run_id))
 
 
+async def upload_for_call(exchange: HttpExchange) -> Response:
+    return await _upload(exchange, _root((await _call_files(exchange)).wf_run_id))
+
+
 def _root(id: WfRunId) -> str:
     return _root(id.parent_wf_run_id) if id.HasField("parent_wf_run_id") else id.id
 
 
 async def _upload(exchange: HttpExchange, run: str) -> Response:
     request, owner = exchange.request, Owner(exchange.by.tenant, "runs", (run,))
-    if not 0 < len(name := exchange.query.get("filename", "")) <= _NAME_CHARACTERS_MAX:
-        raise Problem.of(Code.INVALID_ARGUMENT, f"give a filename of 1 to {_NAME_CHARACTERS_MAX} characters")
+    name = exchange.query["filename"]
     try:
         _ = owner.folder
     except ValueConversionError as error:
@@ -67,9 +64,29 @@ async def _upload(exchange: HttpExchange, run: str) -> Response:
         advice = "send the file's bytes as the body, as `curl --data-binary @FILE` does, and not as a multipart form"
         raise Problem.of(Code.INVALID_ARGUMENT, advice, HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
     exchange.files.admit(bodies.declared_size(request))
-    path, size = await exchange.files.put(owner, bodies.chunks(request))
-    media_type = calls.content_type(request)[:_NAME_CHARACTERS_MAX] or _DOWNLOAD
+    media_type = media_types.UNKNOWN
+
+    async def judged(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+        """Lets the store refuse the upload before any of the body is read."""
+        nonlocal media_type
+        start = b""
+        while len(start) < media_types.START_BYTES and (chunk := await anext(chunks, b"")):
+            start += chunk
+        media_type = _media_type(name, start, calls.content_type(request)[:_MEDIA_TYPE_CHARACTERS_MAX])
+        yield start
+        async for chunk in chunks:
+            yield chunk
+
+    path, size = await exchange.files.put(owner, judged(bodies.chunks(request)))
     return success({"name": name, "media_type": media_type, "size": size, "content": {"$stored": f"bytes:{path}"}})
+
+
+def _media_type(name: str, start: bytes, claimed: str) -> str:
+    try:
+        return media_types.media_type_of(name, start, claimed)
+    except ValueError as error:
+        advice = f"{error}. Send the file's bytes. With openapi-fetch, pass `bodySerializer: () => blob`"
+        raise Problem.of(Code.INVALID_ARGUMENT, advice, HTTPStatus.UNSUPPORTED_MEDIA_TYPE) from None
 
 
 async def get_of_run(exchange: HttpExchange) -> Response:
@@ -89,32 +106,31 @@ async def get_of_form(exchange: HttpExchange) -> Response:
     task = (await forms.read(exchange)).user_task_run
     run = task.id.wf_run_id
     own = [Owner(exchange.by.tenant, "runs", (id,)) for id in (_root(run), keys.wf_run_text(run))]
-    uploaded = [each for each in _files_in(task.results.values()) if each.owner in own]
-    return await _download(exchange, [*_files_in([task.shown, *task.initial.values()]), *uploaded])
+    uploaded = {file: name for file, name in _files_in(task.results.values()).items() if file.owner in own}
+    return await _download(exchange, uploaded | _files_in([task.shown, *task.initial.values()]))
 
 
-def _files_in(values: Iterable[VariableValue]) -> list[ObjectName]:
-    return [name for value in values for name in objects_in(value) if name.is_file]
+async def get_of_call(exchange: HttpExchange) -> Response:
+    return await _download(exchange, _parsed((await _call_files(exchange)).names))
 
 
-async def _download(exchange: HttpExchange, readable: Iterable[ObjectName]) -> Response:
+async def _call_files(exchange: HttpExchange) -> CallFiles:
+    id, attempt = tasks.attempt_of(exchange)
+    request = ListCallFilesRequest(task_run_id=id, name=exchange.path["name"], attempt_number=attempt)
+    return CallFiles.FromString(await exchange.ask("ListCallFiles", request))
+
+
+def _files_in(values: Iterable[VariableValue]) -> dict[ObjectName, str]:
+    return _parsed(names_by_path(values))
+
+
+def _parsed(names: Mapping[str, str]) -> dict[ObjectName, str]:
+    return {file: name for path, name in names.items() if (file := object_names.parse(path))}
+
+
+async def _download(exchange: HttpExchange, readable: Mapping[ObjectName, str]) -> Response:
+    """`readable` has the name of each file that the caller may fetch."""
     wanted = exchange.by.tenant, exchange.path["file"]
-    if (found := next((each for each in readable if (each.owner.tenant, each.file) == wanted), None)) is None:
+    if (found := next((file for file in readable if (file.owner.tenant, file.file) == wanted), None)) is None:
         raise Problem.of(Code.NOT_FOUND, "no value that you can read here has this file")
-    first, size = await exchange.files.peek(found.path)
-    chunks = await exchange.files.read(found.path, 0, size)
-    kind = _inline_type(first)
-    name = quote(exchange.query.get("filename", found.file)[:_NAME_CHARACTERS_MAX], safe="")
-    headers = {
-        **calls.HEADERS,
-        "content-length": str(size),
-        "content-disposition": f"{'inline' if kind else 'attachment'}; filename*=UTF-8''{name}",
-        "content-security-policy": "default-src 'none'; sandbox",
-    }
-    return StreamingResponse(chunks, headers=headers, media_type=kind or _DOWNLOAD)
-
-
-def _inline_type(start: bytes) -> str | None:
-    if start[:4] + start[8:12] == b"RIFFWEBP":
-        return "image/webp"
-    return next((kind for magic, kind in _INLINE.items() if start.startswith(magic)), None)
+    return await downloads.response(exchange, found, exchange.query.get("filename") or readable[found] or found.file)

@@ -151,7 +151,7 @@ async def _record_presence(exchange: HttpExchange) -> None:
 
 
 async def heartbeat(exchange: HttpExchange) -> Response:
-    id, attempt = _attempt(exchange)
+    id, attempt = attempt_of(exchange)
     answer = await exchange.run("RenewLease", RenewLeaseRequest(task_run_id=id, attempt_number=attempt))
     with suppress(Problem):  # A worker whose slots are all taken makes no claim.
         await _record_presence(exchange)
@@ -160,7 +160,7 @@ async def heartbeat(exchange: HttpExchange) -> Response:
 
 async def report(exchange: HttpExchange) -> Response:
     """The first conversion does not ask the leader, because a call's types stay the same."""
-    (id, attempt), failure = _attempt(exchange), exchange.path.get("failure", "")
+    (id, attempt), failure = attempt_of(exchange), exchange.path.get("failure", "")
     request = ConvertReportRequest(task_run_id=id, name=exchange.path["name"], failure=failure, json=exchange.body)
     try:
         converted = await exchange.ask("ConvertReport", request, stale=True)
@@ -171,7 +171,7 @@ async def report(exchange: HttpExchange) -> Response:
 
 
 async def report_error(exchange: HttpExchange) -> Response:
-    (id, attempt), given = _attempt(exchange), None
+    (id, attempt), given = attempt_of(exchange), None
     with suppress(ValueError):
         given = json_text.parse(exchange.body)
     if not (isinstance(given, dict) and set(given) == {"message"} and isinstance(message := given["message"], str)):
@@ -187,7 +187,8 @@ async def _submit(exchange: HttpExchange, report: ReportTaskRun, attempt: int) -
     await exchange.run("ReportTask", report)
 
 
-def _attempt(exchange: HttpExchange) -> tuple[TaskRunId, int]:
+def attempt_of(exchange: HttpExchange) -> tuple[TaskRunId, int]:
+    """Returns the call and the attempt's number that the path names."""
     if (parts := _ID.fullmatch(exchange.path["id"])) is None:
         raise Problem.of(Code.NOT_FOUND, "this is not the id of a call; pass the one from the claim unchanged")
     return TaskRunId(wf_run_id=WfRunId(id=parts[1]), task_guid=parts[2]), int(parts[3])

@@ -38,7 +38,7 @@ RUNNERS = {
     "PauseSchedule ResumeSchedule TriggerSchedule BackfillSchedule CancelBackfill RefreshTimeZone "
     "ResolveIncident ApplyWorkflowMigrationPlan AbortWfRun TerminateWfRun ConvertInputs",
     "ACL_TASK": "ReportTask PutCheckpoint CompleteTask AcquireTaskPermit AwaitTaskPermit ReleaseTaskPermit "
-    "RenewLease ConvertReport",
+    "RenewLease ConvertReport ListCallFiles",
     "ACL_EXTERNAL_EVENT": "PutExternalEvent PutRequest PutCorrelatedEvent DeleteCorrelatedEvent CheckEvent "
     "ConvertEvent",
 }

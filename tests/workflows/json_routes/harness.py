@@ -24,6 +24,7 @@ class Answer(NamedTuple):
     status: int
     headers: dict[str, str]
     json: Any
+    content: bytes
 
     @property
     def wrong(self):
@@ -83,9 +84,13 @@ class Gateway:
         scope["query_string"] = query.encode()
         scope["headers"] = [(name.replace("_", "-").encode(), each.encode()) for name, each in headers.items()]
         incoming, outgoing = asyncio.Queue(), asyncio.Queue()
-        incoming.put_nowait({"type": "http.request", "body": body})
+        chunks = body if isinstance(body, list) else [body]
+        for number, chunk in enumerate(chunks, 1):
+            incoming.put_nowait({"type": "http.request", "body": chunk, "more_body": number < len(chunks)})
         asyncio.run(self._application(scope, incoming.get, outgoing.put))
-        head, content = outgoing.get_nowait(), outgoing.get_nowait()["body"]
+        head, *parts = (outgoing.get_nowait() for _ in range(outgoing.qsize()))
+        content = b"".join(part["body"] for part in parts)
         shown = {name.decode(): each.decode() for name, each in head["headers"]}
         assert head["status"] != 500
-        return Answer(head["status"], shown, json.loads(content) if "json" in shown.get("content-type", "") else None)
+        is_json = "json" in shown.get("content-type", "")
+        return Answer(head["status"], shown, json.loads(content) if is_json else None, content)

@@ -48,7 +48,7 @@ class NoRoute(Failure):
 
 
 @task(timeout=timedelta(hours=1))
-def weigh(grams: int) -> int: ...
+def weigh(grams: int, label: File | None) -> int: ...
 
 
 @task
@@ -70,8 +70,8 @@ def case(key: str, photo: File | None = None) -> int:
 
 
 @workflow
-def ship() -> int:
-    return weigh(1)
+def ship(label: File | None = None) -> int:
+    return weigh(1, label)
 
 
 BODIES: dict[str, Any] = {
@@ -79,6 +79,7 @@ BODIES: dict[str, Any] = {
     "answerRemarkForm": {"text": "fine"},
     "answerReviewForm": {"grade": 1},
     "claimWeighCall": None,
+    "getCallFile": None,
     "getCaseRun": None,
     "getDoubledRequestReply": None,
     "getFormFile": None,
@@ -102,6 +103,7 @@ BODIES: dict[str, Any] = {
     "startCase": {"key": "a"},
     "startGreetJob": {"name": "Bob"},
     "startShip": {},
+    "uploadForCall": PNG,
     "uploadForForm": PNG,
     "uploadForStart": PNG,
 }
@@ -170,8 +172,10 @@ class Node(Gateway):
         path, run = self.operations[id]["path"], f"run-{next(self.numbers)}"
         values = {"id": run, "key": run, "name": "review" if "/forms/" in path else "case"}
         if re.search("/tasks/|/ship/", path):
-            self.post(f"/v1/workflows/ship?id={run}")
-            if "/tasks/weigh/{id}" in path:
+            label = self.post(f"/v1/workflows/ship/{run}/files?filename=a.png", PNG, content_type="image/png").json
+            self.post(f"/v1/workflows/ship?id={run}", {"label": label})
+            values |= {"name": "weigh", "file": label["content"]["$stored"].rpartition("/")[2]}
+            if "/tasks/" in path and "{id}" in path:
                 values["id"] = self.post("/v1/tasks/weigh/claim").json["id"]
         elif "/greet/" in path:
             self.post(f"/v1/jobs/greet?id={run}")
@@ -252,6 +256,12 @@ def test_an_operation_has_an_idempotency_key_only_if_its_command_gets_it(node, i
     is_offered = http_routes.IDEMPOTENCY_KEY in node.parameters(id, "header")
     assert node.send(id, idempotency_key=id).status < 300
     assert node.has_keyed_command == is_offered
+
+
+@pytest.mark.parametrize("id", ["getRunFile", "getFormFile", "getCallFile"])
+def test_a_download_takes_the_headers_of_a_range(node, id):
+    assert node.parameters(id, "header").keys() >= {"Range", "If-Range"}
+    assert [node.send(id, range=header).status for header in ("bytes=1-", "bytes=99-")] == [206, 416]
 
 
 def limits_of(schema):

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
-from konik.sdk import Failure, task, workflow
+from konik.sdk import Failure, File, task, workflow
 
 
 @dataclass
@@ -56,3 +56,8 @@ def book(booking: Booking) -> Approved | Rejected:
     if booking.lines:
         return audit(booking)
     return Rejected(f"{type(booking.movement).__name__} {booking.labels} {booking.channel}")
+
+
+@workflow
+def assess(photo: File) -> File:
+    return photo
