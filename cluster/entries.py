@@ -9,12 +9,15 @@ import msgpack
 
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId
 
-FORMAT = 1
-"""The format of the encoding, which is always its first field. It is not the state machine version.
+FIRST_FORMAT = 1
+FORMAT = 2
+"""The latest format of the encoding, which is always its first field. It is not the state machine version.
 
 During an upgrade, a replica may run an older release than the one that wrote the entry. A new format must therefore
 come with a new state machine version. `pack` must then write the format that belongs to `entry.version`, which every
 member supports, and `unpack` must read all formats.
+
+Format 2 adds `outage_end_ms`. An entry without it keeps the first format.
 """
 
 
@@ -24,7 +27,7 @@ class UnreadableEntry(Exception):
 
 def pack(entry: Batch) -> bytes:
     """The entry as bytes for the log."""
-    packed: bytes = msgpack.packb((FORMAT, *entry))
+    packed: bytes = msgpack.packb((FORMAT, *entry) if entry.outage_end_ms else (FIRST_FORMAT, *entry[:-1]))
     return packed
 
 
@@ -32,12 +35,15 @@ def unpack(raw: bytes) -> Batch:
     """Decode an entry that `pack` has encoded. Raises UnreadableEntry for other bytes, or for a newer format."""
     try:
         format, *fields = msgpack.unpackb(raw, use_list=False)
-        if format != FORMAT:
+        if format == FIRST_FORMAT:
+            fields.append(0)
+        elif format != FORMAT:
             raise UnreadableEntry(
                 f"an entry of the log has format {format!r:.20}, this release reads {FORMAT}: install a later one"
             )
-        version, time_ms, floors, commands = fields
-        return Batch(version, time_ms, tuple(CommandId(*floor) for floor in floors), tuple(map(command, commands)))
+        version, time_ms, floors, commands, outage_end_ms = fields
+        floors = tuple(CommandId(*floor) for floor in floors)
+        return Batch(version, time_ms, floors, tuple(map(command, commands)), outage_end_ms)
     except (ValueError, TypeError, msgpack.UnpackException) as error:
         raise UnreadableEntry(f"{len(raw)} bytes of the log are not an entry: {error!r:.200}") from error
 

@@ -154,12 +154,16 @@ class Batch(NamedTuple):
 
     `time_ms` is the leader's time, and never decreases from one entry to the next. `floors` has, for each process with
     commands in this batch, the lowest number that it still waits for. Results below it may be deleted.
+
+    `outage_end_ms` is set in the leader's first entry after a time in which it did not serve. It is no command, because
+    it must be known before the entry's timers fire.
     """
 
     version: int
     time_ms: int
     floors: tuple[CommandId, ...]
     commands: tuple[Command, ...]
+    outage_end_ms: int = 0
 
 
 class Result(NamedTuple):

@@ -177,6 +177,8 @@ class Machine:
         if entry.time_ms < now_ms:
             raise AssertionError(f"time decreases at entry {index}: from {now_ms} to {entry.time_ms}")
         view.put(meta.TIME_KEY, keys.long(entry.time_ms))
+        if entry.outage_end_ms:
+            view.put(meta.OUTAGE_END_KEY, keys.long(entry.outage_end_ms))
         for floor in entry.floors:
             dedup.raise_floor(view, floor)
         if version.TENANT_ACTIVITY.is_in(entry.version):

@@ -25,6 +25,7 @@ from konik.cluster.clock import Clock, LeaderClock, Scheduler, Timer
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.histogram import COUNTS, SECONDS, new_histogram
 from konik.cluster.peers import frames
+from konik.statemachine import version
 from konik.statemachine.entry import Batch, ClientId, Command, CommandId, Process, Result, TransactionOutput, refused
 from konik.statemachine.rejection import Code, RefusalCause, Rejection
 
@@ -204,6 +205,9 @@ class Proposer:
         self.statistics = ProposerStatistics()
         self.before_flush: Callable[[], None] = lambda: None
         """Called before each batch. Commands that it submits join that batch."""
+        self.outage_end_ms: Callable[[LeaderClock], int] = lambda clock: 0
+        """Returns the end of this leader's latest outage. The next entry records each new value."""
+        self._recorded_outage_end_ms = 0
 
     @property
     def waiting(self) -> int:
@@ -498,9 +502,14 @@ class Proposer:
         if self._leader_clock is None:
             raise AssertionError("only the leader may propose entries")
         entry = Batch(self._version(), self._leader_clock.now_ms(), tuple(floors), tuple(commands))
+        outage_end_ms = self.outage_end_ms(self._leader_clock)
+        if outage_end_ms != self._recorded_outage_end_ms and version.RECORDED_OUTAGES.is_in(entry.version):
+            entry = entry._replace(outage_end_ms=outage_end_ms)
         index = self._propose(entries.pack(entry))
         if index is None:
             return False
+        if entry.outage_end_ms:
+            self._recorded_outage_end_ms = entry.outage_end_ms
         self._in_flight.append((index, self._clock.monotonic(), len(commands)))
         if commands:
             self._batching.on_proposed(len(self._inbox) + sum(count for _, _, count in self._in_flight))

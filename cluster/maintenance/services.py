@@ -20,6 +20,7 @@ from konik.cluster.maintenance.internal_errors import InternalErrors
 from konik.cluster.maintenance.leader_duties import LeaderDuties
 from konik.cluster.maintenance.member_view import MemberView
 from konik.cluster.maintenance.members import Members
+from konik.cluster.maintenance.outage_watch import OutageWatch
 from konik.cluster.maintenance.repair import Repair
 from konik.cluster.maintenance.replica_time import ReplicaTime
 from konik.cluster.maintenance.write_stalls import WriteStalls
@@ -108,6 +109,8 @@ class MaintenanceServices:
         )
         self.clock_offsets = clocks = ClockOffsets(view, clock, scheduler, send)
         self.write_stalls = WriteStalls(driver, applier, callers.proposer, clock)
+        self.outage_watch = OutageWatch(self.write_stalls, clock, scheduler)
+        callers.proposer.outage_end_ms = self.outage_watch.end_ms
         self.fitness = Fitness(view, driver, applier, self.apply_lag, self.write_stalls, clocks, clock, scheduler)
         driver.is_fit = self.fitness.is_fit
         self.time = ReplicaTime(

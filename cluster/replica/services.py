@@ -188,6 +188,7 @@ class Services:
         self.maintenance.fitness.follow()
         self.maintenance.duties.follow()
         self.maintenance.time.follow()
+        self.maintenance.outage_watch.follow()
         self.courier.follow()
         self.maintenance.clock_offsets.stop()
         self.applier.stop()
@@ -235,6 +236,7 @@ class Services:
             self.maintenance.fitness.follow()
             self.maintenance.duties.follow()
             self.maintenance.time.follow()
+            self.maintenance.outage_watch.follow()
             self.courier.follow()
             self.callers.proposer.follow(core.leader)
         self.callers.reads.on_leader_change(core.leader)
@@ -309,15 +311,15 @@ class Services:
         """Starts proposing entries, if this replica is still that term's leader."""
         if self._leads(term):
             clocks = self.maintenance.clock_offsets
-            self.callers.proposer.lead(
-                LeaderClock(
-                    self.machine.time_ms,
-                    self._clock.monotonic,
-                    clocks.majority_wall,
-                    clocks.is_confirmed,
-                    follows_jumps=self._follow_clock_jumps,
-                )
+            leader_clock = LeaderClock(
+                self.machine.time_ms,
+                self._clock.monotonic,
+                clocks.majority_wall,
+                clocks.is_confirmed,
+                follows_jumps=self._follow_clock_jumps,
             )
+            self.maintenance.outage_watch.lead(leader_clock)
+            self.callers.proposer.lead(leader_clock)
             self.maintenance.time.lead()
             self.maintenance.duties.lead()
             self.courier.lead()

@@ -24,6 +24,14 @@ def now_ms(state: Readable) -> int:
     return int.from_bytes(state.get(TIME_KEY) or b"", "big")
 
 
+OUTAGE_END_KEY: Final = keys.META + b"outage-end"
+
+
+def outage_end_ms(state: Readable) -> int:
+    """Returns the end of the latest outage that a leader has recorded, or 0."""
+    return int.from_bytes(state.get(OUTAGE_END_KEY) or b"", "big")
+
+
 MEMBERS_KEY = keys.META + b"members"
 
 

@@ -576,6 +576,8 @@ QUICKER_SPLITS: Final = Change(8)
 """The batches of a split have a shorter pause than other background work."""
 PACKED_STATE: Final = Change(8)
 """A replica stores its state in compressed blocks. No entry's result changes, but earlier releases cannot read them."""
+RECORDED_OUTAGES: Final = Change(8)
+"""An entry can state when an outage has ended, and no lease ends within a full period after that."""
 
 
 class UnknownVersion(Exception):

@@ -172,7 +172,7 @@ _COMMANDS_AND_READS = (
     Mutant(
         "time in the log never runs back",
         SERVICES,
-        "LeaderClock(\n                    self.machine.time_ms,",
+        "LeaderClock(\n                self.machine.time_ms,",
         "LeaderClock(0, ",
         NODES,
     ),

@@ -20,13 +20,17 @@ COMMANDS = st.builds(
     st.binary(max_size=100),
 )
 ENTRIES = st.builds(
-    Batch, NUMBERS, NUMBERS, st.lists(IDS, max_size=3).map(tuple), st.lists(COMMANDS, max_size=4).map(tuple)
+    Batch, NUMBERS, NUMBERS, st.lists(IDS, max_size=3).map(tuple), st.lists(COMMANDS, max_size=4).map(tuple), NUMBERS
 )
 
 
 @given(ENTRIES)
 def test_an_entry_comes_out_as_it_went_in(entry: Batch) -> None:
     assert entries.unpack(entries.pack(entry)) == entry
+
+
+def test_an_entry_without_an_outage_has_the_format_that_every_release_reads() -> None:
+    assert msgpack.unpackb(entries.pack(Batch(7, 1_000, (), ()))) == [1, 7, 1_000, [], []]
 
 
 @given(st.binary(min_size=1, max_size=200))

@@ -14,6 +14,7 @@ from konik.api.pb.schemas_pb2 import ConvertCallRequest, ConvertedCall
 from konik.api.pb.task_run_pb2 import LHTaskException
 from konik.sdk import Failure, RunFailed, Var, task, workflow
 from konik.statemachine import limits
+from konik.statemachine.entry import Batch
 from konik.testing import Cluster
 from konik.testing.signatures import withdraw_tickets
 from tests.workflows.json_routes.harness import Gateway
@@ -178,6 +179,19 @@ def test_an_outage_of_the_cluster_loses_no_worker(kit, worker):
     call = worker.claim()
     kit.engine.wait(2 * LEASE_S)
     assert not worker.is_cancelled(call)
+
+
+@pytest.mark.parametrize("ends_at_s", [LEASE_S - 2, LEASE_S + 2])
+@pytest.mark.parametrize(("silent_s", "is_lost"), [(LEASE_S - 1, False), (LEASE_S, True)])
+def test_a_lease_lasts_for_a_full_period_after_a_short_outage(kit, worker, ends_at_s, silent_s, is_lost):
+    kit.start(ship_plainly, PARCEL)
+    call = worker.claim()
+    engine = kit.engine
+    engine.now_ms += int(1000 * ends_at_s)
+    engine.index += 1
+    list(engine.machine.apply(engine.index, Batch(engine.machine.version, engine.now_ms, (), (), engine.now_ms)))
+    worker.wait(silent_s)
+    assert worker.is_cancelled(call) is is_lost
 
 
 class NoRoute(Failure):
