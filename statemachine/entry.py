@@ -6,6 +6,7 @@ from msgspec import Struct
 
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.worker_pb2 import HeldAttempt
 from konik.api.programs.class_names import ClassNames
 from konik.statemachine import limits
 from konik.statemachine.meta import signatures
@@ -94,6 +95,17 @@ class Cancellation(NamedTuple):
 
 class Overdue(Cancellation):
     """A supervised attempt has passed its timeout. Its worker is told, because the attempt may never have arrived."""
+
+
+class Reconciliation(NamedTuple):
+    """Nodes ask a worker with shared polls about attempts that may not have reached it.
+
+    Without `attempts`, they ask about all its supervised ones. See `runs/tasks/supervision.py`.
+    """
+
+    tenant: str
+    worker: bytes
+    attempts: tuple[HeldAttempt, ...] = ()
 
 
 class QueueChanged(NamedTuple):
@@ -222,7 +234,9 @@ class Accepted(NamedTuple):
     answer: bytes
 
 
-Effect = Delivery | Cancellation | Overdue | QueueChanged | ProcessLost | KeyChanged | Accepted | Forked
+Effect = (
+    Delivery | Cancellation | Overdue | Reconciliation | QueueChanged | ProcessLost | KeyChanged | Accepted | Forked
+)
 """A consequence of a transaction outside the state.
 
 Every node sees every effect, and acts on those that concern it. `cluster/replica/services.py` dispatches them.

@@ -17,6 +17,7 @@ from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import schedules_pb2 as _schedules_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2
+from konik.api.pb import worker_pb2 as _worker_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -122,6 +123,16 @@ class ReturnAttempts(_message.Message):
     nonce: bytes
     tickets: _containers.RepeatedCompositeFieldContainer[TicketRef]
     def __init__(self, node: _Optional[str] = ..., nonce: _Optional[bytes] = ..., tickets: _Optional[_Iterable[_Union[TicketRef, _Mapping]]] = ...) -> None: ...
+
+class ReconcileAttempts(_message.Message):
+    __slots__ = ("tenant", "worker", "attempts")
+    TENANT_FIELD_NUMBER: _ClassVar[int]
+    WORKER_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    tenant: str
+    worker: bytes
+    attempts: _containers.RepeatedCompositeFieldContainer[_worker_pb2.HeldAttempt]
+    def __init__(self, tenant: _Optional[str] = ..., worker: _Optional[bytes] = ..., attempts: _Optional[_Iterable[_Union[_worker_pb2.HeldAttempt, _Mapping]]] = ...) -> None: ...
 
 class LoseNode(_message.Message):
     __slots__ = ("node", "nonce")

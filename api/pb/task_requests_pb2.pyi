@@ -184,7 +184,7 @@ class PollTaskResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[ScheduledTask, _Mapping]] = ...) -> None: ...
 
 class ReportTaskRun(_message.Message):
-    __slots__ = ("task_run_id", "time", "status", "log_output", "attempt_number", "output", "error", "exception", "total_checkpoints", "retry_after", "completes_within_ms")
+    __slots__ = ("task_run_id", "time", "status", "log_output", "attempt_number", "output", "error", "exception", "total_checkpoints", "retry_after", "completes_within_ms", "disowned_by")
     TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     TIME_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -196,6 +196,7 @@ class ReportTaskRun(_message.Message):
     TOTAL_CHECKPOINTS_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_FIELD_NUMBER: _ClassVar[int]
     COMPLETES_WITHIN_MS_FIELD_NUMBER: _ClassVar[int]
+    DISOWNED_BY_FIELD_NUMBER: _ClassVar[int]
     task_run_id: _ids_pb2.TaskRunId
     time: _timestamp_pb2.Timestamp
     status: _enums_pb2.TaskStatus
@@ -207,7 +208,8 @@ class ReportTaskRun(_message.Message):
     total_checkpoints: int
     retry_after: RetryDelay
     completes_within_ms: int
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., attempt_number: _Optional[int] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[_task_run_pb2.LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[_task_run_pb2.LHTaskException, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., retry_after: _Optional[_Union[RetryDelay, _Mapping]] = ..., completes_within_ms: _Optional[int] = ...) -> None: ...
+    disowned_by: bytes
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.TaskStatus, str]] = ..., log_output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., attempt_number: _Optional[int] = ..., output: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., error: _Optional[_Union[_task_run_pb2.LHTaskError, _Mapping]] = ..., exception: _Optional[_Union[_task_run_pb2.LHTaskException, _Mapping]] = ..., total_checkpoints: _Optional[int] = ..., retry_after: _Optional[_Union[RetryDelay, _Mapping]] = ..., completes_within_ms: _Optional[int] = ..., disowned_by: _Optional[bytes] = ...) -> None: ...
 
 class RetryDelay(_message.Message):
     __slots__ = ("delay_ms", "closes_limit")

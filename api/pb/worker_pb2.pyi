@@ -78,7 +78,7 @@ class HeldAttempt(_message.Message):
     def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., is_killed: bool = ...) -> None: ...
 
 class WorkResponse(_message.Message):
-    __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging", "leader_rank", "keepalive", "mailbox")
+    __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging", "leader_rank", "keepalive", "mailbox", "expected", "worker")
     TASKS_FIELD_NUMBER: _ClassVar[int]
     TIMEOUTS_S_FIELD_NUMBER: _ClassVar[int]
     ACCEPTED_FIELD_NUMBER: _ClassVar[int]
@@ -91,6 +91,8 @@ class WorkResponse(_message.Message):
     LEADER_RANK_FIELD_NUMBER: _ClassVar[int]
     KEEPALIVE_FIELD_NUMBER: _ClassVar[int]
     MAILBOX_FIELD_NUMBER: _ClassVar[int]
+    EXPECTED_FIELD_NUMBER: _ClassVar[int]
+    WORKER_FIELD_NUMBER: _ClassVar[int]
     tasks: _containers.RepeatedCompositeFieldContainer[_task_requests_pb2.ScheduledTask]
     timeouts_s: _containers.RepeatedScalarFieldContainer[int]
     accepted: _containers.RepeatedScalarFieldContainer[int]
@@ -103,7 +105,9 @@ class WorkResponse(_message.Message):
     leader_rank: int
     keepalive: bool
     mailbox: str
-    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: bool = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: bool = ..., leader_rank: _Optional[int] = ..., keepalive: bool = ..., mailbox: _Optional[str] = ...) -> None: ...
+    expected: _containers.RepeatedCompositeFieldContainer[HeldAttempt]
+    worker: bytes
+    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: bool = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: bool = ..., leader_rank: _Optional[int] = ..., keepalive: bool = ..., mailbox: _Optional[str] = ..., expected: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., worker: _Optional[bytes] = ...) -> None: ...
 
 class RefusedReport(_message.Message):
     __slots__ = ("number", "code", "message")

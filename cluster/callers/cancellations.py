@@ -20,6 +20,14 @@ Held = Callable[[], Iterable[HeldAttempt]]
 """Returns the attempts that a worker may be running."""
 
 
+class Notices(NamedTuple):
+    """The callbacks of a stream with shared polls. Each is named after its field of WorkResponse."""
+
+    on_cancelled: Notify = lambda attempt: None
+    on_overdue: Notify = lambda attempt: None
+    on_expected: Notify = lambda attempt: None
+
+
 class Subscriber(NamedTuple):
     """One stream of a worker. It learns only of the TaskDefs that it may poll."""
 

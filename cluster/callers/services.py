@@ -7,12 +7,13 @@ from typing import Any, Protocol
 from konik.cluster.applier import Applier
 from konik.cluster.callers.backlogs import Backlogs
 from konik.cluster.callers.barrier import Barrier
-from konik.cluster.callers.cancellations import Cancellations, Held, Notify, Subscriber
+from konik.cluster.callers.cancellations import Cancellations, Held, Notices, Subscriber
 from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import Proposer
 from konik.cluster.callers.quotas import Quotas
 from konik.cluster.callers.reads import Reads
+from konik.cluster.callers.reconciler import Reconciler
 from konik.cluster.callers.state_reader import StateReader
 from konik.cluster.callers.watches import KeyWaiters, Watches
 from konik.cluster.callers.workers import SharedWorker
@@ -30,6 +31,7 @@ from konik.statemachine.entry import (
     Overdue,
     Process,
     QueueChanged,
+    Reconciliation,
 )
 from konik.statemachine.storage.transaction import View
 from konik.statemachine.version.release import Release
@@ -81,6 +83,7 @@ class CallerServices:
         self.polls = Polls(process, clock, scheduler, lambda: machine.term, proposer.submit_own, short_streams)
         proposer.before_flush, self.polls.request_batch = self.polls.collect, proposer.flush_soon
         self.cancellations, self.backlogs = Cancellations(state), Backlogs(lambda: machine.view)
+        self.reconciler = Reconciler(state, clock, scheduler)
         self.reads = Reads(process, applier, driver.read, driver.send)
         self.key_waiters, self.watches = KeyWaiters(), Watches(self._listen)
         self.reader = StateReader(
@@ -96,12 +99,14 @@ class CallerServices:
             fatal=fatal,
         )
 
-    def connect(self, worker: SharedWorker, held: Held, on_cancelled: Notify, on_overdue: Notify) -> Callable[[], None]:
+    def connect(self, worker: SharedWorker, held: Held, notices: Notices) -> Callable[[], None]:
         """Connects a worker with shared polls, and notifies it of its attempts. Returns a function that ends both."""
-        subscriber = Subscriber(worker.tasks.names, on_cancelled, on_overdue, worker.poll.shared.worker)
+        name = worker.poll.shared.worker
+        subscriber = Subscriber(worker.tasks.names, notices.on_cancelled, notices.on_overdue, name)
         stack = ExitStack()
         stack.callback(self.polls.connect(worker))
         stack.callback(self.cancellations.subscribe(worker.tenant, worker.poll.client_id, held, subscriber))
+        stack.callback(self.reconciler.subscribe(worker.tenant, name, notices.on_expected))
         return stack.close
 
     def frame_handlers(self) -> dict[str, Callable[..., None]]:
@@ -119,6 +124,7 @@ class CallerServices:
             Delivery: self._on_delivery,
             Cancellation: self.cancellations.on_cancellation,
             Overdue: self.cancellations.on_cancellation,
+            Reconciliation: self.reconciler.on_reconciliation,
             QueueChanged: self.backlogs.on_change,
             KeyChanged: self.key_waiters.on_change,
         }

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts
-from konik.cluster.callers.cancellations import Held, Notify
+from konik.cluster.callers.cancellations import Held, Notices, Notify
 from konik.cluster.callers.poll_limits import PollLimits
 from konik.cluster.callers.workers import SharedWorker
 from konik.cluster.clock import Clock, Scheduler, Timer
@@ -166,8 +166,7 @@ class Dispatcher:
             protocol.HEARTBEAT: self._on_heartbeat,
             protocol.BACKLOG: self._on_backlog,
             protocol.TASK: self._on_task,
-            protocol.CANCELLED: partial(self._on_notice, protocol.CANCELLED),
-            protocol.OVERDUE: partial(self._on_notice, protocol.OVERDUE),
+            **{tag: partial(self._on_notice, tag) for tag in protocol.NOTICES},
             protocol.RETIRED: TicketSession.on_retired,
         }
 
@@ -265,7 +264,7 @@ class Dispatcher:
         del self._watches[id]
         self._broadcast((protocol.UNWATCH, id))
 
-    def connect(self, worker: SharedWorker, held: Held, on_cancelled: Notify, on_overdue: Notify) -> Callable[[], None]:
+    def connect(self, worker: SharedWorker, held: Held, notices: Notices) -> Callable[[], None]:
         """See `CallerServices.connect`. The worker's stream must be closed before it disconnects."""
         tenant, poll, tasks = worker
         if (shared := self._shared.get(key := (tenant, tasks.digest))) is None:
@@ -275,7 +274,7 @@ class Dispatcher:
                 self._watch(shared.watches[number], _Watch(queue, partial(shared.on_backlog, number)))
         shared.workers += 1
         fields = tenant, poll.SerializeToString(), tasks.serialised
-        notify = {protocol.CANCELLED: on_cancelled, protocol.OVERDUE: on_overdue}
+        notify = dict(zip(protocol.NOTICES, notices, strict=True))
         unfollow = self._follow(_Follower(protocol.CONNECT, fields, held, notify))
 
         def disconnect() -> None:

@@ -56,6 +56,11 @@ RETIRED: Final = 24
 """(): answers RETIRE. No TASK follows."""
 OVERDUE: Final = 25
 """(follower, serialised HeldAttempt)"""
+EXPECTED: Final = 26
+"""(follower, serialised HeldAttempt): only with state machine version 8, which earlier gateways do not have."""
+
+NOTICES: Final = (CANCELLED, OVERDUE, EXPECTED)
+"""In the order of `Notices`."""
 
 HEARTBEAT_SECONDS: Final = 0.25
 SILENT_SECONDS_MAX: Final = 1.0

@@ -16,6 +16,7 @@ from konik.api.pb.internal_pb2 import Ticket
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, TaskSet
 from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts
 from konik.cluster.callers.backlogs import Backlog
+from konik.cluster.callers.cancellations import Notices
 from konik.cluster.callers.polls import Polls, ticket_template
 from konik.cluster.callers.workers import SharedWorker, tasks_of
 from konik.cluster.clock import Clock
@@ -176,8 +177,7 @@ class Relay:
         self._followers[follower] = self._services.callers.connect(
             SharedWorker(tenant, PollTaskRequest.FromString(poll), tasks_of(TaskSet.FromString(tasks))),
             lambda: HeldAttempts.FromString(held).attempts,
-            partial(self._notify, protocol.CANCELLED, follower),
-            partial(self._notify, protocol.OVERDUE, follower),
+            Notices(*(partial(self._notify, tag, follower) for tag in protocol.NOTICES)),
         )
 
     def _notify(self, tag: int, follower: int, attempt: HeldAttempt) -> None:

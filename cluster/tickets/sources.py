@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 from konik.api.pb.task_requests_pb2 import PollTaskRequest
 from konik.cluster.callers.backlogs import Backlog
-from konik.cluster.callers.cancellations import Held, Notify
+from konik.cluster.callers.cancellations import Held, Notices, Notify
 from konik.cluster.callers.fairness import Budget, Contention
 from konik.cluster.callers.poll_limits import PollLimits
 from konik.cluster.callers.workers import SharedWorker
@@ -110,12 +110,12 @@ class TaskSources:
         assert self._services is not None
         return self._services.callers.cancellations.follow(tenant, task_def, worker_id, held, notify)
 
-    def connect(self, worker: SharedWorker, held: Held, on_cancelled: Notify, on_overdue: Notify) -> Callable[[], None]:
+    def connect(self, worker: SharedWorker, held: Held, notices: Notices) -> Callable[[], None]:
         """See `CallerServices.connect`."""
         if self._dispatcher is not None:
-            return self._dispatcher.connect(worker, held, on_cancelled, on_overdue)
+            return self._dispatcher.connect(worker, held, notices)
         assert self._services is not None
-        return self._services.callers.connect(worker, held, on_cancelled, on_overdue)
+        return self._services.callers.connect(worker, held, notices)
 
     def watch(self, queue: QueueKey, on_backlog: Callable[[int, int], None]) -> Callable[[], None]:
         """Calls `on_backlog` with a partition and its number of waiting tasks. Returns a function that ends this."""

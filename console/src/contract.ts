@@ -2296,6 +2296,7 @@ export interface ReportTaskRun {
   totalCheckpoints?: number;
   retryAfter?: RetryDelay;
   completesWithinMs?: string;
+  disownedBy?: string;
 }
 
 export interface ReportedCause {

@@ -219,9 +219,9 @@ def timed_out(attempt: ScheduledTask | HeldAttempt) -> ReportTaskRun:
     return _with_attempt_id(ReportTaskRun(status=TaskStatus.TASK_TIMEOUT), attempt)
 
 
-def not_started(scheduled: ScheduledTask) -> ReportTaskRun:
+def not_started(attempt: ScheduledTask | HeldAttempt) -> ReportTaskRun:
     """Returns a report that hands an unstarted attempt back, so that another worker gets the task immediately."""
-    return _with_attempt_id(ReportTaskRun(status=TaskStatus.TASK_PENDING), scheduled)
+    return _with_attempt_id(ReportTaskRun(status=TaskStatus.TASK_PENDING), attempt)
 
 
 def _with_attempt_id(report: ReportTaskRun, attempt: ScheduledTask | ReportTaskRun | HeldAttempt) -> ReportTaskRun:

@@ -10,19 +10,17 @@ An idle worker therefore has about as many polls as its largest task has slots, 
 
 import asyncio
 import secrets
-from collections import deque
 from collections.abc import Coroutine, Sequence
 from math import ceil
 from typing import Any, NamedTuple
 
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, RegisterTaskWorkerRequest, ScheduledTask, TaskSet
-from konik.api.pb.worker_pb2 import HeldAttempt, HeldAttempts, WorkRequest, WorkResponse
+from konik.api.pb.worker_pb2 import HeldAttempts, WorkRequest, WorkResponse
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError, WorkerError
-from konik.sdk.ids import task_run_id_text
-from konik.sdk.language import attempts
 from konik.sdk.transport.channels import address_of
 from konik.sdk.transport.connection import discovery_of
+from konik.sdk.worker.disowned import DisownedAttempts, name_of
 from konik.sdk.worker.outages import Outages
 from konik.sdk.worker.output_routes import OutputRoutes
 from konik.sdk.worker.routes import Routes
@@ -43,8 +41,6 @@ TRIM_AFTER_S = 10.0
 
 HEARTBEAT_S = 60.0
 HEARTBEAT_AFTER_FAILURE_S = 5.0
-
-_DISOWNED_MAX = 1_000
 
 
 def task_set(runners: Sequence[Runner]) -> TaskSet:
@@ -89,8 +85,7 @@ class Poller:
         self._window = max(runner.limit.most for runner in runners)
         self._loop = asyncio.get_running_loop()
         self._is_draining = self._is_replacement_due = self._is_trim_due = False
-        self._disowned = deque[tuple[str, int]](maxlen=_DISOWNED_MAX)
-        """Attempts that the worker has reported as timed out before they arrived. They must not start any more."""
+        self._disowned = DisownedAttempts(self._client, runners)
 
     @property
     def nodes(self) -> int:
@@ -133,6 +128,7 @@ class Poller:
         self.routes.stop()
         for stream in self.routes.streams:
             stream.cancel()
+        self._disowned.cut()
 
     def _keep(self, close: Coroutine[Any, Any, None]) -> None:
         self.closing.add(closing := asyncio.create_task(close))
@@ -222,8 +218,9 @@ class Poller:
         return not self.routes.uses_fallback
 
     def first_message(self, address: str) -> WorkRequest:
+        held = [attempt for runner in self._runners.values() for attempt in runner.held()]
         # A node replaces a stream by a later one of the same `process`, and two addresses can lead to one node.
-        request = WorkRequest(held=HeldAttempts(process=f"{self._greeting.process}@{address}", attempts=self._held()))
+        request = WorkRequest(held=HeldAttempts(process=f"{self._greeting.process}@{address}", attempts=held))
         request.MergeFrom(self._greeting)
         return request
 
@@ -233,31 +230,18 @@ class Poller:
         self.poll()
 
     def on_task(self, scheduled: ScheduledTask, timeout_s: float, stream: WorkStream) -> None:
-        if not self._disowned or _name(scheduled) not in self._disowned:
+        if not self._disowned.refuse(scheduled, stream):
             self._runners[scheduled.task_def_id.name].on_task(scheduled, timeout_s, stream)
 
     def on_response(self, answer: WorkResponse, stream: WorkStream) -> None:
         if answer.cancelled:
-            notices = {_name(each): each for each in answer.cancelled}
+            notices = {name_of(each): each for each in answer.cancelled}
             for attempt in (each for runner in self._runners.values() for each in runner.running):
-                if (notice := notices.get(_name(attempt.call.scheduled))) is not None:
+                if (notice := notices.get(name_of(attempt.call.scheduled))) is not None:
                     attempt.cancel(kill=notice.is_killed)
+        if answer.expected:
+            self._disowned.on_expected(answer, stream)
         if answer.overdue:
-            self._disown(answer.overdue, stream)
+            self._disowned.on_overdue(answer.overdue, stream)
         if answer.tasks or answer.has_withdrawn or answer.leader_rank or answer.HasField("is_lagging"):
             self.poll()
-
-    def _disown(self, overdue: Sequence[HeldAttempt], stream: WorkStream) -> None:
-        """Confirms the end of the attempts that were lost on their way here, so that their retries need not wait."""
-        known = {*map(_name, self._held()), *self._disowned}
-        for attempt in overdue:
-            if _name(attempt) not in known:
-                self._disowned.append(_name(attempt))
-                stream.report(attempts.timed_out(attempt))
-
-    def _held(self) -> list[HeldAttempt]:
-        return [attempt for runner in self._runners.values() for attempt in runner.held()]
-
-
-def _name(attempt: HeldAttempt | ScheduledTask) -> tuple[str, int]:
-    return task_run_id_text(attempt.task_run_id), attempt.attempt_number

@@ -1,6 +1,7 @@
 """Gets a worker's reports stored: on the stream that delivered the attempt, or else by a call to any node."""
 
 import asyncio
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -8,6 +9,7 @@ from typing import Any
 import grpc
 
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
+from konik.api.pb.worker_pb2 import HeldAttempt
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import InternalError, InvalidArgument, KonikError, ResourceExhausted, Throttled, Unavailable
 from konik.sdk.ids import task_run_id_text
@@ -20,6 +22,8 @@ log = logger(__name__)
 REPORT_S_MIN = 120.0
 """The shortest time for which a report is retried."""
 
+UNREPORTED_MAX = 10_000
+
 
 class Reporter:
     """The reports of one task that are not known to be stored. `on_settled` is called whenever one leaves `pending`."""
@@ -27,6 +31,8 @@ class Reporter:
     def __init__(self, client: Client, task: str, on_settled: Callable[[], None]) -> None:
         self._client, self._task, self._on_settled = client, task, on_settled
         self.pending: dict[asyncio.Future[Any], ReportTaskRun] = {}
+        self.unreported = deque[HeldAttempt](maxlen=UNREPORTED_MAX)
+        """The attempts whose reports were given up. They may have run, so the worker must not disown them."""
 
     def send(self, report: ReportTaskRun, stream: WorkStream, expires_at: float) -> asyncio.Future[bool]:
         """Retries the report at least until `expires_at`. The future completes when the stream is done with it."""
@@ -56,8 +62,11 @@ class Reporter:
                 if isinstance(refusal, Throttled):
                     raise
                 why = f"the cluster refused the report: {refusal.message}"
-                await self._call(attempts.unfinished(report, why), stream, expires_at)
+                failure = attempts.unfinished(report, why)
+                failure.disowned_by = report.disowned_by
+                await self._call(failure, stream, expires_at)
         except KonikError as error:
+            self.unreported.append(HeldAttempt(task_run_id=report.task_run_id, attempt_number=report.attempt_number))
             name = task_run_id_text(report.task_run_id)
             log.error("%s (%s) could not be reported: %s", self._task, name, error)
 

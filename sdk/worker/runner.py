@@ -92,6 +92,10 @@ class Runner:
         mine: list[ScheduledTask | ReportTaskRun] = [*running, *self.reporter.pending.values()]
         return [HeldAttempt(task_run_id=each.task_run_id, attempt_number=each.attempt_number) for each in mine]
 
+    def arrived(self) -> list[HeldAttempt]:
+        """Returns the attempts that have arrived here, and that the cluster may still take for running."""
+        return [*self.held(), *self.reporter.unreported]
+
     def pending(self) -> list[asyncio.Future[Any]]:
         """Returns a future for each attempt in `held`."""
         return [*self.running.values(), *self.reporter.pending]

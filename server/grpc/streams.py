@@ -82,6 +82,10 @@ class WorkerStream(ABC):
     async def write_all(self) -> None:
         """Writes everything that is pending for the worker, including what arrives meanwhile."""
 
+    def on_writing(self, deliveries: Sequence[AssignedTask]) -> None:
+        """The write of these tasks starts, so they can no longer go to another worker as the same attempts."""
+        return
+
     @property
     def owed(self) -> int:
         """How many answers the worker waits for; beyond REQUESTS_PER_STREAM_MAX nothing more is read."""
@@ -167,6 +171,7 @@ class WorkerStream(ABC):
             for delivery in deliveries:
                 self.polls.give_back(delivery)
             raise
+        self.on_writing(deliveries)
         try:
             await self._context.write(message)
         except DISCONNECTS as error:

@@ -6,20 +6,23 @@ number of calls and messages, and hardly on their content.
 
 import asyncio
 import copy
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from itertools import groupby
+from itertools import batched, groupby
 from time import perf_counter
 from typing import Final
 
 from konik.api.pb.enums_pb2 import TASK_PENDING
 from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId
+from konik.api.pb.internal_pb2 import ReconcileAttempts
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun
 from konik.api.pb.worker_pb2 import DESCRIPTOR, HeldAttempt, HeldAttempts, WorkRequest, WorkResponse
+from konik.cluster.callers.cancellations import Notices
 from konik.cluster.callers.workers import SharedWorker, shared_worker
 from konik.cluster.gateway import mailboxes
 from konik.cluster.gateway.router import Router
+from konik.cluster.partitions.interface import method_of
 from konik.cluster.replica.frontend import Call
 from konik.cluster.tickets.sources import AssignedTask
 from konik.server.auth.callers import Caller, Listener, caller
@@ -57,6 +60,8 @@ GATHER_SECONDS_MAX: Final = 0.1
 """The longest such pause."""
 
 LAG_CHECK_SECONDS: Final = 0.5
+
+RECONCILED_PER_COMMAND_MAX: Final = 100
 
 
 class WorkHandler:
@@ -124,6 +129,10 @@ def _attempt(of: HeldAttempt | ReportTaskRun) -> _Attempt:
     return of.task_run_id.SerializeToString(deterministic=True), of.attempt_number
 
 
+def _held_attempt(attempt: _Attempt) -> HeldAttempt:
+    return HeldAttempt(task_run_id=TaskRunId.FromString(attempt[0]), attempt_number=attempt[1])
+
+
 class _Work(WorkerStream):
     def __init__(
         self, serving: Router, by: Caller, context: RpcContext, streams: _Streams, lag: _LagWatch, leader_rank: int
@@ -149,6 +158,7 @@ class _Work(WorkerStream):
         self._held: list[_Attempt] = []
         """The attempts that the worker had when it opened this stream."""
         self._cancelled: list[HeldAttempt] = []
+        self._expected: list[HeldAttempt] = []
         self._overdue: list[HeldAttempt] = []
         """The notices that are not written yet."""
         self._unsubscribe: Callable[[], None] = lambda: None
@@ -226,7 +236,7 @@ class _Work(WorkerStream):
         """The worker's next stream gets the notices that it has missed."""
         if self._shared is None or self._serving.draining:
             return lambda: None
-        return self._serving.tasks.connect(self._shared, list, lambda _: None, lambda _: None)
+        return self._serving.tasks.connect(self._shared, list, Notices())
 
     def _on_shared_polls(self, worker: SharedWorker, request: WorkRequest) -> None:
         for excluded, alike in groupby(request.shared_polls):
@@ -245,12 +255,28 @@ class _Work(WorkerStream):
             return await super().hold(requests)
         finally:
             self._unsubscribe()
+            self._reconcile()
             self._lag.discard(self._on_lag_change)
             if self._pulse_watch is not None:
                 self._pulse_watch.on_stream_end()
             if self._name is not None and self._streams.get(self._name) is self:
                 expires_at = max(self._delivered.values(), default=0.0)
                 asyncio.get_running_loop().call_at(expires_at, self._forget, self._name)
+
+    def _reconcile(self) -> None:
+        """Has the worker asked, on its other streams, about the attempts that this one may have lost.
+
+        Every stream is connected to every partition, so any one can pass the question on.
+        """
+        if self._shared is None:
+            return
+        now = asyncio.get_running_loop().time()
+        unreported = [attempt for attempt, timeout_at in self._delivered.items() if timeout_at > now]
+        for attempts in batched(map(_held_attempt, unreported), RECONCILED_PER_COMMAND_MAX, strict=False):
+            request = ReconcileAttempts(tenant=self._by.tenant, worker=self._shared.poll.shared.worker)
+            request.attempts.extend(attempts)
+            raw = request.SerializeToString(deterministic=True)
+            self._serving.partitions.any().submit_internal(method_of(request), raw, lambda _: None)
 
     def _forget(self, name: _Name) -> None:
         if self._streams.get(name) is self:
@@ -289,12 +315,12 @@ class _Work(WorkerStream):
             name = worker.task_def_id.name
             self._unsubscribe = tasks.follow(self._by.tenant, name, worker.client_id, held, on_cancelled)
         else:
-            self._unsubscribe = tasks.connect(self._shared, held, on_cancelled, partial(self._notify, self._overdue))
+            notices = Notices(on_cancelled, partial(self._notify, self._overdue), partial(self._notify, self._expected))
+            self._unsubscribe = tasks.connect(self._shared, held, notices)
 
     def _may_be_running(self) -> list[HeldAttempt]:
         """Returns the attempts whose cancellation the worker could have missed."""
-        attempts = dict.fromkeys((*self._held, *self._delivered))
-        return [HeldAttempt(task_run_id=TaskRunId.FromString(id), attempt_number=number) for id, number in attempts]
+        return list(map(_held_attempt, dict.fromkeys((*self._held, *self._delivered))))
 
     def _notify(self, notices: list[HeldAttempt], attempt: HeldAttempt) -> None:
         notices.append(attempt)
@@ -339,6 +365,12 @@ class _Work(WorkerStream):
             if self.owed > ANSWERED_AT_ONCE_MAX:
                 await self._gather()
 
+    def on_writing(self, deliveries: Sequence[AssignedTask]) -> None:
+        if self._name is not None:
+            now = asyncio.get_running_loop().time()
+            for delivery in deliveries:
+                self._delivered[delivery.task_run_id, delivery.attempt_number] = now + delivery.timeout_s
+
     async def _gather(self) -> None:
         """Waits until half of the pending reports are applied."""
         self._gather_until = self._answered + self.owed // 2
@@ -350,18 +382,19 @@ class _Work(WorkerStream):
     def _next_batch(self) -> tuple[bytes, list[AssignedTask]]:
         """Builds the next message, up to the size limit, and returns it with the tasks that it delivers."""
         tasks, deliveries = bytearray(), list[AssignedTask]()
-        now = asyncio.get_running_loop().time()
         while len(tasks) < RESPONSE_BYTES_MAX and (delivery := self.polls.take()) is not None:
             deliveries.append(delivery)
             tasks += delivery.response()  # a PollTaskResponse reads as a WorkResponse with one task
             self._outcomes.timeouts_s.append(delivery.timeout_s)
             if self._shared is not None:
                 self._outcomes.shared_polls.append(delivery.excluded)
-            if self._name is not None:
-                self._delivered[delivery.task_run_id, delivery.attempt_number] = now + delivery.timeout_s
         if len(tasks) < RESPONSE_BYTES_MAX:  # no task is left, so nothing overtakes one
             self._outcomes.cancelled.extend(self._cancelled)
             self._cancelled.clear()
+            if self._expected and self._shared is not None:
+                self._outcomes.worker = self._shared.poll.shared.worker
+                self._outcomes.expected.extend(self._expected)
+                self._expected.clear()
             if self._overdue:
                 self._outcomes.overdue.extend(self._overdue)
                 self._overdue.clear()

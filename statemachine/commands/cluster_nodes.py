@@ -17,6 +17,7 @@ from konik.api.pb.internal_pb2 import (
     LostAttempt,
     OfferTickets,
     RaiseVersion,
+    ReconcileAttempts,
     ReturnAttempts,
     SetRandomSecret,
     TicketRef,
@@ -27,7 +28,7 @@ from konik.statemachine import dedup, messages, meta, version
 from konik.statemachine.commands.definitions import limit_defs
 from konik.statemachine.context import Context
 from konik.statemachine.dedup import ledger
-from konik.statemachine.entry import Process, ProcessLost
+from konik.statemachine.entry import Process, ProcessLost, Reconciliation
 from konik.statemachine.limits import ENDED_PROCESS_KEPT_MS
 from konik.statemachine.meta import signatures
 from konik.statemachine.metrics import counters
@@ -169,6 +170,13 @@ def lose_attempts(context: Context, request: ReturnAttempts) -> Empty:
         assigned = queue.pop_assignment(context, Process(request.node, request.nonce), ticket)
         if assigned is not None:
             _replace(context, assigned, request.node)
+    return Empty()
+
+
+@internal("konik.ReconcileAttempts", ReconcileAttempts, since=version.DISOWNED_ATTEMPTS)
+def reconcile_attempts(context: Context, request: ReconcileAttempts) -> Empty:
+    """Makes every node ask the worker. The state does not list its attempts that have no supervision."""
+    context.effects.append(Reconciliation(request.tenant, request.worker, tuple(request.attempts)))
     return Empty()
 
 

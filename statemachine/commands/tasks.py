@@ -76,12 +76,12 @@ def report_task(context: Context, request: ReportTaskRun) -> Empty:
     if request.status == TASK_RUNNING:
         _on_heartbeat(task, request.attempt_number)
         return Empty()
-    if task is None:
+    if task is None or (request.disowned_by and not supervision.may_disown(task, request.disowned_by)):
         return Empty()
     if not 0 <= request.attempt_number <= task.number:
         raise invalid(f"the TaskRun has {task.number + 1} attempts, none with number {request.attempt_number}")
     if request.status == TASK_PENDING:
-        _on_returned(task, request.attempt_number)
+        _on_returned(task, request)
         return Empty()
     status = _status(task, request)
     if not task.is_running(request.attempt_number):
@@ -194,13 +194,15 @@ def renew_lease(context: Context, request: RenewLeaseRequest) -> RenewLeaseRespo
     return RenewLeaseResponse(is_cancelled=task.task_run.cancelled or task.attempt.is_superseded)
 
 
-def _on_returned(task: Task, number: int) -> None:
-    """Replaces an attempt that the worker received but will not start.
+def _on_returned(task: Task, report: ReportTaskRun) -> None:
+    """Replaces an attempt that the worker will not start.
 
     The replacement has a new number, so a repeated report has no effect.
     """
-    if task.is_running(number) and not task.awaits_completion:
+    if task.is_running(report.attempt_number) and not task.awaits_completion:
         reason = "the worker returned the attempt without starting it"
+        if report.disowned_by:
+            reason = "the attempt did not reach its worker"
         if not version.REWORDED_MESSAGES.is_active(task.context.txn):
             reason = "the worker has not begun it"
         attempts.replace_lost(task, reason)

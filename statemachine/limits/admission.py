@@ -76,7 +76,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutLimitRequest.name OverrideLimitRequest.name OverrideLimitRequest.key DeleteLimitRequest.name
         ListLimitsRequest.name ListLimitKeysRequest.name LimitId.name LimitId.key PermitRequest.limit
         Header.name CompleteTaskRequest.signature StreamChunk.name ReadStreamRequest.name
-        GetStreamAddressRequest.name WorkRequest.previous_mailbox
+        GetStreamAddressRequest.name WorkRequest.previous_mailbox ReportTaskRun.disowned_by
         RetryDelay.closes_limit PollTaskRequest.queue GetLimitKeyRequest.permit
         PutSubscriptionRequest.name DeleteSubscriptionRequest.name AwaitChangesRequest.name AwaitChangesRequest.id
         AcknowledgeChangesRequest.name AcknowledgeChangesRequest.id PutSubscriptionRequest.workflows[]

@@ -578,6 +578,8 @@ PACKED_STATE: Final = Change(8)
 """A replica stores its state in compressed blocks. No entry's result changes, but earlier releases cannot read them."""
 RECORDED_OUTAGES: Final = Change(8)
 """An entry can state when an outage has ended, and no lease ends within a full period after that."""
+DISOWNED_ATTEMPTS: Final = Change(8)
+"""A worker is asked about the attempts that a broken stream may have lost, and can disown them."""
 
 
 class UnknownVersion(Exception):

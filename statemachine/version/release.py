@@ -217,6 +217,9 @@ _ADDED_IN_8: Final = {
     "RepairAction.Assign": "accept",
     "VariableValue": "claim",
     "PutCheckpointRequest": "masked",
+    "ReportTaskRun": "disowned_by",
+    "ReconcileAttempts": "tenant worker attempts",
+    "HeldAttempt": "task_run_id attempt_number is_killed",
 }
 
 FIELDS: Final[Mapping[str, int]] = MappingProxyType(

@@ -24,6 +24,7 @@ import pytest
 
 from tests.fuzzing import FIRST_SEED
 from tests.mutants import (
+    calls,
     core,
     destinations,
     disks,
@@ -66,6 +67,7 @@ REAPING = threading.Lock()
 
 MUTANTS = (
     *simulated.MUTANTS,
+    *calls.MUTANTS,
     *core.MUTANTS,
     *destinations.MUTANTS,
     *disks.MUTANTS,
@@ -78,7 +80,7 @@ MUTANTS = (
     *recoveries.MUTANTS,
     *straight.MUTANTS,
 )
-"""Only Raft, storage, permissions and the straight path have mutants, so that all of them run within an hour."""
+"""Only Raft, storage, permissions, running calls and the straight path have mutants, so that all run within an hour."""
 
 
 class Outcome(NamedTuple):

@@ -21,6 +21,8 @@ class Relay:
         self._open: list[socket.socket] = []
         self.address = f"{HOST}:{self._port}"
         self.connections = 0
+        self.is_black_hole = False
+        """Whether data vanishes in both directions, while the connections stay open."""
 
     def __enter__(self) -> "Relay":
         self.open()
@@ -54,12 +56,12 @@ class Relay:
                     continue
                 self._open += (caller, server)
                 for source, sink in ((caller, server), (server, caller)):
-                    Thread(target=_pass_on, args=(source, sink), daemon=True).start()
+                    Thread(target=self._pass_on, args=(source, sink), daemon=True).start()
 
-
-def _pass_on(source: socket.socket, sink: socket.socket) -> None:
-    with suppress(OSError):  # one of the two has gone
-        while data := source.recv(1 << 16):
-            sink.sendall(data)
-    with suppress(OSError):
-        sink.shutdown(socket.SHUT_WR)
+    def _pass_on(self, source: socket.socket, sink: socket.socket) -> None:
+        with suppress(OSError):  # one of the two has gone
+            while data := source.recv(1 << 16):
+                if not self.is_black_hole:
+                    sink.sendall(data)
+        with suppress(OSError):
+            sink.shutdown(socket.SHUT_WR)

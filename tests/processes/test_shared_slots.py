@@ -190,17 +190,16 @@ async def test_an_abandoned_thread_is_one_error_and_can_make_the_worker_unready(
     assert "released.wait" in record.exc_text
 
 
-async def test_the_worker_confirms_the_timeout_of_an_attempt_that_never_arrived(client, monkeypatch):
+async def test_an_attempt_that_never_arrived_uses_up_no_retry_at_its_timeout(client, monkeypatch):
     on_task = poller.Poller.on_task
     monkeypatch.setattr(poller.Poller, "on_task", lambda *given: given[1].attempt_number and on_task(*given))
 
-    @job(timeout=SECOND, backoff=SOON)
+    @job(timeout=SECOND, retries=0)
     def number() -> int:
         return task_context().attempt_number
 
-    async with Worker(client, [number]) as worker:
+    async with Worker(client, [number]):
         assert await result(client, number) == 1
-        assert len(worker._poller._disowned) == 1
 
 
 async def test_a_shutdown_uses_up_no_retry_and_repeats_no_task_without_retries(client):

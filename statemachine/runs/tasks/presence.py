@@ -5,6 +5,9 @@ never gets a task, so it ends with its stream, its node or the term, and its nod
 
 A worker without a connection is checked a few times, and is lost if it misses all checks. Each check is timed from the
 entry that made the previous one. An election or a stop of the whole cluster therefore costs at most one.
+
+Whenever a connection starts or ends, the worker is asked about its attempts. A connection ends after the last
+assignment to its stream. The start covers a worker that could not be asked then.
 """
 
 from collections.abc import Iterator
@@ -13,8 +16,9 @@ from typing import Final
 from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId
 from konik.api.pb.internal_pb2 import Ticket, Timer, WorkerRecord
 from konik.api.pb.task_requests_pb2 import TaskSet
-from konik.statemachine import limits, messages, meta
+from konik.statemachine import limits, messages, meta, version
 from konik.statemachine.context import Context, Reader
+from konik.statemachine.entry import Reconciliation
 from konik.statemachine.runs.tasks import task_sets
 from konik.statemachine.runs.tasks.task_sets import DIGEST_BYTES, POSITION
 from konik.statemachine.storage import keys
@@ -93,18 +97,28 @@ def connect(context: Context, ticket: Ticket, tasks: TaskSet) -> bytes:
     _review_set(context, worker)
     record = WorkerRecord(tenant=context.tenant, worker=worker, worker_id=ticket.worker_id)
     context.txn.put(key, record.SerializeToString(deterministic=True))
+    reconcile(context, Reconciliation(context.tenant, worker))
     return _CONNECTIONS + key
+
+
+def reconcile(context: Context, reconciliation: Reconciliation) -> None:
+    if version.DISOWNED_ATTEMPTS.is_active(context.txn):
+        context.effects.append(reconciliation)
 
 
 def on_ticket_removed(context: Context, key: bytes, *, has_left: bool = False) -> None:
     """Starts the checks if that was a worker's last connection. Switches the context to its tenant."""
+    if not key.startswith(_CONNECTIONS):
+        return
     line = key[: -POSITION.size]
-    if key.startswith(_CONNECTIONS) and context.txn.first(line, keys.after(line)) is None:
-        record = _load(context, line.removeprefix(_CONNECTIONS))
-        assert record is not None, "a connection without its worker"
-        record.has_left = has_left
-        _check_later(context, record)
-        _review_set(context, record.worker)
+    record = _load(context, line.removeprefix(_CONNECTIONS))
+    assert record is not None, "a connection without its worker"
+    if context.txn.first(line, keys.after(line)) is not None:
+        reconcile(context, Reconciliation(record.tenant, record.worker))
+        return
+    record.has_left = has_left
+    _check_later(context, record)
+    _review_set(context, record.worker)
 
 
 def on_all_tickets_removed(context: Context) -> None:

@@ -5,6 +5,10 @@ and keeps its permits, so no retry starts beside it.
 
 If the worker is lost, the attempt is retried at once. The worker may only be cut off, so its success still counts while
 the call is open. An attempt that must not be repeated or overlapped waits for its timeout, or for an operator.
+
+A stream can break while its worker stays connected by others, and only the worker knows which attempts have arrived. It
+is therefore asked (`Reconciliation`), and *disowns* those that it has never had: it promises not to start them, and
+they are replaced without using up a retry. A question changes nothing, so a repeated or outdated one is harmless.
 """
 
 from itertools import islice
@@ -13,9 +17,10 @@ from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_TIMEOUT, TaskStatus
 from konik.api.pb.ids_pb2 import TaskRunId
 from konik.api.pb.internal_pb2 import AttemptRef
 from konik.api.pb.task_run_pb2 import PostponedEnd
+from konik.api.pb.worker_pb2 import HeldAttempt
 from konik.statemachine import limits, meta
 from konik.statemachine.context import Context
-from konik.statemachine.entry import Overdue
+from konik.statemachine.entry import Overdue, Reconciliation
 from konik.statemachine.runs.permits import limit_keys
 from konik.statemachine.runs.tasks import attempts, blocks, closures, presence, task_runs
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task
@@ -35,8 +40,19 @@ def await_confirmation(task: Task, assigned: AttemptRef) -> bool:
     set_timestamp(attempt.overdue_until, min(until_ms, limits.TIME_MS_MAX))
     task.start_timeout(assigned)
     task.save()
+    expected = HeldAttempt(task_run_id=task.task_run.id, attempt_number=task.number)
+    presence.reconcile(context, Reconciliation(context.tenant, attempt.worker, (expected,)))
     context.effects.append(Overdue(context.tenant, task.task_run.id.SerializeToString(deterministic=True), task.number))
     return True
+
+
+def may_disown(task: Task, worker: bytes) -> bool:
+    """An attempt that its node could not write keeps its number, so another worker may have it by now.
+
+    A worker is asked about an attempt without supervision only after it was written.
+    """
+    plan = task.plan
+    return task.attempt.worker == worker or (plan is not None and not plan.semantics.supervises_attempts)
 
 
 @presence.REVIEW.on_receipt()

@@ -38,12 +38,10 @@ def keys_of_workers(cluster):
 
 
 class Worker:
-    def __init__(self, cluster, *names, id="worker", node="node-1", revision=1):
+    def __init__(self, cluster, *names, id="worker", node="node-1", revision=1, process="process"):
         self.engine, self.names, self.node, self.stream = cluster.engine, names, node, next(_STREAMS)
         queues = [dict(zip(("task_def", "queue"), name.split("/"), strict=False), revision=revision) for name in names]
-        self.shared = shared_worker(
-            self.engine.tenant, PollTaskRequest(client_id=id), "process", TaskSet(queues=queues)
-        )
+        self.shared = shared_worker(self.engine.tenant, PollTaskRequest(client_id=id), process, TaskSet(queues=queues))
         self.numbers = 0
         self.connect()
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from konik.api.pb.enums_pb2 import TASK_SUCCESS
 from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, PollTaskResponse, ReportTaskRun, ScheduledTask, TaskSet
+from konik.cluster.callers.cancellations import Notices
 from konik.cluster.callers.workers import shared_worker
 from konik.cluster.tickets.session import RelayedTask
 from tests.sim.clients import Call
@@ -110,7 +111,7 @@ class SharedWorker(Worker):
         if self._masks is None:
             tasks = TaskSet(queues=[{"task_def": name} for name in TASK_DEFS])
             self._masks, self._shared = Counter(), shared_worker("default", self._request, "process", tasks)
-            self._disconnect = self.gateway.dispatcher.connect(self._shared, list, lambda _: None, lambda _: None)
+            self._disconnect = self.gateway.dispatcher.connect(self._shared, list, Notices())
         if not self._masks[b""]:
             self.idle_since = self._world.now
         others = sum(1 << number for number, name in enumerate(TASK_DEFS) if name != self.task_def)

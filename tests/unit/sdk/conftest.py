@@ -134,7 +134,7 @@ class Tasks:
         """Of every attempt."""
         self._task_def = ""
         self.queue: list[ScheduledTask] = []
-        self._cancelled: list[HeldAttempt] = []
+        self._notices: list[WorkResponse] = []
         self._on_their_way: list[ScheduledTask] = []
         self._writing = asyncio.Lock()
         self._stirred = asyncio.Event()
@@ -148,9 +148,11 @@ class Tasks:
         self._stirred.set()
 
     def cancel(self, guid: str, attempt: int = 0, *, kill: bool = False) -> None:
-        self._cancelled.append(
-            HeldAttempt(task_run_id=TaskRunId(task_guid=guid), attempt_number=attempt, is_killed=kill)
-        )
+        notice = HeldAttempt(task_run_id=TaskRunId(task_guid=guid), attempt_number=attempt, is_killed=kill)
+        self.notify(WorkResponse(cancelled=[notice]))
+
+    def notify(self, notices: WorkResponse) -> None:
+        self._notices.append(notices)
         self._stirred.set()
 
     def put_on_its_way(self, guid: str) -> None:
@@ -167,8 +169,8 @@ class Tasks:
         while not reading.done():
             while self.polls and self.queue:
                 await self._give(self.queue.pop(0), context)
-            while self._cancelled:
-                await self._write(WorkResponse(cancelled=[self._cancelled.pop(0)]), context)
+            while self._notices:
+                await self._write(self._notices.pop(0), context)
             self._stirred.clear()
             await self._stirred.wait()
         self.ended.set()

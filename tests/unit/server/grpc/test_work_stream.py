@@ -279,6 +279,25 @@ async def test_what_a_worker_has_stays_with_it(serving, client, held):
     again.cancel()
 
 
+async def test_an_attempt_that_was_given_back_unwritten_is_not_handed_back_again(serving, client, monkeypatch):
+    """It keeps its number, so another worker may be running it."""
+    monkeypatch.setattr(streams, "RECHECK_SECONDS", 0)
+    call = client.work()
+    await call.write(message(polls=1, first=True, held=[]))
+    await asyncio.wait_for(serving.opened.wait(), 5)
+    stream = serving.streams[-1]
+    await stream.until(lambda: stream.asked)
+    serving.forbidden = [WORKER.SerializeToString()]
+    stream.bring("a")
+    assert await how_it_ends(call) is grpc.StatusCode.PERMISSION_DENIED and stream.given_back
+    serving.forbidden = []
+    again = client.work()
+    await again.write(message("c", first=True, held=[]))
+    await serving.until(lambda: bool(serving.submitted))
+    assert [ReportTaskRun.FromString(made[1]).task_run_id.task_guid for made in serving.submitted] == ["c"]
+    again.cancel()
+
+
 def cancel(serving, task, worker="worker", task_def="greet", tenant="default"):
     """Cancels a running task, as the state machine does."""
     id = report(task).task_run_id
