@@ -89,6 +89,8 @@ def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, 
     prepare(config, commit, source)
     with stored.serving(config, time_of_answers(source)) as api:
         assert_same_answers(api, commit, expected)
+        # A collector needs a handover after a restore, and none after an upgrade.
+        assert (api.call("ListSubscriptions", {})["restores"] > 0) == (source != "directory")
         assert_runs_are_found_in_any_case(api, has_inputs=commit in SINCE_0_2)
         if commit not in SINCE_0_2:
             assert_counts_match_the_objects(api, expected["answers"])
