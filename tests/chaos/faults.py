@@ -343,6 +343,26 @@ class ClockStep(_OnAnyNode):
         self.machines.clocks[self.victim.name].seconds = 0.0
 
 
+class HangingObjectStore(Fault):
+    """The object store reads requests and answers none. Only files may suffer, so no node is a victim."""
+
+    name = "hanging object store"
+    named_as = ("object-store-failing",)
+
+    def choose_victims(self) -> list[Node]:
+        return []
+
+    def is_named(self, report: HealthReport) -> bool:
+        return {problem.kind for problem in report.problems} == set(self.named_as)
+
+    def start(self) -> None:
+        self.machines.object_store.is_hanging = True
+
+    def heal(self) -> None:
+        self.machines.object_store.is_hanging = False
+        self.machines.object_store.drop_hung()
+
+
 class RollingRestart(Fault):
     """Restarts one node after the other with SIGTERM, and waits for each to rejoin."""
 
@@ -405,10 +425,11 @@ FAULTS: tuple[type[Fault], ...] = (
     FullDisk,
     ThrottledDisk,
     ClockStep,
+    HangingObjectStore,
     RollingRestart,
     LostDisk,
 )
-"""The faults of processes, machines, networks, disks, clocks and operators."""
+"""The faults of processes, machines, networks, disks, clocks, the object store and operators."""
 
 
 def permitted() -> list[type[Fault]]:

@@ -1,7 +1,11 @@
-"""Machines for fault injection. Each has a network namespace, a disk, a settable clock and a server."""
+"""Machines for fault injection. Each has a network namespace, a disk, a settable clock and a server.
+
+The nodes share an object store, and each has an HTTP listener with files.
+"""
 
 import os
 import shutil
+import ssl
 import tempfile
 from collections.abc import Mapping
 from contextlib import ExitStack
@@ -12,6 +16,7 @@ from tests.chaos import disks
 from tests.chaos.disks import Disk
 from tests.chaos.network import Network
 from tests.chaos.stepped_server import ClockStep, command
+from tests.mock_s3 import LOCATION, MockS3
 from tests.ports import PORTS
 from tests.processes.authority import Authority
 from tests.processes.partitioned import PartitionedCluster
@@ -21,6 +26,7 @@ NODES = ("node-1", "node-2", "node-3")
 NODES_MAX = 5
 """A `Network` has addresses for this many."""
 DIRECTORY = "konik-chaos-"
+WEB_PORT = PORTS[-1]
 FREQUENT_CHECKPOINTS = {"checkpoint_commands": 1_000, "log_tail_entries": 100}
 """Settings with which faults hit checkpoints, and a node that was down needs a snapshot."""
 
@@ -39,6 +45,8 @@ class Machines:
         """Whether the nodes may have child processes."""
         self.partitions = cast(int, settings.get("partitions", 1))
         """How many partitions the cluster starts with."""
+        self.web = {node: f"https://{host}:{WEB_PORT}" for node, host in self.network.hosts.items()}
+        """The URL of each node's HTTP listener."""
         self._stack = ExitStack()
 
     def __enter__(self) -> "Machines":
@@ -50,16 +58,20 @@ class Machines:
             self.disks = {node: stack.enter_context(Disk(directory / node)) for node in self._names}
             self.clocks = {node: ClockStep(directory / f"{node}.clock") for node in self._names}
             stack.callback(self._keep_logs, directory)
+            self.object_store = stack.enter_context(MockS3(self.network.clients))
+            env = ("env", *(f"{name}={value}" for name, value in self.object_store.variables.items()))
+            self._authority = Authority(directory / "authority")
+            self.web_tls = ssl.create_default_context(cafile=self._authority.root)
             kind = PartitionedCluster if self.has_partitions else Cluster
             self.cluster = kind(
                 directory,
                 len(self._names),
-                tables=Authority(directory / "authority").table,
+                tables=self._tables,
                 hosts=self.network.hosts,
                 general_node=self._names[-1],  # The state checksums then compare the two paths.
                 allow_anonymous=True,
                 listen=f"0.0.0.0:{PORTS[0]}",  # Operators call over loopback.
-                command=lambda node: (*self.network.command(node), *command(directory / f"{node}.clock")),
+                command=lambda node: (*self.network.command(node), *env, *command(directory / f"{node}.clock")),
                 **self._settings,
             )
             stack.enter_context(self.cluster)
@@ -69,6 +81,13 @@ class Machines:
 
     def __exit__(self, *_: object) -> None:
         self._stack.close()
+
+    def _tables(self, node: str) -> str:
+        certificate, key = self._authority.issue(f"{node}-web", self.network.hosts[node])
+        return (
+            f'{self._authority.table(node)}[listeners.web]\nlisten = "0.0.0.0:{WEB_PORT}"\nprotocol = "http"\n'
+            f'certificate = "{certificate}"\nkey = "{key}"\nfiles = "{LOCATION}"\n'
+        )
 
     def _keep_logs(self, directory: Path) -> None:
         if self._keep is not None:

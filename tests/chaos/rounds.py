@@ -19,6 +19,8 @@ from math import inf
 from random import Random
 from typing import TypeVar
 
+import httpx2
+
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
 from konik.bench.audit import audit, gap
 from konik.bench.load import RawClient, define
@@ -29,6 +31,7 @@ from tests.chaos import diagnoses
 from tests.chaos.bank import CREDIT, TRANSFER, Bank, Transfers, transfer
 from tests.chaos.cleanup import remove_wf_runs
 from tests.chaos.faults import Fault
+from tests.chaos.files import Files, archive
 from tests.chaos.limits import Imports, limited_import
 from tests.chaos.lists import LIST, Lists, append_only_list
 from tests.chaos.long_runs import LONG_RUN, STEADY, LongRuns, Steps, long_run
@@ -121,6 +124,7 @@ class Rounds:
             self._wire = RawClient()
             stack.push_async_callback(self._wire.close)
             self._client = await stack.enter_async_context(self._new_client())
+            self._http = await stack.enter_async_context(httpx2.AsyncClient(verify=self._machines.web_tls))
             self._ledger_clients = [await stack.enter_async_context(self._new_client()) for _ in range(LEDGER_CLIENTS)]
             self._published = [PublishedClient(address) for address in self._addresses]
             for published in self._published:
@@ -163,6 +167,7 @@ class Rounds:
         for name, program in ((TRANSFER, transfer), (LIST, append_only_list), (LONG_RUN, long_run)):
             await Workflow(name, program).register(self._client)
         await limited_import.register(self._client)
+        await archive.register(self._client)
 
     async def round(self, *kinds: type[Fault], splits: int = 0) -> Round:
         """Injects one fault after the other, and then audits. Violations are listed in the result, and not raised.
@@ -184,6 +189,7 @@ class Rounds:
             Transfers(self._user_rng, self._bank),
             Lists(self._user_rng),
             LongRuns(self._user_rng, self._steps),
+            Files(self._user_rng, self._http, [*self._machines.web.values()]),
             *imports,
         )
         users = self._start_workloads(
@@ -213,7 +219,9 @@ class Rounds:
         except AssertionError as difference:
             round.violations.append(str(difference))
         if not round.violations:
-            await remove_wf_runs(self._client, (steady.WORKFLOW, CALM, TRANSFER, LIST, LONG_RUN, limited_import.name))
+            workflows = steady.WORKFLOW, CALM, TRANSFER, LIST, LONG_RUN, limited_import.name, archive.name
+            await remove_wf_runs(self._client, workflows)
+            self._machines.object_store.objects.clear()
         return round
 
     def _start_workloads(

@@ -6,6 +6,7 @@ from dataclasses import replace
 from random import Random
 
 import grpc
+import httpx2
 import pytest
 
 from konik.api.pb.enums_pb2 import LHStatus
@@ -16,6 +17,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.errors import NotFound
 from tests.chaos.bank import Bank, Transfers
+from tests.chaos.files import Files
 from tests.chaos.limits import Execution, excesses
 from tests.chaos.lists import Lists
 from tests.chaos.long_runs import LongRuns, Steps
@@ -119,6 +121,23 @@ def test_a_list_is_fine_only_as_it_was_sent() -> None:
     first, *_ = sent
     for wrong in (sent[first][::-1], sent[first][:-1], [*sent[first], 0]):
         assert len(violations(lists, FakeClient(lists=sent | {first: wrong}))) == 1
+
+
+@pytest.mark.parametrize(("damage", "violation"), [(None, None), (b"other", "differs"), (404, "got 404")])
+def test_a_file_is_fine_only_with_the_bytes_that_were_uploaded(damage, violation) -> None:
+    stored = {}
+
+    def node(request):
+        run = request.url.path.partition("/files")[0].rpartition("/")[2]
+        if request.method == "POST":
+            stored[run] = request.content
+            return httpx2.Response(200, json={"content": {"$stored": "bytes:folder/file"}})
+        return httpx2.Response(404) if stored[run] == 404 else httpx2.Response(200, content=stored[run])
+
+    files = Files(Random(1), httpx2.AsyncClient(transport=httpx2.MockTransport(node)), ["http://node"])
+    first, *_ = act(files, 5).runs
+    stored[first] = damage or stored[first]
+    assert [violation in found for found in violations(files, FakeClient())] == [True] * bool(damage)
 
 
 def test_a_long_run_must_finish_as_planned() -> None:
