@@ -13,8 +13,10 @@ from random import Random
 from typing import ClassVar
 
 from konik.api.pb.cluster_pb2 import HealthReport
+from konik.api.programs.http_routes import HEARTBEAT_SECONDS
 from tests.chaos.disks import SlowDisk, can_be_slow
 from tests.chaos.machines import Machines
+from tests.chaos.running_calls import JsonWorkers, LinkedWorker
 from tests.polling import eventually
 from tests.processes.partitioned import children_of
 from tests.processes.server_processes import Node
@@ -84,6 +86,10 @@ class Fault(ABC):
 
     @abstractmethod
     def heal(self) -> None: ...
+
+    def violations(self) -> list[str]:
+        """Returns what has gone wrong with the fault's own workers. Call it after `heal`."""
+        return []
 
 
 def _names(report: HealthReport, kinds: tuple[str, ...], node: Node) -> bool:
@@ -363,6 +369,48 @@ class HangingObjectStore(Fault):
         self.machines.object_store.drop_hung()
 
 
+class WorkerBlackHole(Fault):
+    """Drops the packets between one worker and one node. The worker reaches the others, and the cluster is healthy."""
+
+    name = "black hole between one worker and one node"
+    is_planned = True
+    seconds_min = seconds_max = long_seconds = 0.0
+
+    def choose_victims(self) -> list[Node]:
+        self._node, self._host = self.rng.sample(self.machines.cluster.nodes, 2)
+        self._link = self._node.name, self._host.name, int(self._node.client.rpartition(":")[2])
+        return []
+
+    def start(self) -> None:
+        with LinkedWorker(self.machines, self._host) as worker:
+            self.machines.network.cut_port(*self._link)
+            self._violations = worker.run_jobs()
+
+    def heal(self) -> None:
+        self.machines.network.uncut_port(*self._link)
+
+    def violations(self) -> list[str]:
+        return self._violations
+
+
+class ShortOutage(KillAll):
+    """The cluster is down for two heartbeats of workers over JSON, and starts again shortly before their leases end."""
+
+    name = "JSON workers through a short outage"
+
+    def start(self) -> None:
+        self._workers = JsonWorkers(self.machines)
+        self._workers.wait_until(HEARTBEAT_SECONDS - 1)
+        super().start()
+
+    def heal(self) -> None:
+        self._workers.wait_until(2 * HEARTBEAT_SECONDS + 0.5)
+        super().heal()
+
+    def violations(self) -> list[str]:
+        return self._workers.violations()
+
+
 class RollingRestart(Fault):
     """Restarts one node after the other with SIGTERM, and waits for each to rejoin."""
 
@@ -426,6 +474,8 @@ FAULTS: tuple[type[Fault], ...] = (
     ThrottledDisk,
     ClockStep,
     HangingObjectStore,
+    WorkerBlackHole,
+    ShortOutage,
     RollingRestart,
     LostDisk,
 )

@@ -102,6 +102,16 @@ class Network:
         """Reverses `block_port`."""
         _ip("-n", self._links[node], *self._rule("delete", source, "ipproto", "tcp", "dport", str(port)))
 
+    def cut_port(self, node: str, source: str, port: int) -> None:
+        """Like `block_port`, and also drops the packets that the port sends to `source`."""
+        self.block_port(node, source, port)
+        _ip("-n", self._links[source], *self._rule("add", node, "ipproto", "tcp", "sport", str(port)))
+
+    def uncut_port(self, node: str, source: str, port: int) -> None:
+        """Reverses `cut_port`."""
+        self.unblock_port(node, source, port)
+        _ip("-n", self._links[source], *self._rule("delete", node, "ipproto", "tcp", "sport", str(port)))
+
     def _rule(self, change: str, source: str, *selectors: str) -> tuple[str, ...]:
         return ("rule", change, "pref", str(RULES_FIRST), "from", self.hosts[source], *selectors, "blackhole")
 

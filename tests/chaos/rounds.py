@@ -272,6 +272,7 @@ class Rounds:
             round.violations.append(str(failure))
         round.violations += [f"{node.name} has exited:\n{node.tail()}" for node in cluster.nodes if not node.is_running]
         whole = time.monotonic()
+        round.violations += [f"{fault.name}: {violation}" for violation in await self._in_thread(fault.violations)]
         round.violations += await self._in_thread(diagnoses.until_healthy, self._machines, fault.name)
         await load.watch(self._calm_seconds)
         longest = gap(load.journal.acknowledged_at, started, time.monotonic())
