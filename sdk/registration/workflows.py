@@ -11,6 +11,7 @@ import copy
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext, suppress
+from dataclasses import dataclass
 from functools import partial
 from itertools import groupby
 from typing import Any
@@ -112,10 +113,45 @@ async def register_workflows(
         except PermissionDenied as denial:
             raise PermissionDenied(denial.request, denial.code, unchecked(denial)) from None
 
-    async def register(workflow: CompiledWorkflow) -> None:
+    registration = _Registration(client, workflows, marks, versions, already_read, specs, is_deploy, force)
+    await registration.run()
+    return [specs[name] for name in names if name in specs]
+
+
+@dataclass(frozen=True)
+class _Registration:
+    """Stores workflows that have passed their checks. The mappings have the workflows' names as keys."""
+
+    client: MetadataClient
+    workflows: Sequence[CompiledWorkflow]
+    marks: Mapping[str, str]
+    known: Mapping[str, WfSpec | None]
+    """The versions that already have this code, and stay as they are."""
+    already_read: Mapping[str, WfSpec]
+    """Current versions whose code stays."""
+    specs: dict[str, WfSpec]
+    """Receives the version that has each workflow's code."""
+    is_deploy: bool
+    force: bool
+
+    async def run(self) -> None:
+        for are_independent, group in groupby(self.workflows, self._is_independent):
+            if are_independent:
+                await concurrently(self.client, self._register, group)
+                continue
+            for workflow in group:
+                await self._register(workflow)
+
+    def _is_independent(self, workflow: CompiledWorkflow) -> bool:
+        """Whether its code stays, and needs no child's version."""
+        current = self.already_read.get(workflow.request.name)
+        return current is not None and not workflow.is_declaration and not pinned_children(current)
+
+    async def _register(self, workflow: CompiledWorkflow) -> None:
+        client = self.client
         name = workflow.request.name
-        known = versions.get(name)
-        current = already_read.get(name)
+        known = self.known.get(name)
+        current = self.already_read.get(name)
         if current is None or workflow.is_declaration:
             current = await _readable_version(client, name)
         if workflow.is_declaration and current is not None and declarations.has_code(current):
@@ -126,45 +162,38 @@ async def register_workflows(
                 "To make this code current, run `konik deploy`",
                 *(name, version_text(known.id), version_text(current.id)),
             )
-            specs[name] = known
+            self.specs[name] = known
             return
-        revisions = await _register_definitions(client, workflow, is_known=known is not None, force=force)
-        await _register_events(client, workflow, workflows, force=force)
-        request = _pinned(workflow.request, revisions, await _children(client, workflow, specs, known))
+        revisions = await _register_definitions(client, workflow, is_known=known is not None, force=self.force)
+        await _register_events(client, workflow, self.workflows, force=self.force)
+        self.specs[name] = spec = await self._put(workflow, revisions, current)
+        if declarations.is_placeholder(workflow, self.workflows):
+            log.warning("%s is only declared, and cannot start until its code is deployed", name)
+        elif workflow.is_declaration:
+            log.warning("%s has an empty body, so its runs do nothing. If that is meant, write `pass`", name)
+        if current is not None and current.id != spec.id:
+            _log_replacement(current, spec, is_deploy=self.is_deploy)
+        client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
+
+    async def _put(self, workflow: CompiledWorkflow, revisions: Mapping[str, int], current: WfSpec | None) -> WfSpec:
+        client = self.client
+        name = workflow.request.name
+        known = self.known.get(name)
+        request = _pinned(workflow.request, revisions, await _children(client, workflow, self.specs, known))
         if workflow.is_declaration and current is None:
             request.allowed_updates = NO_UPDATES  # Its owner may deploy it at this moment.
         elif workflow.is_declaration and current is not None:
             request.if_latest.CopyFrom(current.id)
         request.module = await _with_zones(client, name, stored_module(workflow, current), known)
-        if declarations.is_placeholder(workflow, workflows):
+        if declarations.is_placeholder(workflow, self.workflows):
             request.module = json.dumps(json.loads(request.module) | {PLACEHOLDER: True})
-        request.fingerprint = marks[name]
-        is_current = current is not None and current.fingerprint == marks[name]
+        request.fingerprint = self.marks[name]
+        is_current = current is not None and current.fingerprint == self.marks[name]
         has_new_notes = known is None and is_current
-        request.unless_known = not is_deploy and not has_new_notes
+        request.unless_known = not self.is_deploy and not has_new_notes
         # The node would check new code twice.
         stored = await unchanged.response(client, request, WfSpec) if is_current else None
-        specs[name] = stored or await client.put_wf_spec(request)
-        if declarations.is_placeholder(workflow, workflows):
-            log.warning("%s is only declared, and cannot start until its code is deployed", name)
-        elif workflow.is_declaration:
-            log.warning("%s has an empty body, so its runs do nothing. If that is meant, write `pass`", name)
-        if current is not None and current.id != specs[name].id:
-            _log_replacement(current, specs[name], is_deploy=is_deploy)
-        client._on_tasks_registered(workflow.tasks, by_worker=False)  # pyright: ignore[reportPrivateUsage]
-
-    def is_independent(workflow: CompiledWorkflow) -> bool:
-        """Whether its code stays, and needs no child's version."""
-        current = already_read.get(workflow.request.name)
-        return current is not None and not workflow.is_declaration and not pinned_children(current)
-
-    for are_independent, group in groupby(workflows, is_independent):
-        if are_independent:
-            await concurrently(client, register, group)
-            continue
-        for workflow in group:
-            await register(workflow)
-    return [specs[name] for name in names if name in specs]
+        return stored or await client.put_wf_spec(request)
 
 
 async def _known_versions(
