@@ -34,7 +34,7 @@ CPU: Measure = "server CPU per task", "cpu", "{:.2f} ms", 1.1
 WRITTEN: Measure = "bytes written per task", "written", "{:,.0f}", 0.6
 MEMORY: Measure = "the node's memory", "memory", "{:.0f} MiB", 1.1
 P99: Measure = "an order's time, p99", "p99", "{:.0f} ms", 1.5
-FILE: Measure = "the state's bytes per order", "file", "{:,.0f}", 0.2
+FILE: Measure = "the state's bytes per run", "file", "{:,.0f}", 0.2
 READS: list[Measure] = [
     ("a cold run's history", "history", "{:.1f} ms", 1.5),
     ("a page of a search", "search", "{:.1f} ms", 1.5),
@@ -49,6 +49,9 @@ OPERATIONS: list[Measure] = [
     )
 ]
 
+OTHER_RUNS = {"ten_tasks": ("runs of ten tasks", 4), "jobs": ("jobs", 1), "approvals": ("approvals", 2)}
+"""The samples that start from an empty state, with their names, and what the number of orders is divided by."""
+
 
 class Comparison:
     """Each version has one node, whose data directory grows from sample to sample."""
@@ -57,8 +60,6 @@ class Comparison:
         self._directory, self._shown = directory, shown
         self._pythons = {Subject.RELEASE: history.release().python, Subject.CHECKOUT: sys.executable}
         self.rows: list[tables.Row] = []
-        for version in VERSIONS:
-            (directory / version).mkdir()
 
     async def measure(self, title: str, sample: str, count: int, rounds: int, measures: list[Measure]) -> None:
         found = await alternate(title, VERSIONS, rounds, partial(self._sample, sample, count), self._shown)
@@ -78,6 +79,7 @@ class Comparison:
 
     async def _sample(self, sample: str, count: int, version: Subject) -> dict[str, float]:
         directory = self._directory / version
+        directory.mkdir(exist_ok=True)
         figures: dict[str, float] = json.loads(
             await output_of(self._pythons[version], SAMPLES, sample, directory, count)
         )
@@ -85,6 +87,10 @@ class Comparison:
         return figures
 
     async def run(self, orders: int, copied: int, large: int, rounds: int) -> None:
+        for sample, (name, share) in OTHER_RUNS.items():
+            await self.measure(f"{orders // share:,} {name}", sample, orders // share, 1, [FILE, WRITTEN, CPU])
+            for version in VERSIONS:
+                shutil.rmtree(self._directory / version)
         await self.measure(f"{orders:,} orders", "sagas", orders, 1, [FILE, WRITTEN, CPU, MEMORY, P99])
         originals = [Originals(self._directory / version / STATE) for version in VERSIONS]
         self._multiply(originals, copied - 1)

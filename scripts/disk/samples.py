@@ -12,6 +12,7 @@ import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
+from dataclasses import dataclass
 from datetime import UTC
 from pathlib import Path
 
@@ -27,7 +28,7 @@ from konik.bench.state import load
 from konik.bench.state.nodes import KONIK, Nodes
 from konik.bench.state.parts import Parts
 from konik.bench.state.results import Results
-from konik.sdk import Client, Worker, wf_run_id
+from konik.sdk import Client, Worker, ask, wf_run_id, workflow
 from konik.sdk.resources import deletions
 
 sys.path.append(str(Path(__file__).parents[2] / "bench" / "scenarios"))  # The release lacks this module.
@@ -47,9 +48,10 @@ def single_node(directory: Path) -> Nodes:
 
 
 @asynccontextmanager
-async def measured(directory: Path, figures: Figures, units: int) -> AsyncIterator[Client]:
+async def measured(directory: Path, figures: Figures, runs: int, tasks_per_run: int = 1) -> AsyncIterator[Client]:
     """Runs the node during the block. Its CPU time and writes include the checkpoint with which it stops."""
     nodes = single_node(directory)
+    units = runs * tasks_per_run
     (name,) = nodes.names
     figures["memory"] = 0
     if not nodes.state(name).exists():  # `running` expects a state.
@@ -71,7 +73,7 @@ async def measured(directory: Path, figures: Figures, units: int) -> AsyncIterat
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     figures["cpu"] = 1000 * (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime - start_s) / units
     figures["written"] = (512 * (after.ru_oublock - before.ru_oublock) - start_bytes) / units
-    figures["file"] = 512 * nodes.state(name).stat().st_blocks
+    figures["file"] = 512 * nodes.state(name).stat().st_blocks / runs
 
 
 async def concurrently(call: Callable[[], Awaitable[object]], count: int) -> None:
@@ -80,9 +82,9 @@ async def concurrently(call: Callable[[], Awaitable[object]], count: int) -> Non
 
 async def sagas(directory: Path, count: int) -> Figures:
     figures = Figures()
-    async with measured(directory, figures, count * orders.TASKS) as client, orders.shop(client) as place:
+    async with measured(directory, figures, count, orders.TASKS) as client, orders.shop(client) as place:
         seconds = await orders.place_orders(place, count)
-    return figures | {"p99": percentiles_ms(list(seconds.values()))["p99"], "file": figures["file"] / count}
+    return figures | {"p99": percentiles_ms(list(seconds.values()))["p99"]}
 
 
 async def ten_tasks(directory: Path, count: int) -> Figures:
@@ -91,7 +93,7 @@ async def ten_tasks(directory: Path, count: int) -> Figures:
         await (await client.start(placed, load.token(), load.random_order())).result()
 
     figures = Figures()
-    async with measured(directory, figures, count * STEPS) as client:
+    async with measured(directory, figures, count, STEPS) as client:
         await workloads.orders.register(client)
         async with Worker(client, [workloads.next_order], concurrency=orders.IN_FLIGHT):
             await concurrently(run, count)
@@ -105,6 +107,34 @@ async def jobs(directory: Path, count: int) -> Figures:
     figures = Figures()
     async with measured(directory, figures, count) as client, Worker(client, [load.mail], concurrency=orders.IN_FLIGHT):
         await concurrently(run, count)
+    return figures
+
+
+@dataclass
+class Review:
+    is_approved: bool
+    reason: str
+
+
+@workflow
+async def approval(order: workloads.Order) -> bool:
+    review = ask(Review, group="clerks", title=f"Order of {order.customer}", show=order)
+    if review.is_approved:
+        await load.mail(order.customer, review.reason)
+    return review.is_approved
+
+
+async def approvals(directory: Path, count: int) -> Figures:
+    async def run() -> None:
+        started = await client.start(approval, load.random_order())
+        await client.answer(started, Review(True, f"Checked against {load.token()}"), "clerk")
+        await started.result()
+
+    figures = Figures()
+    async with measured(directory, figures, count) as client:
+        await approval.register(client)
+        async with Worker(client, [load.mail], concurrency=orders.IN_FLIGHT):
+            await concurrently(run, count)
     return figures
 
 
@@ -170,7 +200,7 @@ async def operations(directory: Path, count: int) -> Figures:
     return results.figures
 
 
-SAMPLES = {sample.__name__: sample for sample in (sagas, ten_tasks, jobs, reads, operations)}
+SAMPLES = {sample.__name__: sample for sample in (sagas, ten_tasks, jobs, approvals, reads, operations)}
 
 if __name__ == "__main__":
     logging.getLogger("konik").setLevel(logging.ERROR)  # The worker warns of each node that is stopped on purpose.
