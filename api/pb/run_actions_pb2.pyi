@@ -116,13 +116,15 @@ class ListRunActionsRequest(_message.Message):
     def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., with_details: bool = ...) -> None: ...
 
 class RunActionList(_message.Message):
-    __slots__ = ("results", "bookmark", "has_dropped_steps", "has_hidden_forms")
+    __slots__ = ("results", "bookmark", "has_dropped_steps", "has_hidden_forms", "is_childless")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     HAS_DROPPED_STEPS_FIELD_NUMBER: _ClassVar[int]
     HAS_HIDDEN_FORMS_FIELD_NUMBER: _ClassVar[int]
+    IS_CHILDLESS_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[RunAction]
     bookmark: bytes
     has_dropped_steps: bool
     has_hidden_forms: bool
-    def __init__(self, results: _Optional[_Iterable[_Union[RunAction, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., has_dropped_steps: bool = ..., has_hidden_forms: bool = ...) -> None: ...
+    is_childless: bool
+    def __init__(self, results: _Optional[_Iterable[_Union[RunAction, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., has_dropped_steps: bool = ..., has_hidden_forms: bool = ..., is_childless: bool = ...) -> None: ...

@@ -2392,6 +2392,7 @@ export interface RunActionList {
   bookmark?: string;
   hasDroppedSteps?: boolean;
   hasHiddenForms?: boolean;
+  isChildless?: boolean;
 }
 
 export interface RunAction_Change {

@@ -62,11 +62,17 @@ class RunHistory:
     """It leaves out forms or child runs that the caller may not read."""
 
 
-async def read(client: "Caller", id: WfRunId, children: Iterable[WfRunId] = ()) -> pb.RunActionList:
-    """Returns the actions on a run and on these children as one page."""
+async def read(client: "Caller", id: WfRunId) -> pb.RunActionList:
+    """Returns the actions on a run as one page."""
     found, request = pb.RunActionList(), pb.ListRunActionsRequest(wf_run_id=id, limit=_PAGE, with_details=True)
     async for page in pages(client, "ListRunActions", request, pb.RunActionList):
         found.MergeFrom(page)
+    _put_in_order(found)
+    return found
+
+
+async def add_children(client: "Caller", found: pb.RunActionList, children: Iterable[WfRunId]) -> None:
+    """Adds the actions on these children to those on their ancestor."""
     for child in children:
         try:
             found.MergeFrom(await read(client, child))
@@ -74,9 +80,12 @@ async def read(client: "Caller", id: WfRunId, children: Iterable[WfRunId] = ()) 
             continue  # It was deleted meanwhile.
         except PermissionDenied:
             found.has_hidden_forms = True
+    _put_in_order(found)
+
+
+def _put_in_order(found: pb.RunActionList) -> None:
     found.ClearField("bookmark")
-    found.results.sort(key=lambda each: each.time.ToNanoseconds())
-    return found
+    found.results.sort(key=lambda action: action.time.ToNanoseconds())
 
 
 def history_of(found: pb.RunActionList) -> RunHistory:

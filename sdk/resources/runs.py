@@ -203,8 +203,11 @@ class Run[R]:
         is false.
         """
         await self._read()
-        included = [child async for child in descendants(self._client, self._id)] if children else []
-        return run_history.history_of(await run_history.read(self._client, self._id, included))
+        found = await run_history.read(self._client, self._id)
+        if children and not found.is_childless:
+            included = [child async for child in descendants(self._client, self._id)]
+            await run_history.add_children(self._client, found, included)
+        return run_history.history_of(found)
 
     @property
     def _types(self) -> Mapping[str, Any]:

@@ -10,6 +10,7 @@ from konik.api.pb.security_pb2 import ACL_USER_TASK, ACL_WORKFLOW, READ
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import ACTION_TEXT_BYTES_MAX, CHANGE_SHOWN_BYTES_MAX
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.notifications import failed_notifications
@@ -31,7 +32,9 @@ def list_run_actions(reader: Reader, request: ListRunActionsRequest) -> RunActio
     wf_run = get(reader, WF_RUNS, wf_run_key(reader.tenant, request.wf_run_id))
     prefix = keys.wf_run(reader.tenant, request.wf_run_id)
     has_dropped = wf_run.handlers_dropped > 0 or any(each.dropped_steps for each in wf_run.thread_runs)
-    page = RunActionList(has_dropped_steps=has_dropped)
+    children = indexes.wf_runs_of_parent(reader.tenant, request.wf_run_id)
+    is_childless = reader.first(children, keys.after(children)) is None
+    page = RunActionList(has_dropped_steps=has_dropped, is_childless=is_childless)
 
     def scan(start: bytes, stop: bytes) -> Iterator[Pair]:
         """A form's action has the form's key and the number of its event. An empty value pays for reading a form."""

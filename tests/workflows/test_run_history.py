@@ -16,6 +16,7 @@ from konik.sdk import ask, restart, sleep, task, to_value, undo, workflow
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.errors import FailedPrecondition
 from konik.sdk.export import webhook_messages
+from konik.sdk.resources import runs, searches
 from konik.statemachine import limits
 from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.storage import keys
@@ -374,3 +375,24 @@ def test_commands_take_a_reason_which_show_prints_as_one_line_of_text(monkeypatc
         shown.count("by ada: [red]a b") == len(commands) and "assigned Ada to eve by" in shown and "\x1b" not in shown
     )
     assert json.loads(konik("show", "r", "--output", "json").stdout)["history"]["results"][0]["caller"] == "ada"
+
+
+@workflow
+def parent_of_loan() -> None:
+    loan(1)
+
+
+def test_only_the_history_of_a_parent_searches_for_children(monkeypatch):
+    searched = []
+
+    def descendants(client, id):
+        searched.append(id.id)
+        return searches.descendants(client, id)
+
+    monkeypatch.setattr(runs, "descendants", descendants)
+    cluster = Cluster()
+    alone = cluster.start(loan.options(id="alone"), 1)
+    parent = cluster.start(parent_of_loan.options(id="parent"))
+    assert [action.kind for action in alone.history().actions] == ["started"]
+    assert [action.kind for action in parent.history().actions] == ["started", "started"]
+    assert searched == ["parent"]

@@ -187,7 +187,8 @@ async def _open_forms(client: Client, runs: list[WfRunId]) -> list[UserTaskRun]:
 
 async def _read_actions(client: Client, run: WfRun, children: list[WfRunId]) -> RunActionList:
     try:
-        found = await run_history.read(client, run.id, children)
+        found = await run_history.read(client, run.id)
+        await run_history.add_children(client, found, children)
     except (NotFound, Unimplemented):  # The run was deleted meanwhile, or the server is LittleHorse.
         return RunActionList()
     shown = [action for action in found.results if action.HasField("form") or action.wf_run_id not in children]
