@@ -391,6 +391,7 @@ def test_only_the_history_of_a_parent_searches_for_children(monkeypatch):
 
     monkeypatch.setattr(runs, "descendants", descendants)
     cluster = Cluster()
+    cluster.deploy(parent_of_loan)
     alone = cluster.start(loan.options(id="alone"), 1)
     parent = cluster.start(parent_of_loan.options(id="parent"))
     assert [action.kind for action in alone.history().actions] == ["started"]
