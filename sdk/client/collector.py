@@ -125,6 +125,7 @@ async def collect_objects(
         if not follow:
             return collector.removed
         await client.clock.sleep(POLL_INTERVAL_S)
+        await asyncio.sleep(0)  # The test kit's calls and clock never suspend, so no cancellation could arrive.
 
 
 def check_periods(min_age: timedelta, keep_unused: timedelta) -> None:
