@@ -70,6 +70,7 @@ class Directory:
     def __init__(self, root: Path) -> None:
         self._root = root
         self._watchdog = Watchdog(STALL_SECONDS)
+        self._has_existed = False
 
     def __str__(self) -> str:
         return str(self._root)
@@ -148,8 +149,17 @@ class Directory:
         self._request(unlink)
 
     def _request[T](self, work: Callable[[Progress], T]) -> T:
+        """The first write creates the directory. If it vanishes later, a new one would hide under its mount."""
+
+        def in_root(progress: Progress) -> T:
+            if self._has_existed and not self._root.is_dir():
+                raise FileNotFoundError("it has vanished. Mount it again, or create it")
+            result = work(progress)
+            self._has_existed = self._has_existed or self._root.is_dir()
+            return result
+
         try:
-            return self._watchdog.run(work)
+            return self._watchdog.run(in_root)
         except OSError as error:
             raise ValueAccessError(f"the directory for stored values, {self}, cannot be used: {error}") from error
 

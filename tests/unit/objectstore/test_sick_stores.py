@@ -151,3 +151,15 @@ def test_a_store_in_memory_keeps_objects_of_any_size():
     store = object_store("memory:///")
     store.put("a", bytes(2 * MIB))
     assert store.get("a") == bytes(2 * MIB)
+
+
+@pytest.mark.parametrize("request_name", REQUESTS)
+def test_a_directory_that_has_vanished_is_not_created_again(tmp_path, request_name):
+    store = object_store(tmp_path / "objects")
+    store.put("a/old", b"content")
+    (tmp_path / "objects").rename(tmp_path / "away")
+    with pytest.raises(ValueAccessError, match="it has vanished"):
+        REQUESTS[request_name](store)
+    (tmp_path / "away").rename(tmp_path / "objects")
+    assert store.get("a/old") == b"content"
+    REQUESTS[request_name](store)
