@@ -45,7 +45,8 @@ def store() -> ObjectStore:
         return _configured.store
     if not (location := os.environ.get(OBJECTS, "").strip()):
         raise ValueAccessError(
-            f"a Stored value needs a directory or a bucket. Set {OBJECTS}, or call configure_values(objects=…)"
+            f"a File or a Stored value needs a directory or a bucket. Set {OBJECTS}, or call "
+            "configure_values(objects=…)"
         )
     return _store_at(location)
 

@@ -132,5 +132,6 @@ async def _download(exchange: HttpExchange, readable: Mapping[ObjectName, str]) 
     """`readable` has the name of each file that the caller may fetch."""
     wanted = exchange.by.tenant, exchange.path["file"]
     if (found := next((file for file in readable if (file.owner.tenant, file.file) == wanted), None)) is None:
-        raise Problem.of(Code.NOT_FOUND, "no value that you can read here has this file")
+        advice = "A file's id is the part of its `content.$stored` after the last slash"
+        raise Problem.of(Code.NOT_FOUND, f"no value that you can read here has this file. {advice}")
     return await downloads.response(exchange, found, exchange.query.get("filename") or readable[found] or found.file)
