@@ -34,6 +34,7 @@ from konik.server.http.plain.dispatch import PlainRoutes
 from konik.server.http.plain.file_store import FileStore
 from konik.server.http.plain.spool import UploadSpool
 from konik.server.http.plain.store_requests import StoreRequests
+from konik.server.http.plain.transfers import Transfers
 from konik.server.http.server import CALLERS_MAX, Http
 from konik.server.runtime import RESERVED_DESCRIPTORS, client_budget
 from konik.statemachine.registry import MethodKind
@@ -55,8 +56,10 @@ class Server:
     def __init__(self, router: Router, config: Config) -> None:
         """Raises OSError if a certificate or key cannot be used."""
         self._serving, self._administration = router, Administration(router.partitions, config)
-        self._spool = UploadSpool(config.data_dir, partial(reserve_bytes, config))
         self.store_requests = StoreRequests()
+        self._transfers = Transfers()
+        spool = UploadSpool(config.data_dir, partial(reserve_bytes, config))
+        self._files = partial(FileStore, spool=spool, requests=self.store_requests, transfers=self._transfers)
         self.health = self._administration.health
         announced, pulses = partial(announcement, router.partitions), PulseHandler(router.partitions)
         self._grpc_port = partial(Port, announcement=announced, pulses=pulses)
@@ -81,7 +84,7 @@ class Server:
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
         if has_local_api:
             assert plain is not None
-            files = FileStore(config.http_files, FILE_BYTES_MAX, self._spool, self.store_requests)
+            files = self._files(config.http_files, FILE_BYTES_MAX)
             capacity = PortCapacity(self.local_connections_max, router.http_waits)
             listener = Listener(unverified, _own_address(config, plain))
             api = self._api(listener, Origins(is_local_only=True), files, capacity)
@@ -111,7 +114,7 @@ class Server:
         tls = certificates.context()
         capacity = PortCapacity(self._connections_max, self._serving.http_waits, has_tls=tls is not None)
         sources = EventSources(self._serving, capacity.readers_max)
-        files = FileStore(settings.files, settings.file_bytes_max, self._spool, self.store_requests)
+        files = self._files(settings.files, settings.file_bytes_max)
         api = self._api(listener, Origins(settings.allowed_origins), files, capacity)
         application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, *api])
         return Http(settings.listen, application, CLIENTS, tls, self._connections_max)
@@ -128,8 +131,15 @@ class Server:
             await port.start()
 
     async def stop(self, grace_s: float) -> None:
-        """Stops accepting calls, and gives running ones `grace_s` to finish."""
-        await asyncio.gather(*(port.stop(grace_s) for port in self._ports))
+        """Stops accepting calls, and gives running ones `grace_s` to finish. Uploads and downloads get longer."""
+        transferred = asyncio.create_task(self._transfers.finish())
+
+        async def stop_port(port: Port | Http) -> None:
+            if isinstance(port, Http):
+                await transferred
+            await port.stop(grace_s)
+
+        await asyncio.gather(transferred, *map(stop_port, self._ports))
 
 
 def _local_share() -> int:

@@ -3,6 +3,8 @@
 import gzip
 import json
 import select
+import signal
+import socket
 from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 
@@ -79,3 +81,24 @@ def test_an_upload_is_decoded_and_its_limit_counts_decoded_bytes(address):
         assert (
             post(address, UPLOAD, body, headers | {"Content-Encoding": coding, "Connection": "close"}).status == status
         )
+
+
+def is_listening(address):
+    host, _, port = address.rpartition(":")
+    with socket.socket() as probe:
+        return probe.connect_ex((host, int(port))) == 0
+
+
+def test_a_stopping_node_finishes_an_upload(tmp_path):
+    with Cluster(tmp_path, 1, http_files=str(tmp_path / "files")) as cluster:
+        (node,) = cluster.bootstrap().nodes
+        with closing(HTTPConnection(cluster.http[node.name], timeout=SECONDS_MAX)) as connection:
+            connection.putrequest("POST", UPLOAD)
+            connection.putheader("Content-Length", 4)
+            connection.putheader("Expect", "100-continue")
+            connection.endheaders()
+            assert connection.sock.recv(100).startswith(b"HTTP/1.1 100")
+            node.signal(signal.SIGTERM)
+            eventually(lambda: not is_listening(node.client), "the gRPC port closes")
+            connection.send(b"text")
+            assert json.load(connection.getresponse())["size"] == 4

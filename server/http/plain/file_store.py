@@ -13,6 +13,7 @@ from konik.objectstore.stores import ObjectStore, object_store
 from konik.server.http.plain.responses import Problem
 from konik.server.http.plain.spool import Spooled, UploadSpool
 from konik.server.http.plain.store_requests import StoreRequests
+from konik.server.http.plain.transfers import Transfers
 from konik.server.telemetry.metrics import REFUSED_UPLOADS
 from konik.statemachine.rejection import Code
 
@@ -30,11 +31,14 @@ PROBE: Final = b"Konik has written this file to check the object store.\n"
 class FileStore:
     """The files of one listener. Each method raises Problem."""
 
-    def __init__(self, location: str | None, bytes_max: int, spool: UploadSpool, requests: StoreRequests) -> None:
+    def __init__(
+        self, location: str | None, bytes_max: int, spool: UploadSpool, requests: StoreRequests, transfers: Transfers
+    ) -> None:
         self._configured = location
         self._bytes_max = bytes_max
         self._spool = spool
         self._requests = requests
+        self._transfers = transfers
         self._uploads = 0
         self._reads = asyncio.Semaphore(READS_MAX)
         self._small_writes = asyncio.Semaphore(UPLOADS_MAX)
@@ -56,6 +60,7 @@ class FileStore:
         if self._uploads >= UPLOADS_MAX:
             REFUSED_UPLOADS.count("concurrency")
             raise Problem.of(Code.UNAVAILABLE, "the node has too many uploads. Try again")
+        self._transfers.add_current()
         self._uploads += 1
         try:
             async with self._spool.received(self._limited(chunks)) as upload:
@@ -82,6 +87,7 @@ class FileStore:
 
     async def peek(self, path: str) -> tuple[bytes, int]:
         """Returns the object's first START_BYTES bytes, and its size."""
+        self._transfers.add_current()
         return await self._part(path, 0, START_BYTES)
 
     async def read(self, path: str, start: int, stop: int) -> AsyncIterator[bytes]:

@@ -14,6 +14,7 @@ from konik.server.http.plain.dispatch import PlainRoutes
 from konik.server.http.plain.file_store import FileStore
 from konik.server.http.plain.spool import UploadSpool
 from konik.server.http.plain.store_requests import StoreRequests
+from konik.server.http.plain.transfers import Transfers
 from konik.statemachine.entry import rejected
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Rejection
@@ -37,7 +38,7 @@ class Gateway:
 
     def __init__(self, *engines, origins=SAME_ORIGIN, files=None, capacity=UNLIMITED):
         self.engines, self.stale, self.principal, self.logged = engines, None, "anonymous", []
-        store = FileStore(files and str(files), 2_000_000, UploadSpool(files, lambda: 0), StoreRequests())
+        store = FileStore(files and str(files), 2_000_000, UploadSpool(files, lambda: 0), StoreRequests(), Transfers())
         routes = PlainRoutes(self, Listener(self._identify), origins, store, capacity)
         self._application = Starlette(routes=origins.shared([routes]))
 

@@ -18,6 +18,7 @@ from konik.server.http.plain.file_store import CHUNK_BYTES, FileStore
 from konik.server.http.plain.responses import Problem
 from konik.server.http.plain.spool import SPARE_BYTES, UploadSpool
 from konik.server.http.plain.store_requests import StoreRequests
+from konik.server.http.plain.transfers import Transfers
 from konik.server.telemetry.metrics import REFUSED_UPLOADS, STORE_REQUESTS
 from tests.mock_s3 import LOCATION, MockS3
 from tests.s3_server import use_s3
@@ -43,7 +44,7 @@ def requests():
 
 @pytest.fixture
 def files(s3, requests, tmp_path):
-    return FileStore(LOCATION, 1 << 30, UploadSpool(tmp_path, lambda: 0), requests)
+    return FileStore(LOCATION, 1 << 30, UploadSpool(tmp_path, lambda: 0), requests, Transfers())
 
 
 async def put(files, *chunks, then=None):
@@ -102,7 +103,7 @@ async def test_unanswered_requests_delay_no_other_file(s3, files):
 async def test_a_queue_does_not_wait_out_a_hung_store_once_for_each_request(s3, requests, tmp_path, monkeypatch):
     monkeypatch.setattr(stores, "STALL_SECONDS", 0.1)
     monkeypatch.setattr(file_store, "READS_MAX", 1)
-    files = FileStore(LOCATION, 1, UploadSpool(tmp_path, lambda: 0), requests)
+    files = FileStore(LOCATION, 1, UploadSpool(tmp_path, lambda: 0), requests, Transfers())
     s3.is_hanging = True
     problems = await asyncio.gather(*(files.peek("a") for _ in range(5)), return_exceptions=True)
     assert [problem.status for problem in problems] == [503] * 5
@@ -154,7 +155,7 @@ async def test_a_missing_file_is_no_failure_of_the_store(files):
 
 async def test_the_uploads_of_all_listeners_together_leave_the_reserve_and_room_to_be_stored(tmp_path, monkeypatch):
     spool, requests = UploadSpool(tmp_path, lambda: RESERVE), StoreRequests()
-    first, second = (FileStore(str(tmp_path / "objects"), 1 << 30, spool, requests) for _ in range(2))
+    first, second = (FileStore(str(tmp_path / "objects"), 1 << 30, spool, requests, Transfers()) for _ in range(2))
 
     def disk_usage(_):
         used = sum(os.fstat(upload.file.fileno()).st_size for upload in spool._uploads)
