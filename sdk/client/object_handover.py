@@ -48,13 +48,16 @@ async def require_handover(client: Client, store: ObjectStore) -> float:
     )
 
 
-async def hand_over(client: Client, store: ObjectStore) -> str:
-    """Makes the client's cluster the only one that may collect the location, and returns its name."""
+async def cluster_name(client: Client) -> str:
+    return (await client.call("ListSubscriptions", Empty(), SubscriptionList)).founding.name
+
+
+async def hand_over(client: Client, store: ObjectStore) -> None:
+    """Makes the client's cluster the only one that may collect the location."""
     listed = await client.call("ListSubscriptions", Empty(), SubscriptionList)
     if not listed.founding.id:
         raise SettingError("a handover needs nodes of 0.8.0 and machine version 6. Finish the cluster's upgrade")
     await asyncio.to_thread(_name_owner, store, _identity(listed))
-    return listed.founding.name
 
 
 def _identity(listed: SubscriptionList) -> str:

@@ -19,7 +19,7 @@ from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.cli.servers import client_settings
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.collector import KEEP_UNUSED, MIN_AGE, check_periods, collect_objects
-from konik.sdk.client.object_handover import hand_over
+from konik.sdk.client.object_handover import cluster_name, hand_over
 from konik.sdk.client.tenant_watch import for_every_tenant
 from konik.sdk.values import settings
 
@@ -51,7 +51,8 @@ def collect(
     check_periods(age, keep)
     if all_tenants and once:
         raise UsageError("--once makes a pass over one tenant. Leave out --all-tenants, and set LHC_TENANT_ID")
-    settings.store()  # Without a location, the collectors of all tenants would fail for ever.
+    if all_tenants:
+        settings.store()  # Without a location, the collectors of all tenants would fail for ever.
     collector = partial(collect_objects, min_age=age, keep_unused=keep, follow=not once)
 
     def client_of(tenant: str) -> Client:
@@ -75,10 +76,11 @@ def take_over(yes: Yes = False, server: Server = None, certificates: Certificate
     A restored or recovered cluster removes nothing until then. Never run this for a drill: its collector would remove
     the objects of the live cluster.
     """
+    name = ask_cluster(server, certificates, cluster_name)
     store = settings.store()
-    if not yes and not confirmed(f"Objects in {store} that only other clusters use will be removed. Continue?"):
+    if not yes and not confirmed(f"Objects in {store} that cluster {name} does not use will be removed. Continue?"):
         raise typer.Exit(1)
-    name = ask_cluster(server, certificates, lambda client: hand_over(client, store))
+    ask_cluster(server, certificates, lambda client: hand_over(client, store))
     typer.echo(f"{store} now belongs to cluster {name}")
 
 
