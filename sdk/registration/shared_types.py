@@ -9,7 +9,7 @@ from konik.api.pb.ids_pb2 import StructDefId, WorkflowEventDefId
 from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEventDef
-from konik.sdk.errors import NotFound, PermissionDenied
+from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied
 from konik.sdk.registration.compiled_workflows import CompiledWorkflow
 from konik.sdk.registration.meanings import stored_event
 from konik.sdk.registration.specs import live_runs
@@ -42,12 +42,18 @@ async def retyped_events(client: ApiClient, workflows: Sequence[CompiledWorkflow
             name = workflow.request.name
             stored = await stored_event(client, local.name)
             reasons = [] if stored is None else definitions.external_event_def_differences(local, stored)
-            if reasons and await live_runs(client, name):
+            if reasons and await _has_live_runs(client, name):
                 found.append(
                     f"live runs of {name} could no longer receive the event {local.name}: {reasons[0]}. "
                     "Give the event a new name, or force the change if no live run will wait for it"
                 )
     return found
+
+
+async def _has_live_runs(client: ApiClient, name: str) -> bool:
+    with suppress(InvalidArgument):  # A search refuses a workflow that was never deployed.
+        return bool(await live_runs(client, name))
+    return False
 
 
 def unrestored_events(restored: WfSpec, current: WfSpec) -> list[str]:

@@ -14,7 +14,7 @@ from konik.api.pb.metadata_requests_pb2 import (
 )
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import AlreadyExists, DeployError, FailedPrecondition, Workflow
+from konik.sdk import AlreadyExists, DeployError, Event, FailedPrecondition, Workflow, workflow
 from konik.sdk.cli.differences import workflow_difference
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_served
@@ -418,3 +418,21 @@ def test_the_sources_disclose_no_constant_that_the_programs_lack(load):
 def test_each_step_has_its_statement(old):
     nodes = old.buy.compile().thread_specs["entrypoint"].nodes.values()
     assert [node.source for node in nodes if node.HasField("task")] == ["return charge(order, amount)"]
+
+
+def test_a_first_deploy_names_the_conflict_over_an_event():
+    counted = Event("basket-added", int)
+    named = Event("basket-added", list[str])
+
+    @workflow
+    def counting() -> int:
+        return counted.wait("key")
+
+    @workflow
+    def naming() -> list[str]:
+        return named.wait("key")
+
+    cluster = Cluster()
+    cluster.deploy(counting)
+    with pytest.raises(DeployError, match="basket-added"):
+        cluster.deploy(naming)

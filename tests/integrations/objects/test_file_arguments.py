@@ -33,7 +33,7 @@ class Receipts:
     handle: str = ""
 
 
-scanned, added = Event("scanned", File), Event("added", list[File])
+scanned, added = Event("scanned", File), Event("added-pages", list[File])
 named = Request("named", File, reply=str)
 
 
@@ -114,7 +114,7 @@ def test_repairs_events_requests_and_forms_take_files(client):
     konik("set", run, "scan=@Küche 1")
     assert konik("request", run, "named", "@Küche 1") == PHOTO.name
     konik("send", "scanned", "ada", "@scan.pdf")
-    konik("interrupt", run, "added", '["@scan.pdf"]')
+    konik("interrupt", run, "added-pages", '["@scan.pdf"]')
     konik("form", "save", form.id, "first=@scan.pdf", "--user", "ada")
     konik("answer", run, 'more=["@Küche 1"]', "handle=@ada", "--user", "ada")
     assert client.run(collect_files, run).result() == (PHOTO, SCAN, [SCAN], Receipts(SCAN, [PHOTO], "@ada"))
