@@ -20,7 +20,8 @@ ALLOWED = {
     "json_text._problem",
     "pool._is_worth_logging",
     "stand_ins._blank",
-    "backup_locations._upload",
+    "buckets.upload",
+    "stores._translating_errors",
     # gRPC and released nodes say only in their text that they do not know a method. The text is merely replaced.
     "statuses.from_status",
     # LittleHorse fixes this text. Advice is merely added to it.
