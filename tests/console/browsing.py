@@ -62,7 +62,9 @@ def answer(page: Page, action: str, texts: dict[str, str]) -> None:
 
 def refusal(within: Page | Locator, action: str) -> str:
     """Returns the reason why an action is not possible, as its dialog gives it."""
-    within.get_by_role("button", name=action, exact=True).first.click()
+    button = within.get_by_role("button", name=action, exact=True).first
+    expect(button).to_be_disabled()
+    button.press("Enter")
     dialog = within.get_by_role("dialog")
     expect(dialog.get_by_role("alert")).to_contain_text("This is not possible.")
     expect(dialog.get_by_role("button", name=action, exact=True)).to_be_disabled()

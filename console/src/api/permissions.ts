@@ -47,11 +47,17 @@ export function isReader(caller: Caller): boolean {
   return actionsBeyondForms(caller).every((each) => READING.includes(each));
 }
 
-/** Why the caller may not repair the workflow's runs. Undefined if it may. */
-export function useRepairDenial(workflow = ""): string | undefined {
+/** The `obstacle` of an action that needs this permission, or undefined if the caller has it. */
+export function useDenial(resource: ACLResource, action: ACLAction, about?: string): string | undefined {
   const caller = useContext(CurrentCaller);
-  if (useAllowed("ACL_WORKFLOW", ["REPAIR"], workflow)) return undefined;
-  return `${caller?.name} lacks the permission REPAIR for the workflow ${workflow}. An administrator can grant it.`;
+  if (useAllowed(resource, [action], about)) return undefined;
+  const kind = resource.replace("ACL_", "").replaceAll("_", " ").toLowerCase();
+  const subject = about ? `the ${kind} ${about}` : `${kind}s`;
+  return `${caller?.name} lacks the permission ${action} for ${subject}. An administrator can grant it.`;
+}
+
+export function useRepairDenial(workflow = ""): string | undefined {
+  return useDenial("ACL_WORKFLOW", "REPAIR", workflow);
 }
 
 /** VIEW does not count: the roles have it within a tenant, where no ACL covers these resources. */

@@ -1,109 +1,186 @@
 /** Confirmation dialogs, and forms for values. */
 
-import type { ComponentChildren } from "preact";
+import { type ComponentChildren, createContext } from "preact";
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useCommand } from "../api/hooks";
 import { IsReadOnly } from "../api/permissions";
 import type { VariableType, VariableValue } from "../contract";
 import { Trouble } from "./layout";
 
-/** A button with a confirmation dialog, which also shows any error. */
-export function Action(props: {
+interface OpenerProps {
   name: string;
-  question: string;
-  act: (reason: string) => Promise<unknown>;
-  /** Whether the dialog asks for a reason, which the history of the runs records. */
-  hasReason?: boolean;
-  done?: () => void;
-  opened?: () => void;
-  closed?: () => void;
-  /** Why the action is not possible. The button stays, so that its dialog can say so. */
+  /** Why the action cannot succeed, such as the result of `useDenial`. The button is then disabled, and says why. */
   obstacle?: string;
-  /** Whether the dialog still lacks something that `act` needs. */
-  isIncomplete?: boolean;
   isWide?: boolean;
   isDangerous?: boolean;
   /** Whether it is the page's main action. */
   isPrimary?: boolean;
-  children?: ComponentChildren;
-}) {
+  opened?: () => void;
+  closed?: () => void;
+}
+
+/** The values in an open dialog. `Fields` takes a draft of strings as its props. */
+export interface Draft<V> {
+  values: V;
+  /** Replaces the values that it names. */
+  set: (some: Partial<V>) => void;
+}
+
+/** What the user has confirmed. Strings have no space at either end. */
+export interface Confirmed<V> {
+  values: V;
+  /** Only the values that differ from those at the opening. */
+  changes: Partial<V>;
+}
+
+interface DialogProps<V> {
+  question: string | ((values: V) => string);
+  /** The values at the opening. Later ones are ignored, so that a live page does not disturb the user. */
+  initial?: V;
+  act: (reason: string, confirmed: Confirmed<V>) => Promise<unknown>;
+  /** Whether the dialog asks for a reason, which the history of the runs records. */
+  hasReason?: boolean;
+  done?: () => void;
+  /** Whether the dialog still lacks something that `act` needs. */
+  isIncomplete?: boolean | ((values: V) => boolean);
+  children?: ComponentChildren | ((draft: Draft<V>) => ComponentChildren);
+}
+
+/**
+ * A button with a confirmation dialog, which also shows any error. Each opening starts from `initial`.
+ *
+ *     <Action
+ *       name="Set"
+ *       question="The limit changes at once."
+ *       obstacle={useDenial("ACL_WORKFLOW", "WRITE_METADATA")}
+ *       initial={{ rate: limit.rate ?? "", burst: limit.burst ?? "" }}
+ *       act={(reason, { changes }) => override(changes)}
+ *     >
+ *       {(draft) => <Fields of={SETTINGS} {...draft} />}
+ *     </Action>
+ *
+ * Keep no state of a dialog in the component around it, where it would outlast the opening. If a dialog needs hooks,
+ * give it a component that returns a `Dialog`, and put that in an `Opener`.
+ */
+export function Action<V extends object>(props: OpenerProps & DialogProps<V>) {
+  return (
+    <Opener {...props}>
+      <Dialog {...props} />
+    </Opener>
+  );
+}
+
+const Opening = createContext<OpenerProps & { close: () => void }>(undefined!);
+
+/** The button of an action. Its child is or returns a `Dialog`, and exists only while that is open. */
+export function Opener(props: OpenerProps & { children: ComponentChildren }) {
+  const { name, obstacle } = props;
   const dialog = useRef<HTMLDialogElement>(null);
-  const [trouble, tell] = useState<Error>();
-  const [isBusy, work] = useState(false);
-  const [isOpen, open] = useState(false);
-  const [reason, give] = useState("");
+  const [opening, open] = useState<{ wasPossible: boolean }>();
   useLayoutEffect(() => {
-    if (isOpen) dialog.current?.showModal();
-  }, [isOpen]);
+    if (opening) dialog.current?.showModal();
+  }, [opening]);
   if (useContext(IsReadOnly)) return null;
-  const act = async (event: Event) => {
-    event.preventDefault();
-    work(true);
-    tell(undefined);
-    try {
-      await props.act(reason.trim());
-      dialog.current?.close();
-      props.done?.();
-    } catch (error) {
-      tell(error as Error);
-    } finally {
-      work(false);
-    }
-  };
   return (
     <>
+      {/* With `disabled`, a keyboard or a finger could not reach the reason. */}
       <button
         type="button"
-        class={props.obstacle ? "unavailable" : props.isDangerous ? "danger" : props.isPrimary ? "primary" : ""}
-        title={props.obstacle}
-        onClick={() => (tell(undefined), give(""), open(true), props.opened?.())}
+        class={obstacle ? "unavailable" : props.isDangerous ? "danger" : props.isPrimary ? "primary" : ""}
+        aria-disabled={!!obstacle}
+        title={obstacle}
+        onClick={() => (open({ wasPossible: !obstacle }), props.opened?.())}
       >
-        {props.name}
+        {name}
       </button>
-      <dialog
-        ref={dialog}
-        aria-label={props.name}
-        class={props.isWide ? "wide" : ""}
-        onClose={() => (open(false), props.closed?.())}
-      >
-        <form onSubmit={act}>
-          <h2>{props.name}</h2>
-          {props.obstacle ? (
-            <p class="notice neutral" role="alert">
-              <b>This is not possible.</b> {props.obstacle}
-            </p>
-          ) : (
-            <>
-              <p>{props.question}</p>
-              {isOpen && props.children}
-              {isOpen && props.hasReason && (
-                <label>
-                  Reason
-                  <input
-                    value={reason}
-                    placeholder="optional, recorded with your name"
-                    onInput={(event) => give(event.currentTarget.value)}
-                  />
-                </label>
-              )}
-            </>
-          )}
-          <Trouble of={trouble} />
-          <footer>
-            <button type="button" onClick={() => dialog.current?.close()}>
-              Close
-            </button>
-            <button
-              type="submit"
-              class={props.isDangerous ? "danger" : "primary"}
-              disabled={isBusy || props.isIncomplete || !!props.obstacle}
-            >
-              {props.name}
-            </button>
-          </footer>
-        </form>
-      </dialog>
+      {opening && (
+        <dialog
+          ref={dialog}
+          aria-label={name}
+          class={props.isWide ? "wide" : ""}
+          onClose={() => (open(undefined), props.closed?.())}
+        >
+          <Opening.Provider value={{ ...props, close: () => dialog.current?.close() }}>
+            {opening.wasPossible || !obstacle ? props.children : <Frame />}
+          </Opening.Provider>
+        </dialog>
+      )}
     </>
   );
+}
+
+/** The content of an `Opener`. */
+export function Dialog<V extends object>(props: DialogProps<V>) {
+  const { question, isIncomplete, children } = props;
+  const { close } = useContext(Opening);
+  const [initial] = useState(props.initial ?? ({} as V));
+  const [typed, type] = useState(initial);
+  const [reason, give] = useState("");
+  const command = useCommand();
+  const values = trimmed(typed);
+  const submit = () =>
+    command.run(async () => {
+      await props.act(reason.trim(), { values, changes: differences(trimmed(initial), values) });
+      close();
+      props.done?.();
+    });
+  const draft: Draft<V> = { values: typed, set: (some) => type((before) => ({ ...before, ...some })) };
+  const isWaiting = command.isBusy || (typeof isIncomplete === "function" ? isIncomplete(values) : isIncomplete);
+  return (
+    <Frame submit={isWaiting ? undefined : submit}>
+      <p>{typeof question === "string" ? question : question(values)}</p>
+      {typeof children === "function" ? children(draft) : children}
+      {props.hasReason && (
+        <label>
+          Reason
+          <input
+            value={reason}
+            placeholder="optional, recorded with your name"
+            onInput={(event) => give(event.currentTarget.value)}
+          />
+        </label>
+      )}
+      <Trouble of={command.trouble} />
+    </Frame>
+  );
+}
+
+function Frame({ submit, children }: { submit?: () => void; children?: ComponentChildren }) {
+  const { name, obstacle, isDangerous, close } = useContext(Opening);
+  return (
+    <form onSubmit={(event) => (event.preventDefault(), submit?.())}>
+      <h2>{name}</h2>
+      {children}
+      {obstacle && (
+        <p class="notice neutral" role="alert">
+          <b>This is not possible.</b> {obstacle}
+        </p>
+      )}
+      <footer>
+        <button type="button" onClick={close}>
+          Close
+        </button>
+        <button type="submit" class={isDangerous ? "danger" : "primary"} disabled={!submit || !!obstacle}>
+          {name}
+        </button>
+      </footer>
+    </form>
+  );
+}
+
+/** A space at the end of a name is invisible. Data whose spaces count is kept in a nested object. */
+function trimmed<V extends object>(values: V): V {
+  const entries = Object.entries(values).map(([name, value]) => [
+    name,
+    typeof value === "string" ? value.trim() : value,
+  ]);
+  return Object.fromEntries(entries);
+}
+
+function differences<V extends object>(before: V, after: V): Partial<V> {
+  const isChanged = ([name, value]: [string, unknown]) =>
+    JSON.stringify(value) !== JSON.stringify(before[name as keyof V]);
+  return Object.fromEntries(Object.entries(after).filter(isChanged)) as Partial<V>;
 }
 
 /** ANY is for a parameter without a type. It takes JSON, and other text as a string. */
@@ -125,51 +202,47 @@ const EXAMPLES: Partial<Record<AskedType, string>> = {
   TIMESTAMP: "2026-12-31T18:00:00Z",
 };
 
-/** A field for each value. `changed` gets the texts that were typed, `valueOf` makes values of them. */
-export function Fields(props: {
-  of: Asked[];
-  texts: Record<string, string>;
-  changed: (texts: Record<string, string>) => void;
-}) {
-  const { texts, changed } = props;
+/** A field for each string of a draft. `valueOf` converts what was typed. */
+export function Fields<V extends object>(props: { of: Asked[]; values: V; set: (values: V) => void }) {
+  const texts = props.values as Record<string, string | undefined>;
   return (
     <div class="fields">
-      {props.of.map((each) => {
-        const set = (text: string) => changed({ ...texts, [each.name]: text });
+      {props.of.map((asked) => {
+        const set = (text: string) => props.set({ ...props.values, [asked.name]: text });
         return (
-          <label key={each.name}>
+          <label key={asked.name}>
             <span>
-              {each.label}
-              {each.isRequired && <b aria-hidden="true"> *</b>}
+              {asked.label}
+              {asked.isRequired && <b aria-hidden="true"> *</b>}
             </span>
-            {each.type === "BOOL" ? (
+            {asked.type === "BOOL" ? (
               <select
-                value={texts[each.name] ?? ""}
-                required={each.isRequired}
+                value={texts[asked.name] ?? ""}
+                required={asked.isRequired}
                 onChange={(event) => set(event.currentTarget.value)}
               >
                 <option value="">–</option>
                 <option value="true">yes</option>
                 <option value="false">no</option>
               </select>
-            ) : each.type.startsWith("JSON") ? (
+            ) : asked.type.startsWith("JSON") ? (
               <textarea
                 rows={4}
-                value={texts[each.name] ?? ""}
-                required={each.isRequired}
-                placeholder={EXAMPLES[each.type]}
+                value={texts[asked.name] ?? ""}
+                required={asked.isRequired}
+                placeholder={EXAMPLES[asked.type]}
                 onInput={(event) => set(event.currentTarget.value)}
               />
             ) : (
               <input
-                value={texts[each.name] ?? ""}
-                required={each.isRequired}
-                inputMode={each.type === "INT" ? "numeric" : each.type === "DOUBLE" ? "decimal" : "text"}
-                placeholder={EXAMPLES[each.type] ?? ""}
+                value={texts[asked.name] ?? ""}
+                required={asked.isRequired}
+                inputMode={asked.type === "INT" ? "numeric" : asked.type === "DOUBLE" ? "decimal" : "text"}
+                placeholder={EXAMPLES[asked.type] ?? ""}
                 onInput={(event) => set(event.currentTarget.value)}
               />
             )}
-            {each.hint && <small>{each.hint}</small>}
+            {asked.hint && <small>{asked.hint}</small>}
           </label>
         );
       })}

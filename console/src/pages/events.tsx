@@ -209,7 +209,7 @@ function Send({ name }: { name: string }) {
       isIncomplete={isLoading}
       act={send}
     >
-      <Fields of={asked} texts={texts} changed={change} />
+      <Fields of={asked} values={texts} set={change} />
       <Trouble of={trouble} />
       {fields}
       <label class="check">

@@ -249,7 +249,7 @@ function Override({ name, keyName: key, done }: { name: string; keyName?: string
         act={async () => call("konik.v1.Limits/OverrideLimit", { name, key, settings: settingsOf(texts) })}
         done={done}
       >
-        <Fields of={SETTINGS} texts={texts} changed={change} />
+        <Fields of={SETTINGS} values={texts} set={change} />
       </Action>
     </>
   );

@@ -80,7 +80,7 @@ function VisitorChoice() {
       question="This tab then shows what that person would see after a login. Only konik dev allows this."
       act={pick}
     >
-      <Fields of={VISITOR} texts={texts} changed={change} />
+      <Fields of={VISITOR} values={texts} set={change} />
     </Action>
   );
 }

@@ -65,11 +65,7 @@ function Tenants() {
           act={() => call("littlehorse.LittleHorse/PutTenant", { id: texts.name })}
           done={found.again}
         >
-          <Fields
-            of={[{ name: "name", label: "Name", type: "STR", isRequired: true }]}
-            texts={texts}
-            changed={change}
-          />
+          <Fields of={[{ name: "name", label: "Name", type: "STR", isRequired: true }]} values={texts} set={change} />
         </Action>
       }
     >
@@ -207,7 +203,7 @@ function Allow({ of, kind, done }: { of?: Principal; kind?: ReturnType<typeof us
   return (
     <Action name={of ? "Change" : "New principal"} question={question} act={put} done={done}>
       {!of && (
-        <Fields of={[{ name: "name", label: "Name", type: "STR", isRequired: true }]} texts={texts} changed={change} />
+        <Fields of={[{ name: "name", label: "Name", type: "STR", isRequired: true }]} values={texts} set={change} />
       )}
       {kind?.field}
       <div class="fields">
@@ -267,8 +263,8 @@ function Quotas() {
               { name: "principal", label: "Principal", type: "STR", hint: "empty: the whole tenant" },
               { name: "limit", label: "Commands per second", type: "INT", isRequired: true },
             ]}
-            texts={texts}
-            changed={change}
+            values={texts}
+            set={change}
           />
         </Action>
       }

@@ -89,16 +89,16 @@ export function Grant({ toGroup, done }: { toGroup: boolean; done: () => void })
     >
       <Fields
         of={[{ name: "name", label: toGroup ? "Group" : "Principal", type: "STR", isRequired: true, hint }]}
-        texts={texts}
-        changed={change}
+        values={texts}
+        set={change}
       />
       {!toGroup && kind.field}
       {field}
       {role === "lead" && (
         <Fields
           of={[{ name: "groups", label: "Leads the groups", type: "STR", isRequired: true, hint: "With commas." }]}
-          texts={texts}
-          changed={change}
+          values={texts}
+          set={change}
         />
       )}
     </Action>

@@ -43,7 +43,7 @@ export function Assign({ task }: { task: UserTaskRun }) {
       hasReason
       act={(reason) => assign(task, texts.user?.trim(), texts.group?.trim(), reason)}
     >
-      <Fields of={ASSIGNEES} texts={texts} changed={change} />
+      <Fields of={ASSIGNEES} values={texts} set={change} />
     </Action>
   );
 }
@@ -85,7 +85,7 @@ export function MoveForms({ done }: { done: () => void }) {
       hasReason
       act={move}
     >
-      <Fields of={MOVE} texts={texts} changed={change} />
+      <Fields of={MOVE} values={texts} set={change} />
       <p role="status">{progress}</p>
     </Action>
   );

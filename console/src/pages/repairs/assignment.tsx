@@ -80,8 +80,8 @@ export function SetVariable({ target, spec, current = [] }: { target: Target; sp
               hint: HINTS[variable.type],
             },
           ]}
-          texts={{ value: text }}
-          changed={(texts) => type(texts.value)}
+          values={{ value: text }}
+          set={(texts) => type(texts.value)}
         />
       )}
       <label class="check">
