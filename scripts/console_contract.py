@@ -14,6 +14,7 @@ from konik.api.pb.schemas_pb2 import WrongField
 from konik.api.programs.walker import closure
 from konik.sdk.admin.roles import ROLES
 from konik.server.http.connect import SERVED
+from konik.statemachine.registry import METHODS, MethodKind
 
 FILE = Path(__file__).parents[1] / "console" / "src" / "contract.ts"
 
@@ -76,7 +77,11 @@ def contract() -> str:
     lines.append("\n/** By the path of each method, what it takes and what it answers. */\nexport interface Methods {")
     for path, method in methods:
         lines.append(f'  "{path}/{method.name}": [{name_of(method.input_type)}, {name_of(method.output_type)}];')
-    lines.append("}\n\nexport const ROLES: Record<string, { description: string; acls: ServerACL[] }> = {")
+    lines.append("}\n\n/** The methods that take a request id. */\nexport const COMMANDS = new Set<keyof Methods>([")
+    for path, method in methods:
+        if method.name in METHODS and METHODS[method.name].kind is MethodKind.COMMAND:
+            lines.append(f'  "{path}/{method.name}",')
+    lines.append("]);\n\nexport const ROLES: Record<string, { description: string; acls: ServerACL[] }> = {")
     for name, role in ROLES.items():
         lines.append(f"  {name}: {json.dumps({'description': role.description, **MessageToDict(role.acls)})},")
     return "\n".join([*lines, "};", ""])

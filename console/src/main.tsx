@@ -33,6 +33,9 @@ import { type Entry, Sidebar } from "./shell/sidebar";
 
 const FORMS: Entry = { path: "forms", title: "Forms", icon: "person" };
 
+/** Stands for the page of an address that cannot be decoded. */
+const MALFORMED = "%";
+
 const PAGES: Entry[][] = [
   [
     { path: "runs", title: "Runs", icon: "runs" },
@@ -59,7 +62,7 @@ function Console({ loginError }: { loginError?: Error }) {
   const isUnknown = trouble instanceof Refusal && trouble.code === "unauthenticated";
   const isReady = !isUnknown && !!(caller ?? trouble);
   const isReviewer = !!caller && hasOnlyForms(caller);
-  const [page = "runs", ...rest] = isReviewer && route[0] !== FORMS.path ? [FORMS.path] : route;
+  const [page = "runs", ...rest] = isReviewer && route?.[0] !== FORMS.path ? [FORMS.path] : (route ?? [MALFORMED]);
   const [searches, count] = useState(0);
   const search = isReady && !isReviewer && (
     <FindBox current={page === "find" ? rest[0] : ""} repeat={() => count(searches + 1)} />
@@ -123,7 +126,9 @@ function Page({ name, rest }: { name: string; rest: string[] }) {
   if (name === "cluster") return <Cluster />;
   return (
     <main>
-      <Empty icon="search" title="There is no such page." />
+      <Empty icon="search" title="There is no such page.">
+        {name === MALFORMED && "The address has a stray %. Check that it is complete, and write a percent sign as %25."}
+      </Empty>
     </main>
   );
 }

@@ -1,24 +1,70 @@
-/** The addresses of the console's pages. */
+/** The console's address, `#/PAGE/OBJECT?QUERY`. The query holds the filters and pages of the lists. */
 
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 
-/** The parts of the address after `#/`. */
-export function useRoute(): string[] {
-  const [route, go] = useState(parts);
-  useEffect(() => {
-    const moved = () => go(parts());
+/** The query's names for the pages of lists end with this. */
+export const PAGE = "page";
+
+function address(): { path: string; query: URLSearchParams } {
+  const [path = "", ...query] = location.hash.replace(/^#\/?/, "").split("?");
+  return { path, query: new URLSearchParams(query.join("?")) };
+}
+
+function useAddress() {
+  const [, render] = useState(location.hash);
+  useLayoutEffect(() => {
+    const moved = () => render(location.hash);
+    moved();
     addEventListener("hashchange", moved);
     return () => removeEventListener("hashchange", moved);
   }, []);
-  return route;
+  return address();
 }
 
-function parts(): string[] {
-  const route = location.hash.replace(/^#\/?/, "").split("/").filter(Boolean).map(decodeURIComponent);
-  // Earlier releases had forms at `#/people/RUN/GUID`.
-  return route[0] === "people" ? ["forms", route.slice(1).join("~")] : route;
+/** The parts of the path, or undefined if it has a `%` that is not an escape. */
+export function useRoute(): string[] | undefined {
+  const { path } = useAddress();
+  try {
+    return path.split("/").filter(Boolean).map(decodeURIComponent);
+  } catch {
+    return undefined;
+  }
+}
+
+type Values<T> = { [Name in keyof T]: string | boolean };
+
+/**
+ * State in the address's query, which survives a reload, Back and a shared link. Default values are left out.
+ *
+ * Anybody can edit an address, so a value can be any string. A change replaces the history entry. A change of a filter
+ * also returns the lists to their first pages, because a bookmark is valid only for its own search.
+ */
+export function useQuery<T extends Partial<Values<T>>>(defaults: T): [T, (changes: Partial<T>) => void] {
+  const { query } = useAddress();
+  const values = Object.entries(defaults).map(([name, fallback]) => {
+    const given = query.get(name) ?? String(fallback);
+    return [name, typeof fallback === "boolean" ? given === "true" : given];
+  });
+  return [Object.fromEntries(values), (changes) => change(changes, defaults)];
+}
+
+function change<T>(changes: Partial<T>, defaults: T): void {
+  const { path, query } = address();
+  if (Object.keys(changes).some((name) => !name.endsWith(PAGE)))
+    for (const name of [...query.keys()]) if (name.endsWith(PAGE)) query.delete(name);
+  for (const [name, value] of Object.entries(changes)) {
+    if (value === undefined || value === defaults[name as keyof T]) query.delete(name);
+    else query.set(name, String(value));
+  }
+  history.replaceState(null, "", `#/${path}${query.size > 0 ? `?${query}` : ""}`);
+  dispatchEvent(new HashChangeEvent("hashchange")); // `replaceState` fires no event.
 }
 
 export function link(...to: (string | number)[]): string {
   return `#/${to.map((part) => encodeURIComponent(part)).join("/")}`;
+}
+
+/** A link to a list with these filters, as in `filtered(link("runs"), { state: "failed" })`. */
+export function filtered(list: string, filters: Record<string, string>): string {
+  return `${list}?${new URLSearchParams(filters)}`;
 }

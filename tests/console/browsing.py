@@ -1,12 +1,14 @@
 """What the browser tests have in common."""
 
 import re
+from collections.abc import Callable
 from pathlib import Path
 
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Locator, Page, expect
 
 from tests.console.documents import ARE_WRITTEN, ROOT, SEEN
+from tests.polling import eventually
 
 NAVIGATION_HEIGHT = 570
 SERIOUS = ("serious", "critical")
@@ -71,6 +73,57 @@ def refusal(within: Page | Locator, action: str) -> str:
     reason = dialog.get_by_role("alert").inner_text()
     dialog.get_by_role("button", name="Close").click()
     return reason
+
+
+def rows(page: Page) -> list[str]:
+    """The rows of the page's tables, each by its first link or else its first cell with a text."""
+    name = "row => row.querySelector('a')?.hash ?? [...row.cells].map(cell => cell.innerText).find(Boolean)"
+    return list(page.locator("main tbody tr").evaluate_all(f"rows => rows.map({name})"))
+
+
+def _view(page: Page) -> tuple[list[str], list[object], list[str]]:
+    controls = page.locator("main :is(input, select):not(table *):visible")
+    filters = controls.evaluate_all("all => all.map(input => input.type === 'checkbox' ? input.checked : input.value)")
+    return rows(page), filters, page.locator("nav.pages").all_inner_texts()
+
+
+def assert_address_keeps_list(page: Page) -> None:
+    """Checks that rows, filters and page are the same after Back, a reload and in a new tab.
+
+    Wait for the expected rows first.
+    """
+    shown = _view(page)
+    assert shown[0], "an empty list would also equal one that is still loading"
+
+    def check(tab: Page) -> None:
+        eventually(lambda: _view(tab) == shown, f"the list shows {shown}", why_not=lambda: str(_view(tab)))
+
+    page.evaluate("location.hash = '#/elsewhere'")
+    expect(page.get_by_text("There is no such page.")).to_be_visible()
+    page.go_back()
+    check(page)
+    page.reload()
+    check(page)
+    with page.context.new_page() as tab:
+        token = page.evaluate("sessionStorage.token ?? null")
+        if token:
+            tab.add_init_script(f"sessionStorage.token = {token!r}")
+        tab.goto(page.url)
+        check(tab)
+
+
+def assert_unchanged_dialog_changes_nothing(within: Page | Locator, action: str, read: Callable[[], object]) -> None:
+    """Opens a dialog and confirms it, if it allows that. `read` returns the object as the cluster has it."""
+    before = read()
+    within.get_by_role("button", name=action, exact=True).first.click()
+    dialog = (within if isinstance(within, Page) else within.page).get_by_role("dialog")
+    confirmation = dialog.get_by_role("button", name=action, exact=True)
+    if confirmation.is_enabled():
+        confirmation.click()
+    else:
+        dialog.press("Escape")
+    expect(dialog).to_have_count(0)
+    assert read() == before
 
 
 def step(page: Page, name: str) -> Locator:

@@ -353,7 +353,7 @@ def test_only_web_addresses_become_links_and_only_an_author_edits_a_comment(page
     text = "<img src=x> javascript:alert(1) https://bank.example@other.example (https://example.com/a_(b)?c=1)."
     run = opened(page, client, expense, "travel", text, 1)
     [form] = client.forms(run)
-    page.goto(f"/#/people/{run.id}/{form.id.split('~')[1]}")  # The address in earlier releases.
+    page.goto(f"/#/forms/{form.id}")
     field(page, "Comment").fill("a typo")
     button(page, "Add").click()
     answer(page, "Edit", {"Comment": text})

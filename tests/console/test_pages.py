@@ -34,7 +34,7 @@ def test_a_run_is_followed_while_it_goes_on(page: Page) -> None:
 
 
 def test_what_waits_for_me_is_done_here(page: Page) -> None:
-    page.goto("/#/people")
+    page.goto("/#/forms")
     page.get_by_label("I am").fill("grace")
     expect(page.get_by_role("link", name="Mine 1")).to_be_visible()
     page.get_by_role("link", name="approval").click()

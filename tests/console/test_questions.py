@@ -64,7 +64,7 @@ QUESTIONS = (why_did_it_fail, what_waits_for_me, which_step_is_slow, what_has_ch
 @pytest.mark.slow
 def test_each_question_is_answered_in_a_few_actions(page: Page) -> None:
     begin(page, "refund", customer={"str": "Ada"}, account={"str": "1"})
-    page.goto("/#/people")
+    page.goto("/#/forms")
     page.get_by_label("I am").fill("grace")
     for ask in QUESTIONS:
         page.goto("/#/runs")

@@ -1,7 +1,8 @@
 /** Calls the API, and watches queries for changes. */
 
-import type { Methods, WrongField } from "../contract";
-import { authenticated } from "./session";
+import { COMMANDS, type Methods, type RunWfRequest, type WrongField } from "../contract";
+import { newRequestId, type RequestId, settle, unsettled } from "./request_ids";
+import { authenticated, session } from "./session";
 
 export type Method = keyof Methods;
 export type Request<M extends Method> = Methods[M][0];
@@ -26,6 +27,11 @@ export interface Order {
 
 export const NEWEST: Order = { lastFirst: true };
 
+const JSON_TYPE = "application/json";
+const UNKNOWN_OUTCOME = ["unknown", "deadline_exceeded", "canceled"];
+/** These say nothing about an earlier try of the same command. */
+const NOT_RUN = ["unavailable", "resource_exhausted", "unauthenticated"];
+
 const PAGE_MAX = 1000;
 const PAGE_CALLS_MAX = 20;
 const REPEAT_MS = [200, 500, 1000, 2000];
@@ -33,14 +39,16 @@ const REPEAT_MS = [200, 500, 1000, 2000];
 interface Options extends Order {
   accept: string;
   signal?: AbortSignal;
+  id?: RequestId;
 }
 
-async function post(method: Method, request: object, { accept, lastFirst, signal }: Options): Promise<Response> {
+async function post(method: Method, request: object, { accept, lastFirst, signal, id }: Options): Promise<Response> {
   const headers: Record<string, string> = {
     "Content-Type": "application/json",
     Accept: accept,
   };
   if (lastFirst) headers["konik-order"] = "last-first";
+  if (id) Object.assign(headers, { "konik-request-id": id.id, "konik-request-time": id.time });
   const body = JSON.stringify(request);
   const response = await authenticated((caller) =>
     fetch(`/${method}`, { method: "POST", headers: { ...headers, ...caller }, body, signal }),
@@ -55,7 +63,26 @@ async function refusal(response: Response): Promise<Refusal> {
 }
 
 export async function call<M extends Method>(method: M, request: Request<M>, order?: Order): Promise<Answer<M>> {
-  return (await (await post(method, request, { accept: "application/json", ...order })).json()) as Answer<M>;
+  if (COMMANDS.has(method)) return command(method, request);
+  return (await post(method, request, { accept: JSON_TYPE, ...order })).json();
+}
+
+async function command<M extends Method>(method: M, request: Request<M>): Promise<Answer<M>> {
+  const text = JSON.stringify([session.tenant, method, request]);
+  const recent = await post("littlehorse.LittleHorse/GetServerVersion", {}, { accept: JSON_TYPE });
+  const earlier = unsettled(text);
+  const id = earlier ?? newRequestId(text, recent.headers);
+  const needsRunId = method === "littlehorse.LittleHorse/RunWf" && !(request as RunWfRequest).id;
+  try {
+    const response = await post(method, needsRunId ? { ...request, id: id.runId } : request, { accept: JSON_TYPE, id });
+    const answer = await response.json();
+    settle(id);
+    return answer;
+  } catch (error) {
+    const code = error instanceof Refusal ? error.code : "unknown";
+    if (!UNKNOWN_OUTCOME.includes(code) && !(earlier && NOT_RUN.includes(code))) settle(id);
+    throw error;
+  }
 }
 
 /** The methods whose results come in pages. */

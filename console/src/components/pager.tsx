@@ -1,6 +1,9 @@
 /** Turns the pages of a list. */
 
-import { useState } from "preact/hooks";
+import { PAGE, useQuery } from "../routes";
+
+/** Bookmarks are base64, which does not have it. */
+const SEPARATOR = ".";
 
 export interface Pages {
   /** The bookmark of the current page. The first page has none. */
@@ -10,16 +13,17 @@ export interface Pages {
   forward: (bookmark: string) => void;
 }
 
-/** It returns to the first page when `search` changes, because a bookmark is valid only for its own search. */
-export function usePages(search = ""): Pages {
-  const [state, turn] = useState({ search, bookmarks: [] as string[] });
-  if (state.search !== search) turn({ search, bookmarks: [] });
-  const bookmarks = state.search === search ? state.bookmarks : [];
+/** The page is in the address, with the bookmarks that lead to it. `list` tells the lists of one page apart. */
+export function usePages(list?: string): Pages {
+  const name = list ? `${list}-${PAGE}` : PAGE;
+  const [query, change] = useQuery({ [name]: "" });
+  const bookmarks = query[name]!.split(SEPARATOR).filter(Boolean);
+  const turn = (to: string[]) => change({ [name]: to.join(SEPARATOR) });
   return {
     bookmark: bookmarks.at(-1),
     number: bookmarks.length + 1,
-    back: () => turn({ search, bookmarks: bookmarks.slice(0, -1) }),
-    forward: (next) => bookmarks.includes(next) || turn({ search, bookmarks: [...bookmarks, next] }),
+    back: () => turn(bookmarks.slice(0, -1)),
+    forward: (next) => bookmarks.includes(next) || turn([...bookmarks, next]),
   };
 }
 

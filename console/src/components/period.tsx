@@ -1,7 +1,7 @@
 /** The choice of a period: the latest days, or a range of dates in the browser's time zone. */
 
 import { useMemo } from "preact/hooks";
-import { useKept } from "../api/kept";
+import { useQuery } from "../routes";
 
 const DAY_MS = 86_400_000;
 const DAYS = { "last 24 hours": 1, "last 7 days": 7, "last 30 days": 30, "at any time": 0, "between dates": 0 };
@@ -26,7 +26,8 @@ function boundsOf({ name, first, last }: Chosen): { since?: string; until?: stri
 
 /** `until` is exclusive. The bounds do not move with the clock, so that a search's bookmarks stay valid. */
 export function usePeriod(label: string, initial: Chosen["name"]) {
-  const [chosen = { name: initial }, choose] = useKept<Chosen>(`period/${label}`);
+  const [{ period, first, last }, choose] = useQuery({ period: initial as string, first: "", last: "" });
+  const chosen = { name: Object.hasOwn(DAYS, period) ? (period as Chosen["name"]) : initial, first, last };
   const bounds = useMemo(() => boundsOf(chosen), [JSON.stringify(chosen)]);
   const date = (title: string, key: "first" | "last") => (
     <label>
@@ -35,7 +36,7 @@ export function usePeriod(label: string, initial: Chosen["name"]) {
         type="date"
         max="9999-12-30"
         defaultValue={chosen[key]}
-        onChange={(event) => choose({ ...chosen, [key]: event.currentTarget.value })}
+        onChange={(event) => choose({ [key]: event.currentTarget.value })}
       />
     </label>
   );
@@ -43,7 +44,10 @@ export function usePeriod(label: string, initial: Chosen["name"]) {
     <>
       <label>
         {label}
-        <select value={chosen.name} onChange={(event) => choose({ name: event.currentTarget.value as Chosen["name"] })}>
+        <select
+          value={chosen.name}
+          onChange={(event) => choose({ period: event.currentTarget.value, first: "", last: "" })}
+        >
           {Object.keys(DAYS).map((name) => (
             <option>{name}</option>
           ))}

@@ -73,7 +73,8 @@ function Group({ label, way, names }: { label: string; way: string; names: strin
 /** Events wait under their key until a run asks for them. */
 function Received({ name }: { name: string }) {
   const kind = { externalEventDefId: { name }, limit: AT_ONCE };
-  const [givenPages, freePages] = [usePages(), usePages()];
+  const givenPages = usePages("given");
+  const freePages = usePages("waiting");
   const given = useFollowed(
     "littlehorse.LittleHorse/SearchExternalEvent",
     { ...kind, bookmark: givenPages.bookmark },

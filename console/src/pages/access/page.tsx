@@ -37,7 +37,7 @@ export function Access() {
 
 /** Loads the objects of one page of the ids. */
 function useRows<Id, T>(label: string, ids: Id[] | undefined, get: (id: Id) => Promise<T>) {
-  const pages = usePages();
+  const pages = usePages(label.toLowerCase());
   const end = pages.number * PAGE_ROWS;
   const results = ids?.slice(end - PAGE_ROWS, end);
   const rows = useEach(

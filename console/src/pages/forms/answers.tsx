@@ -4,7 +4,6 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { call, fullPage } from "../../api/calls";
 import { useCommand, useLoaded, useRequested } from "../../api/hooks";
 import { idText } from "../../api/ids";
-import { useKept } from "../../api/kept";
 import { READING, useAllowed } from "../../api/permissions";
 import { Empty, Trouble } from "../../components/layout";
 import { Pager, usePages } from "../../components/pager";
@@ -14,7 +13,7 @@ import { Time } from "../../components/time";
 import type { AnsweredForm, ListAnswersRequest } from "../../contract";
 import { isObject, type JsonObject, parseJson } from "../../fields/documents";
 import { labelOf } from "../../fields/schema";
-import { link } from "../../routes";
+import { link, useQuery } from "../../routes";
 import { WorkflowChoice } from "../runs/filters";
 import { changedFields, Results } from "./answer";
 import { Details } from "./page";
@@ -26,11 +25,12 @@ const FILES = { CSV: "answers.csv", JSON_LINES: "answers.jsonl" };
 
 export function Answers() {
   const period = usePeriod("Answered", "at any time");
-  const [user = "", type] = useKept<string>("answers/user");
-  const [workflow = "", choose] = useKept<string>("answers/workflow");
+  const [{ user, workflow }, filter] = useQuery({ user: "", workflow: "" });
+  const type = (user: string) => filter({ user });
+  const choose = (workflow: string) => filter({ workflow });
   const mayReadRuns = useAllowed("ACL_WORKFLOW", READING);
   const search = { since: period.since, until: period.until, userId: user.trim(), wfSpecName: workflow };
-  const pages = usePages(JSON.stringify(search));
+  const pages = usePages();
   const request = { ...search, limit: PAGE_ANSWERS, bookmark: pages.bookmark };
   const { answer, trouble } = useRequested(request, () => fullPage("konik.v1.Forms/ListAnswers", request));
   return (

@@ -3,14 +3,13 @@
 import { useContext, useMemo } from "preact/hooks";
 import { call, fullPage } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
-import { useKept } from "../../api/kept";
 import { CurrentCaller, READING, useAllowed, useLoginName } from "../../api/permissions";
 import { Empty, Header, Trouble } from "../../components/layout";
 import { Pager, usePages } from "../../components/pager";
 import { RunLinkById } from "../../components/run_link";
 import { Time } from "../../components/time";
 import type { FormList, ListFormsRequest_Box as Box, UserTaskRun } from "../../contract";
-import { link } from "../../routes";
+import { link, useQuery } from "../../routes";
 import { Answers } from "./answers";
 import { MoveForms, useMayAssign } from "./assignment";
 import { assigneeOf, Due, formLink, titleOf, useUser } from "./parts";
@@ -28,6 +27,8 @@ const BOXES: Record<Box, { title: string; empty: string }> = {
 const DUE_HOURS = { "within an hour": 1, "within a day": 24, "within a week": 7 * 24 };
 
 type Filters = Partial<Record<"title" | "name" | "hours" | "user" | "group", string>>;
+
+const NO_FILTERS: Filters = { title: "", name: "", hours: "", user: "", group: "" };
 
 /** `tab` is a box in lower case, or `answers`. Without it, the first box that has open forms is shown. */
 export function Inbox({ tab }: { tab?: string }) {
@@ -86,9 +87,9 @@ function countText({ count, isCountCapped }: FormList): string {
 }
 
 function Forms({ box, userId, total }: { box: Box; userId?: string; total?: FormList }) {
-  const [filters = {}, filter] = useKept<Filters>(`filters/${box}`);
+  const [filters, filter] = useQuery<Filters>(NO_FILTERS);
   const search = JSON.stringify(filters);
-  const pages = usePages(search);
+  const pages = usePages();
   const { answer, trouble } = useCurrent(() => {
     const { title, name, hours, user, group } = filters;
     const request = {
@@ -111,7 +112,7 @@ function Forms({ box, userId, total }: { box: Box; userId?: string; total?: Form
       <p class="faint" role="status">
         {answer && total?.count && `${forms.length} of ${countText(total)} shown, ${order}. `}
         {isFiltered && (
-          <button class="small" onClick={() => filter()}>
+          <button class="small" onClick={() => filter(NO_FILTERS)}>
             Clear the filters
           </button>
         )}

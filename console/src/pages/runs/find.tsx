@@ -42,7 +42,7 @@ export function FindBox({ current = "", repeat }: { current?: string; repeat: ()
 }
 
 export function Matches({ text, workflow = "" }: { text: string; workflow?: string }) {
-  const pages = usePages(workflow);
+  const pages = usePages();
   const request = { text, wfSpecName: workflow, limit: PAGE_MATCHES, bookmark: pages.bookmark };
   const { answer, trouble } = useRequested(request, () => fullPage("konik.v1.Overview/FindRuns", request));
   return (
