@@ -609,9 +609,6 @@ PAGE_RESULTS_MAX = 1_000
 SIBLING_FORMS_MAX = 1_000
 """The open forms with one `distinct` key among which a free seat or a second claim is looked for."""
 
-FORMS_EXAMINED_MAX = 200
-"""Up to this size, the count of a box leaves out the forms that its reader may not answer."""
-
 CHANGE_SHOWN_BYTES_MAX = 20_000
 """A run's history lists larger values of a `set` only by their variable's name."""
 
@@ -620,7 +617,7 @@ WORDS_INDEXED_MAX = 6
 """The words of a text by which a search finds it, if the workflow asks for that."""
 
 FORMS_COUNTED_MAX = 500
-"""Forms that an inbox counts in one box. Counting them costs less than reading a page."""
+"""Forms that an inbox counts in one box. It reads the unclaimed ones of groups, and else only their index entries."""
 
 RUNS_LISTED_MAX = 100
 """WfRuns on one page of summaries."""

@@ -1,7 +1,7 @@
 """The queries of an inbox: its lists of forms, the most urgent first, and one form with all that describes it."""
 
 import json
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby, islice
 from operator import itemgetter
 from typing import Final, NamedTuple
@@ -21,7 +21,7 @@ from konik.statemachine.queries.calls import union
 from konik.statemachine.queries.form_masks import FormMasks
 from konik.statemachine.queries.plain_json.outgoing import plain
 from konik.statemachine.queries.plain_json.places import Place
-from konik.statemachine.queries.shared import skip_scans, validations
+from konik.statemachine.queries.shared import skip_scans, typed_text, validations
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.notifications import failed_notifications
 from konik.statemachine.queries.shared.pagination import Pair, Scan, between, fill
@@ -101,16 +101,19 @@ def list_forms(reader: Reader, request: ListFormsRequest) -> FormList:
     index = indexes.ranked_forms if is_ranked else indexes.user_task_runs
 
     is_offer, user = request.box == ListFormsRequest.GROUPS, request.user_id or reader.principal
+    title = typed_text.TypedText(request.title)
 
     def pick(id: bytes) -> bytes | None:
         task = load(reader, id)
-        is_listed = _matches(task, request) and (not is_offer or _is_offered(reader, task, user))
+        is_listed = _matches(task, request, title) and (not is_offer or _is_offered(reader, task, user))
         return _summary(task).SerializeToString() if is_listed else None
 
     page, box = FormList(), keys.number(request.box)
     if not request.bookmark:
         ids = _counted(reader, (index(reader.tenant, *each) for each in selections))
-        set_count(page, len(ids) - (_count_withheld(reader, ids, user) if is_offer else 0))
+        set_count(page, len(ids))
+        if is_offer:
+            _count_offered(reader, page, ids, user)
     if request.name:
         selections = [each._replace(name=request.name) for each in selections if each.name in (None, request.name)]
     prefixes = [index(reader.tenant, *each) for each in selections]
@@ -127,14 +130,17 @@ def _is_offered(reader: Reader, task: UserTaskRun, user: str) -> bool:
     return not siblings.is_seat(task) or (siblings.seat_of(reader, task, user) or task).id == task.id
 
 
-def _count_withheld(reader: Reader, ids: Collection[bytes], user: str) -> int:
-    """A large box is counted from its index alone."""
-    if len(ids) > limits.FORMS_EXAMINED_MAX:
-        return 0
+def _count_offered(reader: Reader, page: FormList, ids: Iterable[bytes], user: str) -> None:
+    """Counts only forms that it has read and that the user may answer, so a capped count is a lower bound."""
     loaded_bytes = reader.loaded_bytes
-    count = sum(not _is_offered(reader, load(reader, id), user) for id in ids)
+    count = 0
+    for id in islice(sorted(ids), limits.FORMS_COUNTED_MAX + 1):
+        if reader.loaded_bytes - loaded_bytes > limits.PAGE_BYTES_MAX:
+            page.is_count_capped = True
+            break
+        count += _is_offered(reader, load(reader, id), user)
+    set_count(page, count)
     reader.loaded_bytes = loaded_bytes  # The page has its own allowance.
-    return count
 
 
 def _supervised(reader: Reader, request: ListFormsRequest) -> list[_Selection]:
@@ -158,7 +164,7 @@ def _with_spellings(reader: Reader, selections: list[_Selection]) -> list[_Selec
         if user is None or not _matches_any_case(reader, user):
             continue
         prefix = indexes.users_with_forms(reader.tenant, status)
-        similar = map(keys.shown, skip_scans.matching(seek, prefix, skip_scans.folded(user), equal=True))
+        similar = map(keys.shown, skip_scans.matching(seek, prefix, typed_text.folded(user), equal=True))
         names = [name for name in similar if folded(name) == folded(user)]
         own = [selection for selection in selections if (selection.status, selection.user) == (status, user)]
         found |= dict.fromkeys(selection._replace(user=name) for name in names for selection in own)
@@ -264,11 +270,12 @@ def load(reader: Reader, id: bytes) -> UserTaskRun:
     return get(reader, USER_TASK_RUNS, user_task_run_key(reader.tenant, UserTaskRunId.FromString(id)))
 
 
-def _matches(task: UserTaskRun, request: ListFormsRequest) -> bool:
+def _matches(task: UserTaskRun, request: ListFormsRequest, title: typed_text.TypedText) -> bool:
     if request.HasField("due_before"):
         if not task.HasField("due_time") or milliseconds(task.due_time) >= milliseconds(request.due_before):
             return False
-    return request.title.casefold() in task.title.casefold()
+    # No index is needed here, so the text can also be inside a word, as it is in languages that have no blanks.
+    return request.title.casefold() in task.title.casefold() or title.matches([task.title])
 
 
 def _summary(task: UserTaskRun) -> UserTaskRun:

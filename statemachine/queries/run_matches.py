@@ -28,7 +28,8 @@ from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries.overview import summary
 from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.pagination import Pair, ShareReader, everything, fill, limit_of
-from konik.statemachine.queries.shared.skip_scans import AFTER, folded, is_whole, matching
+from konik.statemachine.queries.shared.skip_scans import AFTER, is_whole, matching
+from konik.statemachine.queries.shared.typed_text import folded
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.indexed_inputs import shortened
@@ -48,7 +49,7 @@ _TIME_BYTES, _VERSION_BYTES = len(keys.long(0)), len(version(0, 0))
 def find_runs(reader: Reader, request: FindRunsRequest) -> RunMatchList:
     """Raises INVALID_ARGUMENT for a blank text or an unknown WfSpec, and PERMISSION_DENIED for an unreadable one."""
     if not folded(request.text):
-        raise invalid("the text to find is blank; give the start of a name, an address or an id")
+        raise invalid("the text to find has no letter or digit; give the start of a name, an address or an id")
     if reader.last_first:
         raise invalid("FindRuns cannot be reversed; use the default order")
     if request.wf_spec_name:

@@ -16,9 +16,12 @@ from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.sdk import Event, InvalidArgument, PermissionDenied, Var, task, to_value, workflow
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
+from konik.statemachine.indexing import indexes
 from konik.statemachine.indexing.index_keys import bounded_text
 from konik.statemachine.queries.shared import skip_scans
-from konik.statemachine.queries.shared.skip_scans import folded, is_whole
+from konik.statemachine.queries.shared.skip_scans import is_whole
+from konik.statemachine.queries.shared.typed_text import folded
+from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.engine.workshop import compiled
 
@@ -115,8 +118,9 @@ def test_equal_matches_come_first_and_then_the_newest_of_any_workflow(cluster):
     assert paged_ids(cluster, "ada") == ["ada", "r4", "r3", "r2", "r1", "r5", "r2", "ada-2"]
     assert [cluster.find("ada", limit=each).has_more for each in (6, 7)] == [True, False]
     assert (ids(cluster, "ada", workflow=mail), ids(cluster, "47")) == (["r2", "ada-2"], ["r5"])
-    with pytest.raises(InvalidArgument, match="blank"):
-        cluster.find(" \t")
+    for text in " \t", "*":
+        with pytest.raises(InvalidArgument, match="no letter or digit"):
+            cluster.find(text)
 
 
 def test_case_accents_and_blanks_do_not_matter(cluster):
@@ -175,7 +179,9 @@ def test_old_versions_are_found_until_their_values_are_masked():
     start(cluster, "r2", hidden, "hunter")
     assert ids(cluster, "hunt") == ["r1"]
     cluster.migrate(hidden)
-    assert pages(cluster, "hunt") == pages(cluster, "*") == [RunMatchList(unsearched=["login: secret"])]
+    assert pages(cluster, "hunt") == [RunMatchList(unsearched=["login: secret"])]
+    inputs = indexes.all_inputs("default")
+    assert cluster.engine.view.first(inputs, keys.after(inputs)) is None
 
 
 def test_the_variables_of_a_deleted_version_are_found(cluster):

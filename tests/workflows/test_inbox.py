@@ -211,6 +211,30 @@ def test_filters_fill_a_page_although_the_cluster_ends_its_own_early(office, mon
     assert runs(office, name="terms") == "terms"
 
 
+def test_a_title_is_found_by_its_words_in_any_order_and_typed_as_ascii():
+    cluster = bank(vote)
+    for id, title in {"a": "Loan for Jörg Müller-Kjærby", "b": "Loan for Nora O'Dowd", "c": "王伟的贷款"}.items():
+        cluster.start(vote.options(id=id), title, 1, "credit", None)
+    typed = {"muller": "a", "kjaerby jorg": "a", "odowd, LOAN": "b", "for loan": "a b", "贷款": "c"}
+    typed |= {"nora muller": "", "*": ""}
+    assert {text: runs(cluster, title=text) for text in typed} == typed
+
+
+@pytest.mark.parametrize(("limit", "most"), [("FORMS_COUNTED_MAX", 3), ("PAGE_BYTES_MAX", 1)])
+def test_a_count_has_no_form_that_the_box_does_not_list(monkeypatch, limit, most):
+    cluster = bank(agree)
+    for _ in range(5):
+        cluster.start(agree, TERMS)
+
+    def count(user):
+        page = cluster.inbox("groups", user=user, groups=["credit"], limit=0)
+        return page.count, page.is_count_capped
+
+    assert (count("sam"), count("carol")) == ((0, False), (5, False))
+    monkeypatch.setattr(limits, limit, most)
+    assert (count("sam"), count("carol")) == ((0, True), (most, True))
+
+
 def test_wrong_arguments_are_refused(office):
     for error, arguments in (
         (ValueError, {"box": "all"}),

@@ -62,7 +62,7 @@ def list_(
     user: Annotated[str | None, typer.Option(help="List the forms of this user.")] = None,
     group: Annotated[list[str] | None, typer.Option(help="List the forms of this group. Can be repeated.")] = None,
     name: Annotated[str | None, typer.Option(help="Only forms of this class, such as sign-off.")] = None,
-    title: Annotated[str | None, typer.Option(help="Only forms whose title has this text.")] = None,
+    title: Annotated[str | None, typer.Option(help="Only forms whose title has these words, in any order.")] = None,
     due_before: Annotated[str | None, typer.Option(metavar="TIME", help="Only forms that are due before it.")] = None,
     limit: Annotated[int, typer.Option(min=1, max=_ALL, help="List at most this many forms.")] = 50,
     output: Output = Format.TABLE,
@@ -76,7 +76,7 @@ def list_(
     page = ask_cluster(server, certificates, lambda client: inbox.page(client, request, limit, None))
     print_all(output, map(_as_dict, page.forms), lambda: _table(page.forms, box) if page.forms else "no forms")
     if page.next is not None:
-        total = f"{'more than ' * page.is_count_capped}{counted(page.count or 0, 'form')}"
+        total = f"{'at least ' * page.is_count_capped}{counted(page.count or 0, 'form')}"
         typer.echo(f"The box has {total}, of which {len(page.forms):,} are listed. Raise --limit for more.", err=True)
 
 

@@ -1,19 +1,18 @@
-"""Finds strings in ordered keys by their start, ignoring letter case, accents and white space.
+"""Finds strings in ordered keys by their start, as `typed_text.folded` compares them.
 
 From a key that does not match, the scan skips to the next spelling that could. It therefore follows only spellings
 that exist, and needs no index of folded strings. Commands must not use it, because it depends on Python's Unicode data.
 """
 
-import re
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from functools import cache
 from typing import Final
-from unicodedata import is_normalized, normalize
 
 from konik.statemachine.limits import INDEX_DIGEST_CHARACTERS, INDEX_TEXT_BYTES_MAX
 from konik.statemachine.queries.shared.pagination import Pair
+from konik.statemachine.queries.shared.typed_text import folded, foldings
 from konik.statemachine.storage import keys
 
 Seek = Callable[[bytes, bytes], Pair | None]
@@ -24,19 +23,6 @@ KEPT_BYTES: Final = INDEX_TEXT_BYTES_MAX - INDEX_DIGEST_CHARACTERS - 3
 
 AFTER: Final = b"\xff\xff"
 """Sorts after everything that can continue a string in a key."""
-
-_IGNORED: Final = re.compile(r"[\s\x00-\x1f\xad\u0300-\u036f\u200b-\u200f\u202a-\u202e\u2060-\u2069\ufeff]")
-"""White space, accents, and the invisible characters that pasted text has. Keys escape with control characters."""
-
-_PLAIN: Final = {ord(each): plain for each, plain in zip("đħłø\u0131\u2018\u2019", "dhloi''", strict=True)}
-"""What Unicode does not decompose: letters with a stroke, the Turkish dotless i, and curly apostrophes."""
-
-_CASED_END: Final = 0x1F000
-"""No later character has a case."""
-
-
-def folded(text: str) -> str:
-    return text.translate(_foldings())
 
 
 def is_whole(part: bytes) -> bool:
@@ -67,9 +53,9 @@ def _next_spelling(found: str, wanted: str) -> bytes:
     """Returns a lower bound of the matches after `found`, which contradicts `wanted`."""
     following = AFTER
     for position, character in enumerate(found):
-        candidates = _candidates().get(wanted[:1]) or sorted([*_candidates()[""], wanted[0]])
-        if (later := bisect_right(candidates, character)) < len(candidates):
-            following = (found[:position] + candidates[later]).encode()
+        kinds = _candidates()[""], _candidates().get(wanted[:1]) or [wanted[0]]
+        if later := [kind[bisect_right(kind, character)] for kind in kinds if kind[-1] > character]:
+            following = (found[:position] + min(later)).encode()
         if not wanted.startswith(text := folded(character)):
             break
         wanted = wanted[len(text) :]
@@ -77,19 +63,9 @@ def _next_spelling(found: str, wanted: str) -> bytes:
 
 
 @cache
-def _foldings() -> dict[int, str]:
-    """Returns the characters that folding changes."""
-    everything = "".join(map(chr, range(_CASED_END)))
-    changed = [each for each in everything if each.casefold() != each or not is_normalized("NFD", each)]
-    changed += _IGNORED.findall(everything)
-    foldings = {ord(each): _IGNORED.sub("", normalize("NFD", each).casefold()) for each in changed}
-    return {code: text.translate(_PLAIN) for code, text in foldings.items()} | _PLAIN
-
-
-@cache
 def _candidates() -> dict[str, list[str]]:
-    """Returns the sorted characters with which a match can continue, by the next folded character that it needs."""
+    """Returns the sorted characters by the first character of their folding, which is empty for an ignored one."""
     spellings = defaultdict[str, list[str]](list)
-    for code, text in _foldings().items():
+    for code, text in foldings().items():
         spellings[text[:1]].append(chr(code))
-    return {first: sorted([first, *others, *spellings[""]]) for first, others in spellings.items()}
+    return {first: sorted([*first, *others]) for first, others in spellings.items()}
