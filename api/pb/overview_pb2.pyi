@@ -27,7 +27,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Caller(_message.Message):
-    __slots__ = ("name", "groups", "acls", "tenants", "is_login", "ignores_case", "credential")
+    __slots__ = ("name", "groups", "acls", "tenants", "is_login", "ignores_case", "credential", "cluster_acls")
     NAME_FIELD_NUMBER: _ClassVar[int]
     GROUPS_FIELD_NUMBER: _ClassVar[int]
     ACLS_FIELD_NUMBER: _ClassVar[int]
@@ -35,6 +35,7 @@ class Caller(_message.Message):
     IS_LOGIN_FIELD_NUMBER: _ClassVar[int]
     IGNORES_CASE_FIELD_NUMBER: _ClassVar[int]
     CREDENTIAL_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ACLS_FIELD_NUMBER: _ClassVar[int]
     name: str
     groups: _containers.RepeatedScalarFieldContainer[str]
     acls: _security_pb2.ServerACLs
@@ -42,7 +43,8 @@ class Caller(_message.Message):
     is_login: bool
     ignores_case: bool
     credential: _credentials_pb2.CredentialKind
-    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ..., tenants: _Optional[_Iterable[str]] = ..., is_login: bool = ..., ignores_case: bool = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ...) -> None: ...
+    cluster_acls: _security_pb2.ServerACLs
+    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ..., tenants: _Optional[_Iterable[str]] = ..., is_login: bool = ..., ignores_case: bool = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ..., cluster_acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ...) -> None: ...
 
 class RunSummary(_message.Message):
     __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name", "delayed_until", "call_state", "stage")

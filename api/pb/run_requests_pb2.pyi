@@ -90,7 +90,7 @@ class RunWfRequest(_message.Message):
     def __init__(self, wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., id: _Optional[str] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., event_guid: _Optional[str] = ..., if_exists: _Optional[_Union[IfExists, str]] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., task_signature: _Optional[str] = ..., delay_ms: _Optional[int] = ..., delay_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., answer_with_id: bool = ..., expires_ms: _Optional[int] = ..., expires_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unless_waiting: bool = ..., match_times: bool = ..., if_version: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class ScheduleWfRequest(_message.Message):
-    __slots__ = ("id", "wf_spec_name", "major_version", "revision", "variables", "parent_wf_run_id", "cron_expression", "options", "interval_seconds", "task_signature", "must_exist")
+    __slots__ = ("id", "wf_spec_name", "major_version", "revision", "variables", "parent_wf_run_id", "cron_expression", "options", "interval_seconds", "task_signature", "must_exist", "must_be_new")
     class VariablesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -109,6 +109,7 @@ class ScheduleWfRequest(_message.Message):
     INTERVAL_SECONDS_FIELD_NUMBER: _ClassVar[int]
     TASK_SIGNATURE_FIELD_NUMBER: _ClassVar[int]
     MUST_EXIST_FIELD_NUMBER: _ClassVar[int]
+    MUST_BE_NEW_FIELD_NUMBER: _ClassVar[int]
     id: str
     wf_spec_name: str
     major_version: int
@@ -120,7 +121,8 @@ class ScheduleWfRequest(_message.Message):
     interval_seconds: int
     task_signature: str
     must_exist: bool
-    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., cron_expression: _Optional[str] = ..., options: _Optional[_Union[_schedules_pb2.ScheduleOptions, _Mapping]] = ..., interval_seconds: _Optional[int] = ..., task_signature: _Optional[str] = ..., must_exist: bool = ...) -> None: ...
+    must_be_new: bool
+    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., cron_expression: _Optional[str] = ..., options: _Optional[_Union[_schedules_pb2.ScheduleOptions, _Mapping]] = ..., interval_seconds: _Optional[int] = ..., task_signature: _Optional[str] = ..., must_exist: bool = ..., must_be_new: bool = ...) -> None: ...
 
 class StopWfRunRequest(_message.Message):
     __slots__ = ("wf_run_id", "thread_run_number", "reason")

@@ -159,22 +159,26 @@ class OutputTopicConfig(_message.Message):
     def __init__(self, default_recording_level: _Optional[_Union[OutputTopicConfig.OutputTopicRecordingLevel, str]] = ...) -> None: ...
 
 class PutTenantRequest(_message.Message):
-    __slots__ = ("id", "output_topic_config")
+    __slots__ = ("id", "output_topic_config", "must_be_new")
     ID_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_TOPIC_CONFIG_FIELD_NUMBER: _ClassVar[int]
+    MUST_BE_NEW_FIELD_NUMBER: _ClassVar[int]
     id: str
     output_topic_config: OutputTopicConfig
-    def __init__(self, id: _Optional[str] = ..., output_topic_config: _Optional[_Union[OutputTopicConfig, _Mapping]] = ...) -> None: ...
+    must_be_new: bool
+    def __init__(self, id: _Optional[str] = ..., output_topic_config: _Optional[_Union[OutputTopicConfig, _Mapping]] = ..., must_be_new: bool = ...) -> None: ...
 
 class PutQuotaRequest(_message.Message):
-    __slots__ = ("tenant", "principal", "write_requests_per_second")
+    __slots__ = ("tenant", "principal", "write_requests_per_second", "must_be_new")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     PRINCIPAL_FIELD_NUMBER: _ClassVar[int]
     WRITE_REQUESTS_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
+    MUST_BE_NEW_FIELD_NUMBER: _ClassVar[int]
     tenant: _ids_pb2.TenantId
     principal: _ids_pb2.PrincipalId
     write_requests_per_second: int
-    def __init__(self, tenant: _Optional[_Union[_ids_pb2.TenantId, _Mapping]] = ..., principal: _Optional[_Union[_ids_pb2.PrincipalId, _Mapping]] = ..., write_requests_per_second: _Optional[int] = ...) -> None: ...
+    must_be_new: bool
+    def __init__(self, tenant: _Optional[_Union[_ids_pb2.TenantId, _Mapping]] = ..., principal: _Optional[_Union[_ids_pb2.PrincipalId, _Mapping]] = ..., write_requests_per_second: _Optional[int] = ..., must_be_new: bool = ...) -> None: ...
 
 class DeleteQuotaRequest(_message.Message):
     __slots__ = ("id",)

@@ -24,6 +24,7 @@ ADDS_DATA: Final = frozenset(
         "PutRequest",
         "PutUserTaskRunComment",
         "ScheduleWf",
+        "EditSchedule",
         "TriggerSchedule",
         "BackfillSchedule",
     )

@@ -334,6 +334,7 @@ export interface Caller {
   isLogin?: boolean;
   ignoresCase?: boolean;
   credential?: CredentialKind;
+  clusterAcls?: ServerACLs;
 }
 
 export interface CancelUserTaskRunRequest {
@@ -653,6 +654,16 @@ export interface Edge {
   condition?: VariableAssignment;
   variableMutations?: VariableMutation[];
   label?: string;
+}
+
+export interface EditScheduleRequest {
+  id?: ScheduledWfRunId;
+  paths?: string[];
+  cronExpression?: string;
+  intervalSeconds?: string;
+  options?: ScheduleOptions;
+  variables?: Record<string, VariableValue>;
+  removedVariables?: string[];
 }
 
 export interface EditUserTaskRunCommentRequest {
@@ -1970,6 +1981,7 @@ export interface PutQuotaRequest {
   tenant?: TenantId;
   principal?: PrincipalId;
   writeRequestsPerSecond?: number;
+  mustBeNew?: boolean;
 }
 
 export interface PutRequestRequest {
@@ -2030,6 +2042,7 @@ export interface PutTaskDefRequest {
 export interface PutTenantRequest {
   id?: string;
   outputTopicConfig?: OutputTopicConfig;
+  mustBeNew?: boolean;
 }
 
 export interface PutUserTaskDefRequest {
@@ -2561,6 +2574,7 @@ export interface ScheduleWfRequest {
   intervalSeconds?: string;
   taskSignature?: string;
   mustExist?: boolean;
+  mustBeNew?: boolean;
 }
 
 export interface ScheduledBy {
@@ -4263,6 +4277,7 @@ export interface Methods {
   "konik.v1.Schedules/BackfillSchedule": [BackfillScheduleRequest, ScheduleState];
   "konik.v1.Schedules/CancelBackfill": [ScheduledWfRunId, ScheduleState];
   "konik.v1.Schedules/RefreshTimeZone": [RefreshTimeZoneRequest, TimeZone];
+  "konik.v1.Schedules/EditSchedule": [EditScheduleRequest, ScheduledWfRun];
   "konik.v1.Streams/ReadStream": [ReadStreamRequest, StreamPieces];
   "konik.v1.Streams/GetStreamAddress": [GetStreamAddressRequest, StreamAddress];
   "konik.v1.Cluster/Status": [StatusRequest, NodeStatus];
@@ -4359,6 +4374,7 @@ export const COMMANDS = new Set<keyof Methods>([
   "konik.v1.Schedules/BackfillSchedule",
   "konik.v1.Schedules/CancelBackfill",
   "konik.v1.Schedules/RefreshTimeZone",
+  "konik.v1.Schedules/EditSchedule",
 ]);
 
 export const ROLES: Record<string, { description: string; acls: ServerACL[] }> = {

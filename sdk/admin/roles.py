@@ -103,15 +103,16 @@ async def grant(
 ) -> bool:
     """Adds the role's ACLs to a principal or group, in the client's tenant. Returns False if it has them already.
 
-    For a lead, `led_groups` replace the earlier ones. A new principal is bound to a kind of credential, as `binding`
+    For a lead, `led_groups` add to the earlier ones. A new principal is bound to a kind of credential, as `binding`
     chooses it.
     """
     principal, added = await principal_of(client, id), deepcopy(ROLES[role].acls).acls
     current = list(acls_in(principal, tenant_of(client)))
     if role == LEAD:
         await require_konik(client, "the role lead")
+        earlier = {group for acl in current for group in acl.user_groups}
         current = [acl for acl in current if _without_groups(acl) not in added]
-        added[0].user_groups.extend(sorted(set(led_groups)))
+        added[0].user_groups.extend(sorted(earlier.union(led_groups)))
     is_shared = id == ANONYMOUS or id.startswith(GROUP_PREFIX)
     kind = ANY_CREDENTIAL if is_shared else await binding(client, principal, credential)
     return await _replace(client, principal, [*current, *(acl for acl in added if acl not in current)], kind)

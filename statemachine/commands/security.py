@@ -72,12 +72,14 @@ def write_initial_state(view: View, now_ms: int) -> None:
 def put_tenant(context: Context, request: PutTenantRequest) -> Tenant:
     """Creates the tenant, or replaces its output topic configuration. A request without one clears it.
 
-    The configuration is only stored: Konik writes no topic. Raises INVALID_ARGUMENT.
+    The configuration is only stored: Konik writes no topic. Raises INVALID_ARGUMENT or ALREADY_EXISTS.
     """
     require_tenant_id(request.id)
     request = admitted(request, f"Tenant {request.id}", context)
     key = tenant_key(request.id)
     tenant = context.load(TENANTS, key)
+    if tenant is not None and request.must_be_new:
+        raise already_exists(f"the tenant {request.id} exists already; choose another name")
     if tenant is None:
         tenant = Tenant()
         tenant.id.id = request.id
@@ -222,7 +224,7 @@ def _check_tenants(context: Context, principal: Principal) -> None:
 
 @command("PutQuota", PutQuotaRequest, (ACL_QUOTA, WRITE_METADATA), "tenant.id")
 def put_quota(context: Context, request: PutQuotaRequest) -> Quota:
-    """Creates the quota, or changes the rate of an existing one. Raises INVALID_ARGUMENT."""
+    """Creates the quota, or changes the rate of an existing one. Raises INVALID_ARGUMENT or ALREADY_EXISTS."""
     tenant, principal = request.tenant.id, request.principal.id
     if not tenant:
         raise invalid("tenant is missing")
@@ -236,6 +238,9 @@ def put_quota(context: Context, request: PutQuotaRequest) -> Quota:
         raise invalid(f"the group {principal} cannot have a quota; give one to its members, or to the tenant")
     key = quota_key(tenant, principal)
     quota = context.load(QUOTAS, key)
+    if quota is not None and request.must_be_new:
+        owner = f"{principal} in the tenant {tenant}" if principal else f"the tenant {tenant}"
+        raise already_exists(f"{owner} has a quota of {quota.write_requests_per_second} already; change that one")
     if quota is None:
         quota = Quota()
         quota.id.tenant.CopyFrom(request.tenant)

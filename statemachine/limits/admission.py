@@ -69,7 +69,7 @@ _FIELDS_BY_LIMIT: Final = {
         FailureDef.failure_name FailureHandlerDef.specific_failure FailureEdge.classes[] FailureEdge.only_if
         TaskNode.retry_on[]
         TaskNode.non_retryable[] Node.places[] IndexedInput.path IndexedInput.keys[] InputIndex.unindexed[]
-        TimeZone.name TimeZone.version RunWfRequest.trace_parent
+        TimeZone.name TimeZone.version EditScheduleRequest.paths[] RunWfRequest.trace_parent
         RegisterTaskWorkerRequest.task_worker_id PollTaskRequest.client_id PollTaskRequest.task_worker_version
         RepairAction.Assign.variables[] RepairAction.Assign.typed[]
         AcquireTaskPermitRequest.limit AcquireTaskPermitRequest.key AcquireTaskPermitRequest.share
@@ -93,7 +93,7 @@ _FIELDS_BY_LIMIT: Final = {
         ApplyWorkflowMigrationPlanRequest.reason ApplyWorkflowMigrationPlanRequest.caller MigrateWfSpecRequest.reason
         SwitchRule.reason SwitchRule.caller ServerACL.user_groups[]
     """,
-    CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression",
+    CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression EditScheduleRequest.cron_expression",
     RUN_ID_BYTES_MAX: "RunWfRequest.id ConvertInputsRequest.id",
     ID_BYTES_MAX: """
         RunWfRequest.event_guid ScheduleWfRequest.id CreateBulkJobRequest.id PutCorrelatedEventRequest.guid
@@ -156,6 +156,7 @@ _FIELDS_BY_LIMIT: Final = {
         WorkflowMigrationPlanId.name
         RunWfRequest.wf_spec_name RunWfRequest.variables[] PutCorrelatedEventRequest.key
         ScheduleWfRequest.wf_spec_name ScheduleWfRequest.variables[] ScheduleOptions.time_variable
+        EditScheduleRequest.variables[] EditScheduleRequest.removed_variables[]
         CompleteUserTaskRunRequest.results[] SaveUserTaskRunProgressRequest.results[]
         BulkRetention.wf_spec_name GetRetentionRequest.wf_spec_name PutRetentionRequest.wf_spec_name
         BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name
@@ -197,7 +198,7 @@ _FIELDS_BY_LIMIT: Final = {
         RepairAction.Assign.accept RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
         RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks AcquireTaskPermitRequest.within
         PutSubscriptionRequest.kinds PutSubscriptionRequest.workflows PutSubscriptionRequest.statuses
-        AwaitWfRunsRequest.ids UserTaskNode.escalations
+        AwaitWfRunsRequest.ids UserTaskNode.escalations EditScheduleRequest.paths
     """,
     LIST_ITEMS_MAX: """
         ConvertCallRequest.variables
@@ -226,6 +227,7 @@ _FIELDS_BY_LIMIT: Final = {
         ApplyWorkflowMigrationPlanRequest.migration_vars_by_thread MigrationVars.var_assignment_by_var_name
         WfSpecVersionMigration.thread_spec_migrations ThreadSpecMigration.node_migrations
         RunWfRequest.variables ScheduleWfRequest.variables TimeZone.transitions TimeZone.offsets
+        EditScheduleRequest.variables EditScheduleRequest.removed_variables
         CompleteUserTaskRunRequest.results SaveUserTaskRunProgressRequest.results
         PutPrincipalRequest.per_tenant_acls ServerACLs.acls
         AwaitWorkflowEventRequest.workflow_events_to_ignore HeldAttempts.attempts TaskSet.queues

@@ -185,6 +185,7 @@ def get_caller(reader: Reader, request: Empty) -> Caller:
         is_login=caller.is_login,
         ignores_case=caller.ignores_case,
         credential=caller.credential,
+        cluster_acls=access.cluster_acls(reader.txn, reader.tenant, caller.pack()),
     )
 
 

@@ -164,6 +164,12 @@ def resolve(state: Readable, principal: str) -> Principal:
     return merged
 
 
+def cluster_acls(state: Readable, tenant: str, principal: str) -> ServerACLs:
+    """Returns the caller's ACLs that count for `CLUSTER_SCOPED` resources, in a call with that tenant."""
+    principals = (holder.principal for holder in _holders(state, principal))
+    return _union([held.global_acls.acls for held in principals if tenant not in held.per_tenant_acls])
+
+
 def _union(lists: list[Sequence[ServerACL]]) -> ServerACLs:
     return ServerACLs(acls={acl.SerializeToString(deterministic=True): acl for acls in lists for acl in acls}.values())
 

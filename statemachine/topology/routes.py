@@ -157,7 +157,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     lambda tenant, request: _correlation(tenant, request.id): "DeleteCorrelatedEvent",
     _schedule_wf: "ScheduleWf",
     _by(slots.of_schedule): "GetScheduledWfRun PauseSchedule ResumeSchedule TriggerSchedule CancelBackfill",
-    _by(slots.of_schedule, "id"): "BackfillSchedule RefreshTimeZone DeleteScheduledWfRun",
+    _by(slots.of_schedule, "id"): "BackfillSchedule EditSchedule RefreshTimeZone DeleteScheduledWfRun",
     _bulk_jobs: "CreateBulkJob ResolveIncident MigrateWfRuns GetBulkJob SearchBulkJob CancelBulkJob DeleteBulkJob",
     # The change feed, which each partition keeps for its own slots.
     _by(_first_slot, "after"): "AwaitChanges",

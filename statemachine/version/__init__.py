@@ -496,6 +496,8 @@ PARAMETERS_ONLY: Final = Change(8)
 """A start cannot set a local variable of a `@workflow`, and that by a builder workflow is checked like any other."""
 CHECKED_ASSIGNMENTS: Final = Change(8)
 """In a run of a strict workflow that has started in this version, a value that is set gets the strict check."""
+SCHEDULE_EDITS: Final = Change(8)
+"""`EditSchedule` changes some parts of a schedule, and keeps the others."""
 EDITED_SCHEDULES: Final = Change(8)
 """With options, a new interval counts from its start and can have a zone, and a new expression must be unambiguous.
 

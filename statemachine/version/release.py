@@ -211,7 +211,10 @@ _ADDED_IN_7: Final = {
 }
 
 _ADDED_IN_8: Final = {
-    "ScheduleWfRequest": "must_exist",
+    "ScheduleWfRequest": "must_exist must_be_new",
+    "EditScheduleRequest": "id paths cron_expression interval_seconds options variables removed_variables",
+    "PutTenantRequest": "must_be_new",
+    "PutQuotaRequest": "must_be_new",
     "PutPrincipalRequest": "credential",
     "PutStandaloneTaskRequest": "has_default_name",
     "RepairAction.Assign": "accept",

@@ -79,3 +79,13 @@ def test_what_cannot_be_found_is_refused(cluster: Cluster) -> None:
     with pytest.raises(Refused) as refused:
         found(cluster, principal=ANONYMOUS)
     assert refused.value.code is Code.INVALID_ARGUMENT
+
+
+def test_a_quota_or_tenant_that_must_be_new_replaces_none(cluster: Cluster) -> None:
+    tenant = PutTenantRequest(id="shop", must_be_new=True)
+    quota = PutQuotaRequest(tenant=SHOP, write_requests_per_second=5, must_be_new=True)
+    for method, request in (("PutTenant", tenant), ("PutQuota", quota)):
+        cluster.call(method, request)
+        with pytest.raises(Refused, match=r"tenant shop .*already") as refused:
+            cluster.call(method, request)
+        assert refused.value.code is Code.ALREADY_EXISTS

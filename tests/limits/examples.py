@@ -200,6 +200,7 @@ def world():
         ("ScheduleWf", {**schedule, "id": "new", "variables": {"n": {"int": 1}}}),
         ("BackfillSchedule", {"id": SCHEDULE, "start": {"seconds": 1}}),
         ("CancelBackfill", SCHEDULE),
+        ("EditSchedule", {"id": SCHEDULE, "paths": ["cron_expression"], "cron_expression": "0 9 * * *"}),
         ("RefreshTimeZone", {"id": SCHEDULE, "time_zone": ZONE}),
         ("DeleteScheduledWfRun", {"id": SCHEDULE}),
         ("DeleteWfRun", {"id": RUN}),

@@ -158,6 +158,9 @@ def test_one_command_makes_a_group_reviewers(partitioned, callers):
     assert {"kind": "group", "name": "eu/risk", "credential": "any", "roles": ["worker"], "other_acls": 0} in listed
     assert "would replace them" in role("grant", "reviewer", "--group", "admin").output
     assert role("grant", "reviewer").exit_code == role("grant", "boss", "--user", "ada").exit_code == 2
+    for led in ("sales", "credit"):
+        role("grant", "lead", "--group", "heads", "--of", led)
+    assert succeed(callers.grpc, login("ada", "heads"), "GetCaller").acls.acls[0].user_groups == ["credit", "sales"]
 
 
 def test_only_the_members_of_an_admin_group_operate_the_cluster(callers):

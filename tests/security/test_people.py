@@ -142,6 +142,8 @@ def test_tenant_acls_replace_only_the_global_ones_of_their_own_holder(call):
     succeed(call, OWNER, "PutPrincipal", id="/readers", global_acls=reading)
     succeed(call, OWNER, "PutPrincipal", id="/elsewhere", global_acls=reading, per_tenant_acls={"default": {}})
     assert call(login("sam", "reviewer", "elsewhere"), "SearchWfSpec")[0] is Code.PERMISSION_DENIED
+    assert not succeed(call, login("sam", "reviewer", "elsewhere"), "GetCaller").cluster_acls.acls
+    assert succeed(call, login("sam", "elsewhere", "readers"), "GetCaller").cluster_acls.acls
     both = login("sam", "reviewer", "elsewhere", "readers")
     succeed(call, both, "SearchPrincipal")
     caller = succeed(call, both, "GetCaller")

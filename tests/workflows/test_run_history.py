@@ -115,7 +115,7 @@ RenewLease
 OF_NO_RUN = """PutTenant PutPrincipal DeletePrincipal PutQuota DeleteQuota PutLimit OverrideLimit DeleteLimit
     CancelBulkJob DeleteBulkJob PauseQueues PutRetention PutWfSpec DeleteWfSpec PutStandaloneTask RegisterTaskWorker
     PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan ScheduleWf PauseSchedule ResumeSchedule CancelBackfill
-    RefreshTimeZone DeleteScheduledWfRun PutSubscription DeleteSubscription AcknowledgeChanges"""
+    EditSchedule RefreshTimeZone DeleteScheduledWfRun PutSubscription DeleteSubscription AcknowledgeChanges"""
 
 
 def test_every_command_is_recorded_or_known_to_need_no_record():

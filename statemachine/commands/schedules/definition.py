@@ -1,5 +1,6 @@
 """Creates, updates and deletes schedules."""
 
+from collections.abc import Set
 from copy import deepcopy
 from hashlib import blake2b
 from typing import Final
@@ -41,8 +42,14 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
 
     Raises INVALID_ARGUMENT for an unknown WfSpec, or for a cron expression that is invalid or never matches again.
     With options, raises ALREADY_EXISTS for the id of another workflow's schedule, and for a missing id that a
-    different schedule has. With `must_exist`, raises NOT_FOUND instead of creating one.
+    different schedule has. With `must_exist`, raises NOT_FOUND instead of creating one, and with `must_be_new`
+    ALREADY_EXISTS instead of replacing one.
     """
+    return put(context, request)
+
+
+def put(context: Context, request: ScheduleWfRequest, hidden: Set[str] = frozenset()) -> ScheduledWfRun:
+    """Does what `schedule_wf` describes. `hidden` names the masked inputs that were taken from the stored schedule."""
     # A negative major version asks for the latest one, and a revision counts only with a major version.
     major = request.major_version if request.HasField("major_version") and request.major_version >= 0 else None
     revision = request.revision if major is not None and request.HasField("revision") else None
@@ -51,6 +58,10 @@ def schedule_wf(context: Context, request: ScheduleWfRequest) -> ScheduledWfRun:
     before = context.load(SCHEDULED_WF_RUNS, key)
     if before is not None:
         context.require((ACL_WORKFLOW, RUN), before.wf_spec_id.name)
+        if request.must_be_new:
+            raise already_exists(f"schedule {before.id.id} exists already; edit it, or choose another id")
+        if hidden and not hidden <= masked_inputs(context, definition):
+            definition.wf_spec_id.CopyFrom(before.wf_spec_id)  # Only the earlier version masks them.
         if request.HasField("options") and (owner := before.wf_spec_id.name) != definition.wf_spec_id.name:
             raise already_exists(f"schedule {before.id.id} starts the workflow {owner}; choose another id or delete it")
         has_derived_id = request.HasField("options") and not request.HasField("id")

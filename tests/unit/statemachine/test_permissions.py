@@ -35,7 +35,7 @@ RUNNERS = {
     "ACL_USER_TASK": "CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress PutUserTaskRunComment "
     "EditUserTaskRunComment DeleteUserTaskRunComment ConvertAnswer",
     "ACL_WORKFLOW": "RunWf StopWfRun ResumeWfRun RescueThreadRun ScheduleWf DeleteScheduledWfRun "
-    "PauseSchedule ResumeSchedule TriggerSchedule BackfillSchedule CancelBackfill RefreshTimeZone "
+    "PauseSchedule ResumeSchedule TriggerSchedule BackfillSchedule CancelBackfill RefreshTimeZone EditSchedule "
     "ResolveIncident ApplyWorkflowMigrationPlan AbortWfRun TerminateWfRun ConvertInputs",
     "ACL_TASK": "ReportTask PutCheckpoint CompleteTask AcquireTaskPermit AwaitTaskPermit ReleaseTaskPermit "
     "RenewLease ConvertReport ListCallFiles",

@@ -94,6 +94,7 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "CancelBackfill": {"id": "daily"},
     "BackfillSchedule": {"id": SCHEDULE},
     "RefreshTimeZone": {"id": SCHEDULE},
+    "EditSchedule": {"id": SCHEDULE},
     "SearchScheduledWfRun": {"wf_spec_name": "order"},
     "PutWorkflowMigrationPlan": {"name": "to-v2", "old_wfSpec": WfSpecId(name="order")},
     "DeleteWorkflowMigrationPlan": {"id": PLAN},
