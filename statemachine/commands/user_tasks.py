@@ -174,8 +174,8 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     """Completes the task with its results. Does nothing if it has already finished.
 
     Raises NOT_FOUND, INVALID_ARGUMENT for invalid results, or FAILED_PRECONDITION if the UserTaskDef was deleted.
-    For a person, or with `scheduled_time`, also FAILED_PRECONDITION if the task was cancelled, has lost a race or has
-    another answer.
+    For a person, or with `scheduled_time`, also FAILED_PRECONDITION if the task was cancelled, has lost a race, has
+    another answer, or has a successor with another title or other notes.
     """
     task = require(context, request.user_task_run_id)
     latest = form_successors.latest(context, task)
@@ -184,7 +184,10 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     if is_named and request.scheduled_time != task.scheduled_time:
         raise not_found("the form no longer exists: a later run has its run's id. List the open forms again")
     must_count, names = is_named or is_person, people.bound_names(context, user)
-    task = _seat_for(context, latest, user) if must_count or siblings.is_seat(task) else task
+    if must_count or siblings.is_seat(task):
+        seen = task
+        task = _seat_for(context, latest, user)
+        form_successors.require_same_wording(context, seen, task)
     if task.status in OPEN:
         if is_person:
             people.require_unclaimed(context, task)

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Iterator
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
-from konik.api.pb.wf_spec_pb2 import Node
+from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec
 from konik.api.programs import tree, walker
 from konik.api.programs.serialization import parse_argument, parse_block
-from konik.api.programs.walker import Code
+from konik.api.programs.walker import Code, contains, find, names_in
 from konik.statemachine.values.walk import walk
 
 
@@ -18,6 +18,15 @@ def code_of(node: Node) -> list[tree.Statement | tree.Encode]:
 def arguments_of(node: Node) -> list[tree.Encode]:
     assignments = (part for _, part in walk(node, "") if isinstance(part, VariableAssignment))
     return [parse_argument(each.program) for each in assignments if each.program]
+
+
+def loop_variables(thread: ThreadSpec) -> list[str]:
+    code = [parse_block(node.nop.program) for node in thread.nodes.values()]
+    targets = [loop.target for loop in find(code, tree.Advance)]
+    targets += [
+        statement.target for statement in find(code, tree.Assign) if contains(statement.value, tree.BranchIndex)
+    ]
+    return sorted(set(names_in(targets)))
 
 
 def ends_finally(statement: tree.Node) -> bool:

@@ -22,7 +22,7 @@ from konik.statemachine.plan.dataflow import Dataflow
 from konik.statemachine.plan.declared_results import DeclaredResult
 from konik.statemachine.plan.fixed_values import FixedValues
 from konik.statemachine.plan.labels import Label, label
-from konik.statemachine.plan.node_code import CodeSearch
+from konik.statemachine.plan.node_code import CodeSearch, loop_variables
 from konik.statemachine.plan.notes import checked_notes
 from konik.statemachine.plan.structure import WorkflowStructure
 from konik.statemachine.plan.usages import Usages
@@ -77,6 +77,11 @@ class Programs:
             name: frozenset((*thread.temporaries, *(each.var_def.name for each in thread.variable_defs)))
             for name, thread in self._spec.thread_specs.items()
         }
+
+    @cached_property
+    def loop_variables(self) -> dict[str, list[str]]:
+        """The targets of each ThreadSpec's `for` loops that have steps, and of the `parallel` that starts it."""
+        return {name: loop_variables(thread) for name, thread in self._spec.thread_specs.items()}
 
     @cached_property
     def dataflow(self) -> Dataflow:

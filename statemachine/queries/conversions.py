@@ -39,7 +39,15 @@ from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition, not_found, wrong_fields
-from konik.statemachine.runs import form_proposals, form_secrets, people, standalone, user_tasks, wf_runs
+from konik.statemachine.runs import (
+    form_proposals,
+    form_secrets,
+    form_successors,
+    people,
+    standalone,
+    user_tasks,
+    wf_runs,
+)
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.storage import keys, tables
 from konik.statemachine.values.value import MASK, is_null
@@ -135,7 +143,8 @@ def _readers(plans: Iterable[Plan], event: str) -> Iterator[tuple[Plan | None, J
 )
 def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUserTaskRunRequest:
     """Raises NOT_FOUND, PERMISSION_DENIED, FAILED_PRECONDITION, or INVALID_ARGUMENT with the wrong fields."""
-    form = forms.require_form(reader, request)
+    seen = forms.require_form(reader, request)
+    form = form_successors.latest(reader, seen)
     people.acting_name(reader, form, "")
     if (name := form.user_task_def_id.name) != request.name:
         raise not_found(f"this is the id of a form {name}, and not of a form {request.name}")
@@ -143,7 +152,7 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
     if (definition := reader.definition(tables.USER_TASK_DEFS, key)) is None:
         raise failed_precondition(f"the definition of the form {name} was deleted, so nobody can answer it")
     given, fields = incoming.parse_object(reader, request.json), {each.name: each for each in definition.fields}
-    answer = CompleteUserTaskRunRequest(user_task_run_id=form.id, scheduled_time=form.scheduled_time)
+    answer = CompleteUserTaskRunRequest(user_task_run_id=seen.id, scheduled_time=seen.scheduled_time)
     answer.check_constraints = True
     types = schemas.types_of_form(reader, form)
     list_secrets(reader, form)

@@ -53,7 +53,7 @@ class _Selection(NamedTuple):
 @query("GetForm", GetFormRequest, _READ, "user_task_run_id", traits=Traits(alternatives=(ANSWER, SUPERVISE)))
 def get_form(reader: Reader, request: GetFormRequest) -> Form:
     """Raises NOT_FOUND or PERMISSION_DENIED."""
-    task = require_form(reader, request)
+    task = form_successors.latest(reader, require_form(reader, request))
     people.require_visible(reader, task)
     FormMasks(reader).hide_from_viewer(task)
     if not people.is_caller(reader, user := request.user_id or reader.principal):
@@ -79,7 +79,7 @@ def require_form(reader: Reader, request: GetFormRequest | ConvertAnswerRequest)
     task = reader.load(USER_TASK_RUNS, user_task_run_key(reader.tenant, request.user_task_run_id))
     if task is None or (request.HasField("scheduled_time") and request.scheduled_time != task.scheduled_time):
         raise not_found("the form no longer exists, because its run or its step was deleted. List the forms again")
-    return form_successors.latest(reader, task)
+    return task
 
 
 def as_json(reader: Reader, task: UserTaskRun) -> str:

@@ -148,6 +148,10 @@ class Engine(ABC):
     def evaluate(self, run: Run, thread: int, assignment: VariableAssignment) -> VariableValue:
         """Returns the value of an assignment that holds a program."""
 
+    def loop_items(self, run: Run, thread: ThreadRun) -> dict[str, bytes]:
+        """Returns the digests of the thread's loop variables, by their names in the source."""
+        return {}
+
     @abstractmethod
     def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
         """Returns the Variable with its current value. The stored one is not changed."""

@@ -550,6 +550,8 @@ MASKED_DESCENDANTS: Final = Change(8)
 """In this language version, a run that is masked as a whole masks each child to which it passes a record."""
 KEPT_PROPOSALS: Final = Change(8)
 """In this language version, a field that an answer omits has the value that its form shows."""
+REOPENED_FORMS: Final = Change(8)
+"""Work passes to the form of the same step, branch and round, also after a rewind and with another title."""
 STALE_FORMS: Final = Change(8)
 """`set` needs a consent while the run, or a child that it awaits, stands at a form that shows anything."""
 ANY_CASE_USERS: Final = Change(8)

@@ -136,7 +136,7 @@ class Form(Construct):
 
     def write(self, site, to):
         reminder = f"reminder(timedelta(seconds={self.timers_s(site)[0]}), remind, {site.call})"
-        to.mark(site, "returned", f'ask(Approval, group="sales", reminders=[{reminder}]).text')
+        to.mark(site, "returned", f'ask(Approval, group="sales", reminders=[{reminder}]{to.correction("title")}).text')
 
 
 @construct

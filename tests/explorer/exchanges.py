@@ -52,7 +52,7 @@ class SignOff(Form):
     def write(self, site, to):
         to.line(f"stage({site.call})")
         content = f"title={site.call}, show=key, initial=Approval(key), due=timedelta(seconds=1), comments=True"
-        options = f'{content}, exclude=[started_by()], distinct="signers", {self.actions(site)}'
+        options = f'{content}, exclude=[started_by()], distinct="signers", {self.actions(site)}{to.correction("notes")}'
         to.mark(site, "returned", f'ask.answer(Approval, group="sales", {options}).user')
 
     def actions(self, site):
@@ -79,7 +79,8 @@ class Votes(Form):
         return ()
 
     def write(self, site, to):
-        to.mark(site, "returned", 'ask.several(Approval, group="sales", count=2, until=lambda given: True)[0].user')
+        options = f"count=2, until=lambda given: True{to.correction('title')}"
+        to.mark(site, "returned", f'ask.several(Approval, group="sales", {options})[0].user')
 
 
 @construct

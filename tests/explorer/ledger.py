@@ -165,6 +165,8 @@ class Repairs(NamedTuple):
     setting: int = 0
     is_released: bool = False
     """This and `setting` are the values that were assigned to the variables of these names."""
+    drafts: frozenset[bytes] = frozenset()
+    """The ids of the forms in which `Work` has saved a draft."""
     refusal: str = ""
     """Why the last repair was refused, if it was."""
     rewinds: int = 0

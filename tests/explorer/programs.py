@@ -88,9 +88,10 @@ class Site:
 class Writer:
     """Collects the source. Each line is kept with the site whose step it starts."""
 
-    def __init__(self, prefix, has_rounds, is_revised):
+    def __init__(self, prefix, has_rounds, is_revised, is_corrected=False):
         self.lines, self._function, self._depth, self._prefix = [], [], 0, prefix
         self._has_rounds, self._is_revised = has_rounds, is_revised
+        self._is_corrected = is_corrected
 
     def line(self, text, site=None):
         self._function.append(("    " * self._depth + text, site))
@@ -102,6 +103,10 @@ class Writer:
         """In the revised version, adds a step that is never taken. It renumbers the graph nodes after it."""
         if self._is_revised:
             self.line('unused = work("never") if key == "" else [key]')
+
+    def correction(self, option):
+        """Returns the source of a further option of `ask`, which only the corrected version has."""
+        return f', {option}="Corrected"' if self._is_corrected else ""
 
     def declare(self, text):
         """Adds a line to the top of the module."""
@@ -173,6 +178,7 @@ class Program:
         self.handlers = {site.construct.action: site for site in self.find(OnInterrupt)}
         self.revised = None
         """The other version of a `Repairable` program. It is registered first, so that runs start on this one."""
+        self._prefix = prefix
         has_rounds = bool(self.find(Switchable))
         if self.find(Repairable):
             self.revised = copy(self)
@@ -183,6 +189,13 @@ class Program:
         writer.workflow("flow", self.body, has_flag=bool(self.find(Until | Release)))
         self._lines = writer.lines
         self.source = "".join(f"{text}\n" for text, _ in self._lines)
+
+    @cached_property
+    def corrected(self):
+        """The version in which each form has another title or other notes."""
+        version = Program([site.construct for site in self.body], self._prefix)
+        version._write(Writer(self._prefix, bool(self.find(Switchable)), is_revised=False, is_corrected=True))
+        return version
 
     def find(self, kind):
         return [site for site in self.sites.values() if site.is_a(kind)]

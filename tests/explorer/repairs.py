@@ -2,13 +2,15 @@
 
 from konik.api.pb.bulk_migration_pb2 import SwitchRule
 from konik.api.pb.enums_pb2 import ERROR
-from konik.api.pb.ids_pb2 import WfRunId
+from konik.api.pb.ids_pb2 import UserTaskRunId, WfRunId
 from konik.api.pb.repairs_pb2 import RepairResult, RepairWfRunRequest
+from konik.api.pb.user_task_pb2 import PutUserTaskRunCommentRequest, SaveUserTaskRunProgressRequest, UserTaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import to_value
+from konik.statemachine.runs.user_tasks import OPEN
 from konik.testing.engine import Refused
 from tests.explorer.constructs import Child, Repairable, Switchable, Undo, Until
-from tests.explorer.exchanges import Collect
+from tests.explorer.exchanges import Collect, Votes
 from tests.explorer.ledger import MAIN, OK, Mark
 from tests.explorer.stimuli import Stimulus, stimulus
 
@@ -21,7 +23,7 @@ def _is_repairable(ledger):
     return bool(ledger.runs) and ledger.outcome != OK and bool(ledger.program.find(Repairable))
 
 
-def _repair(cluster, id, **action):
+def repair(cluster, id, **action):
     request = RepairWfRunRequest(wf_run_id=id, action=action)
     for _ in range(SLICES_MAX):
         if (result := cluster.call("RepairWfRun", request, RepairResult)).is_done:
@@ -32,11 +34,11 @@ def _repair(cluster, id, **action):
 def _rewind(cluster, **request):
     """Gives the consents that a refusal asks for."""
     try:
-        _repair(cluster, WfRunId(id=cluster.run_id), rewind=request)
+        repair(cluster, WfRunId(id=cluster.run_id), rewind=request)
     except Refused as refused:
         if not (consents := refused.message.partition("To rewind anyway, accept ")[2]):
             raise
-        _repair(cluster, WfRunId(id=cluster.run_id), rewind={**request, "accept": consents.split(" and ")})
+        repair(cluster, WfRunId(id=cluster.run_id), rewind={**request, "accept": consents.split(" and ")})
 
 
 def _with(ledger, **changes):
@@ -60,7 +62,7 @@ class Migrate(Stimulus):
             run.wf_spec_id.revision = 1 - run.wf_spec_id.revision % 2
             migrate = {"wf_spec_id": run.wf_spec_id, "failed": each.outcome is not None}
             try:
-                verdict = _repair(cluster, run.id, migrate=migrate).verdict
+                verdict = repair(cluster, run.id, migrate=migrate).verdict
                 reasons += [] if verdict.moves else [verdict.findings[0].text]
             except Refused as refused:
                 reasons.append(refused.message)
@@ -84,7 +86,7 @@ class Switch(Stimulus):
             cluster.call("PutSwitchRule", SwitchRule(wf_spec_id=id))
         for each in (each for each in ledger.runs if each.outcome is None and not ledger.repairs.is_rewinding):
             run = cluster.get("GetWfRun", WfRunId.FromString(each.id), WfRun)
-            _repair(cluster, run.id, migrate={"wf_spec_id": ids[run.wf_spec_id.name], "from_now_on": True})
+            repair(cluster, run.id, migrate={"wf_spec_id": ids[run.wf_spec_id.name], "from_now_on": True})
         return _with(ledger, switches=ledger.repairs.switches + 1)
 
 
@@ -105,7 +107,7 @@ class Set(Stimulus):
     def apply(self, ledger, cluster):
         value = ledger.repairs.setting + 1 if self.name == "setting" else True
         try:
-            _repair(cluster, WfRunId(id=cluster.run_id), assign={"variables": {self.name: to_value(value)}})
+            repair(cluster, WfRunId(id=cluster.run_id), assign={"variables": {self.name: to_value(value)}})
         except Refused as refused:
             return _with(ledger, refusal=refused.message)
         return _with(ledger, refusal="", **{self.name: value})
@@ -154,3 +156,40 @@ class Rewind(Stimulus):
         target = step.position - (step.kind == "wait_for_child_wf")  # The node before it starts the child.
         ledger = ledger if ledger.is_live else ledger._replace(aborted=frozenset())
         return _with(ledger, rewinds=ledger.repairs.rewinds + 1, target=target, refusal="")
+
+
+def open_forms(ledger, cluster):
+    """Yields the steps of the root run that have an open form, each with that form."""
+    for step in ledger.open_steps:
+        if step.kind == "user_task" and step.work and step.thread[0] is None:
+            form = cluster.get("GetUserTaskRun", UserTaskRunId.FromString(step.work), UserTaskRun)
+            if form.status in OPEN:
+                yield step, form
+
+
+def work_on(step, form, cluster):
+    """Saves a draft that names the step's call, and comments on it."""
+    user = f"clerk of {form.id.user_task_guid}"
+    draft = {"text": {"str": f"draft of {step.call}"}}
+    save = SaveUserTaskRunProgressRequest(user_task_run_id=form.id, user_id=user, results=draft)
+    cluster.call("SaveUserTaskRunProgress", save, UserTaskRun)
+    comment = PutUserTaskRunCommentRequest(user_task_run_id=form.id, user_id=user, comment=step.call)
+    cluster.call("PutUserTaskRunComment", comment, UserTaskRun)
+
+
+class Work(Stimulus):
+    """Works on each open form, once in a history. It leaves out the seats of a vote, because a draft claims one."""
+
+    is_basic = False
+    weight = 3.0
+
+    @staticmethod
+    def is_possible(ledger):
+        has_form = any(step.kind == "user_task" and step.thread[0] is None for step in ledger.open_steps)
+        return _is_repairable(ledger) and has_form and not ledger.repairs.drafts
+
+    def apply(self, ledger, cluster):
+        forms = [(step, form) for step, form in open_forms(ledger, cluster) if not step.site.is_a(Votes)]
+        for step, form in forms:
+            work_on(step, form, cluster)
+        return _with(ledger, drafts=frozenset(step.work for step, _ in forms))

@@ -27,6 +27,17 @@ SCRIPTS = {
     "abort-during-a-rewind": (
         "[Repairable(), Undo(), Task(), Undo(), Wait()], [Start(), Succeed(0), Rewind(0, True), Abort()]"
     ),
+    "draft-through-rewinds": (
+        "[Repairable(), Task(), Form()], [Start(), Succeed(0), Work(), Rewind(0, False), Migrate(), Succeed(0),"
+        " Rewind(1, False)]"
+    ),
+    "draft-of-the-second-form": (
+        "[Repairable(), Form(), Form()], [Start(), Answer(0), Work(), Rewind(0, False), Answer(0)]"
+    ),
+    "drafts-in-branches": (
+        "[Switchable(), Sleep(), Parallel([Form()], [SignOff()])], [Start(), Time(), Work(), Rewind(0, False), Time()]"
+    ),
+    "corrected-vote": "[Repairable(), Votes()], [Start(), Work()]",
     "reminder-of-an-ended-branch": (
         "[Repairable(), First([Wait()], [Form()]), Sleep()], [Start(), Send('a'), Migrate(), Time()]"
     ),

@@ -354,13 +354,13 @@ def later():
     return score()
 
 
-def reviewed(title, extra=False):
+def reviewed(shown, extra=False):
     @workflow(name="reviewed")
     def run(amount: int) -> str:
         if extra:
             sleep(timedelta())
         with parallel():
-            vote = ask(Vote, group="board", title=title)
+            vote = ask(Vote, group="board", show=shown)
             later()
         return vote.remark
 

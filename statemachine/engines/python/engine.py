@@ -24,6 +24,7 @@ from konik.statemachine.engines.python.live.sessions import (
     checks,
     declared_results,
     inputs,
+    loop_items,
     mirror,
     placeholders,
     results,
@@ -139,6 +140,9 @@ class PythonEngine(Engine):
         self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
     ) -> bool:
         return inputs.reads_alike(context, plan, pairs)
+
+    def loop_items(self, run: Run, thread: ThreadRun) -> dict[str, bytes]:
+        return loop_items.digests(run, thread)
 
     def check_answer(
         self, run: Run, form: UserTaskRun, sent: Mapping[str, VariableValue], *, is_strict: bool

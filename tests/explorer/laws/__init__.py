@@ -15,6 +15,7 @@ from tests.explorer.laws import (
     repairs,
     stopping,
     variants,
+    work,
 )
 
 __all__ = [
@@ -32,4 +33,5 @@ __all__ = [
     "repairs",
     "stopping",
     "variants",
+    "work",
 ]

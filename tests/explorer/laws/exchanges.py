@@ -96,6 +96,8 @@ def escalation_is_on_time(t):
     for step in _sign_offs(t.after.open_steps):
         if not step.site.is_a(Announced) and (form := _form(t, step).user_task_run).status == UNASSIGNED:
             is_due = step.started_ms + 1000 * step.site.construct.timers_s(step.site)[0] <= t.after.now_ms
+            if form.HasField("first") and form.user_group == "heads":
+                continue  # Law 19: it has the assignment that its predecessor has got by an escalation.
             if (form.user_group, form.epoch) != (("heads", 2) if is_due else ("sales", 1)):
                 yield f"{step.site} is with {form.user_group} after {form.epoch} assignments"
 

@@ -135,7 +135,7 @@ class VersionComparison(Pass):
             if finding.consent not in accepted:
                 self.add(finding)
         if any(each.consent not in accepted for each in after.findings) and _has_form_work(record):
-            self.add(findings.lost_work(record.plan))
+            self.add(findings.lost_work(record.plan, self.run.context.txn))
         if before.request is not None and after.request is not None:
             if after.findings and findings.arguments(self.new.node(new)) in after.findings:
                 reordering.note(self.progress, self.own, self.new, record.thread, before.request, after.request)

@@ -9,6 +9,7 @@ from konik.statemachine import version
 from konik.statemachine.moves.retrace.tracing.history import PastStep, Untraceable
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.labels import label
+from konik.statemachine.storage.transaction import Readable
 
 UNCHECKED: Final = "unchecked"
 """The consent to a handover of values without retracing."""
@@ -54,10 +55,11 @@ def arguments(node: NodePlan) -> Finding:
     return _difference("arguments", node, f"it has {done(node)} with {other}")
 
 
-def lost_work(node: NodePlan) -> Finding:
-    text = (
-        f"it has a claim, a draft or comments on {label(node.node).name}, which stay only if the question is the same"
-    )
+def lost_work(node: NodePlan, txn: Readable) -> Finding:
+    condition = "the step and its item, its class, `show` and `initial` are the same"
+    if not version.REOPENED_FORMS.is_active(txn):
+        condition = "the question is the same"
+    text = f"it has a claim, a draft or comments on {label(node.node).name}, which stay only if {condition}"
     return Finding(kind=Verdict.RECOMPUTED, text=text, place=place_of(node))
 
 

@@ -214,7 +214,7 @@ def _drop_node_run(run: Run, node_run: NodeRun) -> Iterator[None]:
             yield from _drop_thread(run, member)
             yield
     elif node_run.user_task.HasField("user_task_run_id"):
-        yield from _drop_form(context, node_run.user_task.user_task_run_id)
+        yield from _drop_form(run, node_run.user_task.user_task_run_id)
     elif node_run.external_event.HasField("external_event_id"):
         event = tables.external_event_key(context.tenant, node_run.external_event.external_event_id)
         context.remove(tables.EXTERNAL_EVENTS, event)
@@ -264,7 +264,8 @@ def _drop_task(context: Context, id: TaskRunId) -> Iterator[None]:
     context.remove(tables.TASK_RUNS, task.key)
 
 
-def _drop_form(context: Context, id: UserTaskRunId) -> Iterator[None]:
+def _drop_form(run: Run, id: UserTaskRunId) -> Iterator[None]:
+    context = run.context
     key = tables.user_task_run_key(context.tenant, id)
     form = context.load(tables.USER_TASK_RUNS, key)
     for event in () if form is None else form.events:
@@ -272,7 +273,7 @@ def _drop_form(context: Context, id: UserTaskRunId) -> Iterator[None]:
             yield from _drop_task(context, event.task_executed.task_run)
     if form is not None:
         four_eyes.on_form_dropped(context, form)
-        form_successors.on_dropped(context, form)
+        form_successors.on_dropped(run, form)
     _stop_reminders(context, key)
     context.remove(tables.USER_TASK_RUNS, key)
 

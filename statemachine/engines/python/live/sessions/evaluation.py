@@ -17,6 +17,7 @@ from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs.host import Host
 from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded
+from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import EncodingFailed, ProgramFailed, Session
 from konik.statemachine.runs import failures, stages
 from konik.statemachine.runs.failures import NodeFailed
@@ -71,6 +72,11 @@ class Evaluator:
         host = RunHost(self._run)
         host.failure = caught
         return self.with_host(host)
+
+    def probe(self) -> ProbingSession:
+        """Returns a session that reads the values as they are now. It must not be committed."""
+        self._commit()
+        return ProbingSession(self._programs.module, RunHost(self._run))
 
     def adopt(self, other: "Evaluator") -> None:
         """Takes over the session of an evaluator from `with_host`, which may have begun in an earlier transaction."""
