@@ -861,6 +861,12 @@ export interface Firing {
   caller?: string;
 }
 
+export interface FirstForm {
+  guid?: string;
+  scheduledTime?: string;
+  distinct?: string;
+}
+
 export interface ForgetContinuousBackupRequest {
   destination?: string;
 }
@@ -3637,6 +3643,7 @@ export interface UserTaskRun {
   changedVariables?: string[];
   successor?: string;
   parentWfSpecNames?: string[];
+  first?: FirstForm;
 }
 
 export interface UserTaskRunId {

@@ -63,6 +63,8 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
     form.schema, form.shown_schema = schemas.of_form(reader, task, definition)
     if task.status in _OPEN:
         form.refusal = four_eyes.of(reader, task).refusal(people.bound_names(reader, user))
+        if not form.refusal and people.is_caller(reader, user):
+            form.refusal = people.refusal(reader, task)
     elif task.status == DONE:
         validations.add_verdict(reader, form)
     form.is_seat = siblings.is_seat(task)

@@ -1,12 +1,17 @@
 """The secret fields of a form. Only the run, and the caller that has entered such a value, can read it."""
 
 from collections.abc import Mapping
+from typing import Final
 
-from konik.api.pb.user_task_pb2 import UserTaskRun
+from konik.api.pb.user_task_pb2 import DONE, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.security.access import ANONYMOUS
 from konik.statemachine.values.value import MASK, NULL
+
+_EMPTY: Final = (NULL, VariableValue(str=""), VariableValue(json_arr="[]"), VariableValue(json_obj="{}"))
+"""Asterisks for these would tell a colleague that the field is filled in."""
 
 
 def hide(reader: Reader, form: UserTaskRun) -> None:
@@ -15,6 +20,8 @@ def hide(reader: Reader, form: UserTaskRun) -> None:
     for name in form.secret_fields:
         proposed = [form.initial[name]] if _is_proposed(form, name) else []
         values = [each[name] for each in (form.results, *saves) if name in each] + proposed
+        if version.EMPTY_SECRETS.is_active(reader.txn) and form.status != DONE:
+            values = [value for value in values if value not in _EMPTY]
         authors = [ANONYMOUS if each in proposed else _author(form, name, each) for each in values]
         for value, author in zip(values, authors, strict=True):
             if author != reader.principal or author == ANONYMOUS:

@@ -133,7 +133,7 @@ def require_same_wording(reader: Reader, seen: UserTaskRun, current: UserTaskRun
     if (seen.title, seen.notes) != (current.title, current.notes) and version.REOPENED_FORMS.is_active(reader.txn):
         raise failed_precondition(
             f"the form {seen.user_task_def_id.name} has another title or other notes now, so this answer has no "
-            "effect. Its draft is kept. Read the form again, and answer it under its new id"
+            "effect. Its draft is kept. Read the form again, which gives its new id, and then answer it"
         )
 
 

@@ -68,6 +68,11 @@ def acting_name(reader: Reader, task: UserTaskRun, given: str) -> str:
     return reader.principal
 
 
+def refusal(reader: Reader, task: UserTaskRun) -> str:
+    """Returns why a person cannot answer a form that they see, as a lead does, or the empty string."""
+    return _foreign(reader).message if is_person(reader, task) and not _is_assignee(reader, task) else ""
+
+
 def bound_names(reader: Reader, given: str) -> list[str]:
     """Returns the names that `exclude` and `distinct` apply to: the given one, and the caller's if it is a login."""
     return [given, reader.principal] if reader.identity.is_login and reader.principal != given else [given]

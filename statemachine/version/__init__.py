@@ -552,6 +552,8 @@ KEPT_PROPOSALS: Final = Change(8)
 """In this language version, a field that an answer omits has the value that its form shows."""
 REOPENED_FORMS: Final = Change(8)
 """Work passes to the form of the same step, branch and round, also after a rewind and with another title."""
+EMPTY_SECRETS: Final = Change(8)
+"""A secret field that a draft or a proposal leaves empty has no mask."""
 STALE_FORMS: Final = Change(8)
 """`set` needs a consent while the run, or a child that it awaits, stands at a form that shows anything."""
 ANY_CASE_USERS: Final = Change(8)

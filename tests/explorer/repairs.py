@@ -107,7 +107,8 @@ class Set(Stimulus):
     def apply(self, ledger, cluster):
         value = ledger.repairs.setting + 1 if self.name == "setting" else True
         try:
-            repair(cluster, WfRunId(id=cluster.run_id), assign={"variables": {self.name: to_value(value)}})
+            assignment = {"variables": {self.name: to_value(value)}, "accept": ["stale:approval"]}
+            repair(cluster, WfRunId(id=cluster.run_id), assign=assignment)
         except Refused as refused:
             return _with(ledger, refusal=refused.message)
         return _with(ledger, refusal="", **{self.name: value})

@@ -429,6 +429,7 @@ def test_a_lead_passes_on_the_forms_of_their_groups_and_cannot_take_them():
             kit.form(form.id)
     with kit.called_by(lead):
         assert kit.inbox().forms == [form]
+        assert "not assigned to lena" in kit.form(form.id).refusal
         for wanted in ({"user": "lena"}, {"user": "LENA"}, {"group": "sales"}):
             with pytest.raises(PermissionDenied):
                 kit.assign_form(form.id, **wanted)

@@ -72,6 +72,15 @@ def test_saving_the_asterisks_does_not_reveal_the_secret_of_a_colleague():
     assert [list(event.saved.results) for event in saves(cluster, id)[:-1]] == [[], ["pin"], []]
 
 
+def test_a_secret_that_was_left_empty_is_empty_for_a_colleague():
+    cluster, _, id = opened()
+    for pin, shown in (("", ""), (None, None), ("1234", "*****")):
+        with cluster.called_by("ada"):
+            cluster.save_form(id, {"pin": pin}, user="ada")
+        with cluster.called_by("bob"):
+            assert cluster.form(id).values == {"pin": shown}
+
+
 def test_the_first_save_after_the_upgrade_drops_all_earlier_drafts():
     cluster, _, id = opened()
     cluster.engine.view.put(version.KEY, keys.number(7))
