@@ -4,10 +4,12 @@ import json
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any, cast
+from typing import Any, Final, cast
 
 from google.protobuf import json_format
+from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
+from google.protobuf.message_factory import GetMessageClass
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from konik.api.inputs.documents import parse_json
@@ -17,6 +19,17 @@ ENCODING = "utf-8-sig"
 """UTF-8 with an optional byte order mark, which Windows tools write."""
 
 NAME_CHARACTERS_MAX = 100
+
+_EXPECTED: Final = {
+    FieldDescriptor.CPPTYPE_INT32: f"a whole number from {-(2**31):,} to {2**31 - 1:,}",
+    FieldDescriptor.CPPTYPE_UINT32: f"a whole number from 0 to {2**32 - 1:,}",
+    FieldDescriptor.CPPTYPE_INT64: f"a whole number from {-(2**63):,} to {2**63 - 1:,}",
+    FieldDescriptor.CPPTYPE_UINT64: f"a whole number from 0 to {2**64 - 1:,}",
+    FieldDescriptor.CPPTYPE_DOUBLE: "a number",
+    FieldDescriptor.CPPTYPE_FLOAT: "a number",
+    FieldDescriptor.CPPTYPE_BOOL: "true or false",
+    FieldDescriptor.CPPTYPE_STRING: "a string",
+}
 
 
 class InvalidJson(Exception):
@@ -68,7 +81,7 @@ def _unknown_enum_names(document: object, descriptor: Any, prefix: str) -> Itera
 
 
 def _cause(error: Exception, text: bytes, kind: type[Message], ignore_unknown: bool) -> str:
-    """Explains why protobuf's parser refused the text."""
+    """Explains why protobuf's parser refused the text. Raises InvalidJson if one field's value is wrong."""
     try:
         document = parse_json(text.decode(ENCODING))
     except UnicodeDecodeError:
@@ -77,8 +90,58 @@ def _cause(error: Exception, text: bytes, kind: type[Message], ignore_unknown: b
         return str(malformed)
     if not isinstance(document, dict):
         return "it is not a JSON object"
+    entry = _faulty_entry(document, kind, ignore_unknown)
+    with suppress(RecursionError):
+        if wrong := _wrong_field(document, kind.DESCRIPTOR):
+            raise InvalidJson(f"{entry}the field {wrong}") from None
     message = " ".join(str(error).replace(f"{kind.DESCRIPTOR.file.package}.", "").split())
-    return _faulty_entry(document, kind, ignore_unknown) + _without_values(message, kind)
+    return entry + _without_values(message, kind)
+
+
+def _wrong_field(document: dict[str, Any], descriptor: Any) -> str | None:
+    """Returns the path of the first field with a wrong value, and what to write. None if the fault is another one.
+
+    The path has only names from the contract. Map keys are left out, because they can be part of a masked value.
+    """
+    for key, content in document.items():
+        field = descriptor.fields_by_camelcase_name.get(key) or descriptor.fields_by_name.get(key)
+        if field is None or content is None:
+            continue
+        name = field.json_name
+        parts = [content]
+        if field.message_type and field.message_type.GetOptions().map_entry:
+            if not isinstance(content, dict):
+                return f"{name} is not valid; write an object"
+            field = field.message_type.fields_by_name["value"]
+            parts = list(cast(dict[str, Any], content).values())
+        elif field.is_repeated:
+            if not isinstance(content, list):
+                return f"{name} is not valid; write a list"
+            parts = cast(list[Any], content)
+        if field.message_type in (None, Timestamp.DESCRIPTOR):
+            if not _parses({key: content}, descriptor):
+                return f"{name} {_advice(field)}"
+            continue
+        for part in parts:
+            if isinstance(part, dict) and (fault := _wrong_field(cast(dict[str, Any], part), field.message_type)):
+                return f"{name}.{fault}"
+    return None
+
+
+def _parses(document: dict[str, Any], descriptor: Any) -> bool:
+    try:
+        json_format.ParseDict(document, GetMessageClass(descriptor)())
+    except (json_format.ParseError, TypeError, ValueError, OverflowError):
+        return False
+    return True
+
+
+def _advice(field: Any) -> str:
+    if field.message_type is Timestamp.DESCRIPTOR:
+        return "is not a valid timestamp; write RFC 3339 with an offset, such as 2026-12-31T18:00:00Z"
+    if field.enum_type:
+        return f"is not valid; write one of {', '.join(field.enum_type.values_by_name)}"
+    return f"is not valid; write {'base64' if field.type == FieldDescriptor.TYPE_BYTES else _EXPECTED[field.cpp_type]}"
 
 
 def _faulty_entry(document: dict[str, Any], kind: type[Message], ignore_unknown: bool) -> str:
@@ -105,28 +168,4 @@ def _without_values(message: str, kind: type[Message]) -> str:
         return f"{value_type.name}{f' in {fields}' if fields else ''} has only the fields {known}"
     if message[found.end(1) :].startswith(("Message ", "Invalid enum value")):
         return message
-    path, is_timestamp = _location(message, kind)
-    subject = f"the field {path or fields}" if path or fields else "a field"
-    if is_timestamp:
-        return f"{subject} is not a valid timestamp; write RFC 3339 with an offset, such as 2026-12-31T18:00:00Z"
-    return f"{subject} has a value of the wrong type or format for protobuf's JSON mapping"
-
-
-def _location(message: str, kind: type[Message]) -> tuple[str, bool]:
-    """Returns the field path at the end of the parser's message, if any, and whether that field is a Timestamp.
-
-    The path has only names from the contract. Map keys are dropped, because they can be part of a masked value.
-    """
-    _, found, path = message.rpartition(f" at {kind.DESCRIPTOR.name}.")
-    if not found:
-        return "", False
-    names = re.sub(r"\[[^][]*\]", "", path).rstrip(".").split(".")
-    descriptor: Any = kind.DESCRIPTOR
-    for name in names:
-        field = descriptor and (descriptor.fields_by_camelcase_name.get(name) or descriptor.fields_by_name.get(name))
-        if field is None:
-            return "", False
-        descriptor = field.message_type
-        if descriptor is not None and descriptor.GetOptions().map_entry:
-            descriptor = descriptor.fields_by_name["value"].message_type
-    return ".".join(names), descriptor is Timestamp.DESCRIPTOR
+    return f"the field {fields} is not valid; write an object" if fields else "a field has a value of the wrong type"

@@ -134,8 +134,13 @@ async def test_the_answers_of_a_stream_come_as_events(unused_tcp_port: int) -> N
 @pytest.mark.parametrize(
     ("report", "told"),
     [
-        ({"output": {"int": "hunter2"}}, "the field int has a value of the wrong type"),
-        ({"output": {"double": "hunter2"}}, "the field output.double has a value of the wrong type"),
+        ({"output": {"int": "hunter2"}}, "^the field output.int is not valid; write a whole number from -9,223,"),
+        ({"output": {"double": "hunter2"}}, "^the field output.double is not valid; write a number$"),
+        ({"attemptNumber": 2**31}, "^the field attemptNumber is not valid; write a whole number .* 2,147,483,647$"),
+        ({"attemptNumber": 1.5}, "^the field attemptNumber is not valid; write a whole number"),
+        ({"output": {"array": {"items": "hunter2"}}}, "^the field output.array.items is not valid; write a list$"),
+        ({"output": {"array": {"items": [{}, {"bool": "hunter2"}]}}}, "items.bool is not valid; write true or false$"),
+        ({"taskRunId": 5}, "the field taskRunId is not valid; write an object$"),
         ({"time": "hunter2"}, "the field time is not a valid timestamp; write .* 2026-12-31T18:00:00Z"),
         ({"time": 5}, "the field time is not a valid timestamp"),
         ({"output": {"utcTimestamp": "hunter2"}}, "the field output.utcTimestamp is not a valid timestamp"),
