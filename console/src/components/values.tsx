@@ -1,33 +1,27 @@
 /** The values of variables, inputs and results. */
 
-import { idText } from "../api/ids";
 import type { VariableValue } from "../contract";
+import { documentOf, isObject, type Json, jsonText } from "../fields/documents";
 
 const LINE_LENGTH = 48;
 
-/** What a value is in JavaScript. */
-export function plain(value?: VariableValue): unknown {
-  if (!value) return null;
-  if (value.jsonObj !== undefined) return JSON.parse(value.jsonObj);
-  if (value.jsonArr !== undefined) return JSON.parse(value.jsonArr);
-  if (value.int !== undefined) return Number.isSafeInteger(Number(value.int)) ? Number(value.int) : BigInt(value.int);
-  if (value.wfRunId) return idText(value.wfRunId);
-  if (value.struct) {
+/** A value as JSON, whose numbers keep their digits. `Number` converts one. */
+export function plain(value?: VariableValue): Json {
+  if (value?.struct) {
     const fields = Object.entries(value.struct.struct?.fields ?? {});
     return Object.fromEntries(fields.map(([name, field]) => [name, field.masked ? "masked" : plain(field.value)]));
   }
-  if (value.array) return (value.array.items ?? []).map(plain);
-  if (value.map)
-    return Object.fromEntries((value.map.entries ?? []).map((each) => [String(plain(each.key)), plain(each.value)]));
-  return value.str ?? value.double ?? value.bool ?? value.utcTimestamp ?? value.bytes ?? null;
+  if (value?.array) return (value.array.items ?? []).map(plain);
+  if (value?.map)
+    return Object.fromEntries((value.map.entries ?? []).map((entry) => [text(plain(entry.key)), plain(entry.value)]));
+  return documentOf(value);
 }
 
-export function text(value: unknown, indent = 0): string {
-  if (typeof value === "string") return value;
-  return JSON.stringify(value, (_, each) => (typeof each === "bigint" ? String(each) : each), indent) ?? "–";
+export function text(value: unknown): string {
+  return typeof value === "string" ? value : (jsonText(value as Json) ?? "–");
 }
 
-/** A value as a field of a form holds it. JSON is not parsed, because that would round large numbers. */
+/** A value as a field of a form holds it. JSON stays as it was written. */
 export function editable(value: VariableValue): string {
   return value.jsonObj ?? value.jsonArr ?? (plain(value) === null ? "" : text(plain(value)));
 }
@@ -39,18 +33,21 @@ export function envelopeOf(value: unknown): string | undefined {
   return /^\$(stored|sealed|stored\+sealed)$/.exec(only[0])?.[1];
 }
 
+function isScalar(value: Json): boolean {
+  return !Array.isArray(value) && !isObject(value);
+}
+
 /** JSON in which each list or object that fits stays on one line. */
-function formatted(value: unknown, indent = ""): string {
-  if (typeof value === "bigint") return String(value);
-  if (typeof value !== "object" || value === null) return JSON.stringify(value);
+function formatted(value: Json, indent = ""): string {
+  if (isScalar(value)) return jsonText(value);
   if (envelopeOf(value)) return `<${envelopeOf(value)}>`;
   const [open, close] = Array.isArray(value) ? "[]" : "{}";
   const inner = `${indent}  `;
-  const items = Object.entries(value).map(
-    ([key, each]) => `${open === "{" ? `${JSON.stringify(key)}: ` : ""}${formatted(each, inner)}`,
+  const items = Object.entries(value as Record<string, Json>).map(
+    ([key, item]) => `${open === "{" ? `${JSON.stringify(key)}: ` : ""}${formatted(item, inner)}`,
   );
   const line = `${open}${items.join(", ")}${close}`;
-  const isFlatList = open === "[" && Object.values(value).every((each) => typeof each !== "object");
+  const isFlatList = Array.isArray(value) && value.every(isScalar);
   if (isFlatList || (line.length <= LINE_LENGTH && !line.includes("\n"))) return line;
   return `${open}\n${items.map((item) => inner + item).join(",\n")}\n${indent}${close}`;
 }

@@ -30,6 +30,11 @@ export function areEqual(one: Json = null, other: Json = null): boolean {
   return isLosslessNumber(one) && isLosslessNumber(other) ? compareLosslessNumber(one, other) === 0 : one === other;
 }
 
+/** A float keeps its point and the sign of its zero, as in Python. */
+function floatText(number: number): string {
+  return Object.is(number, -0) ? "-0.0" : `${number}`.replace(/^-?\d+$/, "$&.0");
+}
+
 export function documentOf(value: VariableValue = {}): Json {
   const json = value.jsonObj ?? value.jsonArr;
   if (json !== undefined) {
@@ -39,7 +44,7 @@ export function documentOf(value: VariableValue = {}): Json {
       return json; // The cluster does not check a saved draft.
     }
   }
-  const number = value.int ?? value.double;
+  const number = value.int ?? (value.double === undefined ? undefined : floatText(value.double));
   if (number !== undefined) return Number.isFinite(Number(number)) ? new LosslessNumber(`${number}`) : `${number}`;
   if (value.wfRunId) return idText(value.wfRunId);
   if (value.array) return (value.array.items ?? []).map(documentOf);

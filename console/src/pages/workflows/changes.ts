@@ -1,6 +1,7 @@
 /** Compares the steps and variables of two versions of a workflow. */
 
 import type { Node, WfSpec } from "../../contract";
+import { isObject, type Json, jsonText, parseJson } from "../../fields/documents";
 import { described, expression, isGenerated, variableName } from "../../graph/labels";
 import { statementsOf } from "../../graph/source";
 
@@ -51,7 +52,7 @@ export function changedSettings(before: WfSpec, after: WfSpec): Difference[] {
 
 function classesOf(spec: WfSpec): Record<string, { members?: object; fields?: { name: string }[] }> {
   try {
-    return JSON.parse(spec.module ?? "").classes ?? {};
+    return (parseJson(spec.module ?? "") as { classes?: {} }).classes ?? {};
   } catch {
     return {}; // A workflow from the builder has no module.
   }
@@ -180,7 +181,7 @@ function lengths(before: Part[], after: Part[]): number[][] {
 
 /** `timeoutSeconds: 60 → 30` for each place where they differ. */
 function leaves(was: unknown, is: unknown, path = ""): string[] {
-  if (JSON.stringify(was) === JSON.stringify(is)) return [];
+  if (jsonText(was as Json) === jsonText(is as Json)) return [];
   const [old, now] = [was ?? {}, is ?? {}];
   if (isTree(old) && isTree(now)) {
     const keys = [...new Set([...Object.keys(old), ...Object.keys(now)])];
@@ -191,10 +192,10 @@ function leaves(was: unknown, is: unknown, path = ""): string[] {
 }
 
 function isTree(of: unknown): of is Record<string, unknown> {
-  return typeof of === "object" && of !== null;
+  return isObject(of) || Array.isArray(of);
 }
 
 function short(of: unknown): string {
-  const text = of === undefined ? "nothing" : typeof of === "string" ? of : JSON.stringify(of);
+  const text = of === undefined ? "nothing" : typeof of === "string" ? of : jsonText(of as Json);
   return text.length > 60 ? `${text.slice(0, 59)}…` : text;
 }
