@@ -25,7 +25,7 @@ from konik.server.grpc.methods import RPCS
 from konik.server.grpc.pulses import PulseHandler
 from konik.server.grpc.server import Handlers, Port, handlers
 from konik.server.grpc.unary import Unary
-from konik.server.http import console
+from konik.server.http import console, nodes
 from konik.server.http.capacity import PortCapacity
 from konik.server.http.connect import Connect, Follow
 from konik.server.http.event_source import EventSources
@@ -87,9 +87,11 @@ class Server:
             files = self._files(config.http_files, FILE_BYTES_MAX)
             capacity = PortCapacity(self.local_connections_max, router.http_waits)
             listener = Listener(unverified, _own_address(config, plain))
-            api = self._api(listener, Origins(is_local_only=True), files, capacity)
+            origins = Origins(is_local_only=True)
+            api = self._api(listener, origins, files, capacity)
+            heartbeat = nodes.route(router.partitions, unverified, origins, partial(nodes.local_console, config))
             self.local_routes += [visitors.LOGIN] if visitors.are_allowed else []
-            self.local_routes += [*console.routes(), EventSources(router, capacity.readers_max).route, *api]
+            self.local_routes += [*console.routes(), heartbeat, EventSources(router, capacity.readers_max).route, *api]
 
     def _handlers(self, listener: Listener) -> Handlers:
         return handlers(self._serving, self._admin(listener), listener)
@@ -115,8 +117,11 @@ class Server:
         capacity = PortCapacity(self._connections_max, self._serving.http_waits, has_tls=tls is not None)
         sources = EventSources(self._serving, capacity.readers_max)
         files = self._files(settings.files, settings.file_bytes_max)
-        api = self._api(listener, Origins(settings.allowed_origins), files, capacity)
-        application = Starlette(routes=[*console.routes(), *_login(settings), sources.route, *api])
+        origins = Origins(settings.allowed_origins)
+        api = self._api(listener, origins, files, capacity)
+        console_of = partial(nodes.remote_console, listener)
+        heartbeat = nodes.route(self._serving.partitions, listener.identify, origins, console_of)
+        application = Starlette(routes=[*console.routes(), heartbeat, *_login(settings), sources.route, *api])
         return Http(settings.listen, application, CLIENTS, tls, self._connections_max)
 
     async def start(self) -> None:

@@ -1,12 +1,13 @@
 /** The console's pages and their routes. */
 
 import { render } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { Refusal } from "./api/calls";
+import { Outage, useOutage, watchConnection } from "./api/connection";
 import { useCalled } from "./api/hooks";
 import { finishLogin, followLogouts } from "./api/login";
 import { CurrentCaller, hasOnlyForms, IsReadOnly, isReader } from "./api/permissions";
-import { session } from "./api/session";
+import { session, store, stored } from "./api/session";
 import { Empty, Trouble } from "./components/layout";
 import type { Caller } from "./contract";
 import { Access } from "./pages/access/page";
@@ -29,6 +30,7 @@ import { Workflow } from "./pages/workflows/page";
 import { useRoute } from "./routes";
 import { Account, enter } from "./shell/account";
 import { Login } from "./shell/login";
+import { OutageNotice } from "./shell/outage";
 import { type Entry, Sidebar } from "./shell/sidebar";
 
 const FORMS: Entry = { path: "forms", title: "Forms", icon: "person" };
@@ -56,13 +58,24 @@ const PAGES: Entry[][] = [
   ],
 ];
 
+/** After a reload during an outage, it is the last known caller, who keeps the menu and the typed values. */
+function useCaller(): { caller?: Caller; trouble?: Error } {
+  const { answer, trouble } = useCalled("konik.v1.Overview/GetCaller", {});
+  const key = `caller/${session.tenant}`;
+  useEffect(() => answer && store(key, answer), [answer]);
+  const last = useMemo(() => stored<Caller>(key), []);
+  return { caller: answer ?? (trouble instanceof Outage ? last : undefined), trouble };
+}
+
 function Console({ loginError }: { loginError?: Error }) {
   const route = useRoute();
-  const { answer: caller, trouble } = useCalled("konik.v1.Overview/GetCaller", {});
+  const { caller, trouble } = useCaller();
+  const outage = useOutage();
   const isUnknown = trouble instanceof Refusal && trouble.code === "unauthenticated";
   const isReady = !isUnknown && !!(caller ?? trouble);
   const isReviewer = !!caller && hasOnlyForms(caller);
   const [page = "runs", ...rest] = isReviewer && route?.[0] !== FORMS.path ? [FORMS.path] : (route ?? [MALFORMED]);
+  const isOld = !!outage && (outage.isSilent || page !== "cluster");
   const [searches, count] = useState(0);
   const search = isReady && !isReviewer && (
     <FindBox current={page === "find" ? rest[0] : ""} repeat={() => count(searches + 1)} />
@@ -72,7 +85,8 @@ function Console({ loginError }: { loginError?: Error }) {
       <Sidebar groups={!isReady ? [] : isReviewer ? [[FORMS]] : PAGES} current={page} search={search}>
         {(isReady || (isUnknown && (session.tokens ?? session.visitor))) && <Account />}
       </Sidebar>
-      <div>
+      <div class={isOld ? "is-old" : ""}>
+        {outage && <OutageNotice of={outage} isPageOld={isOld} />}
         <Trouble of={loginError} />
         {isUnknown && <Login trouble={trouble} hasExpired={!!caller} />}
         <IsReadOnly.Provider value={!!caller && isReader(caller) && page !== FORMS.path}>
@@ -133,14 +147,13 @@ function Page({ name, rest }: { name: string; rest: string[] }) {
   );
 }
 
-// A link can name its tenant. Either way, the tab keeps its tenant when another tab changes its own.
-const linked = new URLSearchParams(location.search).get("tenant");
-session.tenant = linked && /^[\w.-]+$/.test(linked) ? linked : session.tenant;
-if (linked) history.replaceState(null, "", `/${location.hash}`);
-
 followLogouts();
+watchConnection();
 const loginError = await finishLogin().then(
   () => undefined,
   (error: Error) => error,
 );
+// The address names the tenant, so that a copy of it leads to the same objects.
+history.replaceState(null, "", `/?tenant=${session.tenant}${location.hash}`);
+for (const storage of [sessionStorage, localStorage]) storage.setItem("tenant", session.tenant);
 render(<Console loginError={loginError} />, document.getElementById("console")!);

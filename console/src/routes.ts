@@ -31,21 +31,30 @@ export function useRoute(): string[] | undefined {
   }
 }
 
-type Values<T> = { [Name in keyof T]: string | boolean };
-
 /**
- * State in the address's query, which survives a reload, Back and a shared link. Default values are left out.
+ * State in the address's query, which survives a reload, Back and a shared link. Its values are strings and flags.
  *
- * Anybody can edit an address, so a value can be any string. A change replaces the history entry. A change of a filter
- * also returns the lists to their first pages, because a bookmark is valid only for its own search.
+ * Defaults are left out. Anybody can edit an address, so a string can be anything. A change replaces the history entry.
+ * A change of a filter also returns the lists to their first pages, because a bookmark belongs to its own search.
  */
-export function useQuery<T extends Partial<Values<T>>>(defaults: T): [T, (changes: Partial<T>) => void] {
+export function useQuery<T extends object>(defaults: T): [T, (changes: Partial<T>) => void] {
   const { query } = useAddress();
   const values = Object.entries(defaults).map(([name, fallback]) => {
     const given = query.get(name) ?? String(fallback);
     return [name, typeof fallback === "boolean" ? given === "true" : given];
   });
   return [Object.fromEntries(values), (changes) => change(changes, defaults)];
+}
+
+/** One name of the query. `initial` is written there once it is known, so that the choice does not follow live data. */
+export function useChoice(name: string, initial = ""): [string, (option: string) => void] {
+  const [query, change] = useQuery({ [name]: "" });
+  const chosen = query[name];
+  const choose = (option: string) => change({ [name]: option });
+  useLayoutEffect(() => {
+    if (!chosen && initial) choose(initial);
+  }, [chosen, initial]);
+  return [chosen || initial, choose];
 }
 
 function change<T>(changes: Partial<T>, defaults: T): void {

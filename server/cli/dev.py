@@ -308,6 +308,7 @@ def _toml(members: dict[str, dict[str, str]], name: str, directory: Path, partit
             f"[members.{id}]",
             f"peer = {json.dumps(member['peer'])}",
             f"client = {json.dumps(member['client'])}",
+            f"http = {json.dumps(member['http'])}",
             "",
         ]
     return "\n".join(lines)

@@ -1,8 +1,9 @@
 /** Calls the API, and watches queries for changes. */
 
 import { COMMANDS, type Methods, type RunWfRequest, type WrongField } from "../contract";
+import { currentOutage, overNetwork, untilOutage } from "./connection";
 import { newRequestId, type RequestId, settle, unsettled } from "./request_ids";
-import { authenticated, session } from "./session";
+import { authenticated, LoginUnavailable, session } from "./session";
 
 export type Method = keyof Methods;
 export type Request<M extends Method> = Methods[M][0];
@@ -28,9 +29,13 @@ export interface Order {
 export const NEWEST: Order = { lastFirst: true };
 
 const JSON_TYPE = "application/json";
+/** Longer than a node holds a command that finds no leader, so that its refusal arrives first. */
+const COMMAND_TIMEOUT_MS = 17_000;
 const UNKNOWN_OUTCOME = ["unknown", "deadline_exceeded", "canceled"];
 /** These say nothing about an earlier try of the same command. */
 const NOT_RUN = ["unavailable", "resource_exhausted", "unauthenticated"];
+/** A node answers these alone. */
+const WITHOUT_MAJORITY: Method[] = ["konik.v1.Cluster/Status", "konik.v1.Cluster/Health"];
 
 const PAGE_MAX = 1000;
 const PAGE_CALLS_MAX = 20;
@@ -49,22 +54,37 @@ async function post(method: Method, request: object, { accept, lastFirst, signal
   };
   if (lastFirst) headers["konik-order"] = "last-first";
   if (id) Object.assign(headers, { "konik-request-id": id.id, "konik-request-time": id.time });
-  const body = JSON.stringify(request);
-  const response = await authenticated((caller) =>
-    fetch(`/${method}`, { method: "POST", headers: { ...headers, ...caller }, body, signal }),
-  );
-  if (!response.ok) throw await refusal(response);
-  return response;
+  const outage = currentOutage();
+  if (outage && (outage.isSilent || !WITHOUT_MAJORITY.includes(method))) throw outage;
+  const init = {
+    method: "POST",
+    body: JSON.stringify(request),
+    signal: AbortSignal.any([untilOutage(), ...(signal ? [signal] : [])]),
+  };
+  return overNetwork(async () => {
+    const response = await authenticated((caller) =>
+      fetch(`/${method}`, { ...init, headers: { ...headers, ...caller } }),
+    );
+    if (!response.ok) throw await refusal(response);
+    return response;
+  });
 }
 
-async function refusal(response: Response): Promise<Refusal> {
+/** An answer without a code is a proxy's, which does not know what the node has done. */
+async function refusal(response: Response): Promise<Error> {
   const said = (await response.json().catch(() => ({}))) as { code?: string; message?: string; fields?: WrongField[] };
-  return new Refusal(said.code ?? "unknown", said.message ?? `the node answers ${response.status}`, said.fields);
+  if (!said.code) return Error(`The request has failed with HTTP status ${response.status}. Try again.`);
+  return new Refusal(said.code, said.message ?? "", said.fields);
 }
 
-export async function call<M extends Method>(method: M, request: Request<M>, order?: Order): Promise<Answer<M>> {
-  if (COMMANDS.has(method)) return command(method, request);
-  return (await post(method, request, { accept: JSON_TYPE, ...order })).json();
+async function exchange<M extends Method>(method: M, request: object, options: Partial<Options>): Promise<Answer<M>> {
+  const response = await post(method, request, { accept: JSON_TYPE, ...options });
+  return overNetwork(() => response.json());
+}
+
+/** A command runs once, even if the user repeats it after a lost response. See `request_ids.ts`. */
+export function call<M extends Method>(method: M, request: Request<M>, order: Order = {}): Promise<Answer<M>> {
+  return COMMANDS.has(method) ? command(method, request) : exchange(method, request, order);
 }
 
 async function command<M extends Method>(method: M, request: Request<M>): Promise<Answer<M>> {
@@ -73,14 +93,16 @@ async function command<M extends Method>(method: M, request: Request<M>): Promis
   const earlier = unsettled(text);
   const id = earlier ?? newRequestId(text, recent.headers);
   const needsRunId = method === "littlehorse.LittleHorse/RunWf" && !(request as RunWfRequest).id;
+  const signal = AbortSignal.timeout(COMMAND_TIMEOUT_MS);
   try {
-    const response = await post(method, needsRunId ? { ...request, id: id.runId } : request, { accept: JSON_TYPE, id });
-    const answer = await response.json();
+    const answer = await exchange(method, needsRunId ? { ...request, id: id.runId } : request, { id, signal });
     settle(id);
     return answer;
   } catch (error) {
-    const code = error instanceof Refusal ? error.code : "unknown";
-    if (!UNKNOWN_OUTCOME.includes(code) && !(earlier && NOT_RUN.includes(code))) settle(id);
+    if (error instanceof LoginUnavailable) throw error;
+    if (!(error instanceof Refusal) || UNKNOWN_OUTCOME.includes(error.code))
+      throw Error("No confirmation has arrived, so this may have taken effect. You can repeat it: it runs only once.");
+    if (!earlier || !NOT_RUN.includes(error.code)) settle(id);
     throw error;
   }
 }
@@ -143,7 +165,9 @@ export function follow<M extends Method>(
   failed: (error: Error, isFinal: boolean) => void,
   order?: Order,
 ): () => void {
-  let [isOver, tries, connection] = [false, 0, new AbortController()];
+  let isOver = false;
+  let tries = 0;
+  let connection = new AbortController();
   const look = () => document.hidden && connection.abort();
   const end = () => {
     isOver = true;
@@ -198,7 +222,7 @@ async function* events(response: Response): AsyncGenerator<StreamEvent> {
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let left = "";
   for (;;) {
-    const { done, value } = await reader.read();
+    const { done, value } = await overNetwork(() => reader.read());
     if (done) return;
     const parts = (left + value).split("\n\n");
     left = parts.pop()!;

@@ -13,6 +13,7 @@ import {
   Refusal,
   type Request,
 } from "./calls";
+import { Outage, useOutage } from "./connection";
 
 const REFRESH_MS = 3000;
 
@@ -73,7 +74,17 @@ export function useLoaded<T>(load: () => Promise<T>, of: unknown[]): Known<T> & 
       state.isOver = true;
     };
   }, []);
-  return { ...known, again: useCallback(() => next((before) => before + 1), []) };
+  const again = useCallback(() => next((before) => before + 1), []);
+  useRetry(known.trouble, again);
+  return { ...known, again };
+}
+
+/** Calls `retry` when the outage that `trouble` stands for is over. */
+function useRetry(trouble: Error | undefined, retry: () => void): void {
+  const isDue = !useOutage() && trouble instanceof Outage;
+  useEffect(() => {
+    if (isDue) retry();
+  }, [isDue, trouble]);
 }
 
 /** Loads once for each request. Unlike `useLoaded`, it never gives the result or the error of an earlier request. */
@@ -84,7 +95,8 @@ export function useRequested<T>(request: object, load: () => Promise<T>): Known<
       (answer) => ({ asked, answer }),
       (trouble: Error) => ({ asked, trouble }),
     );
-  const known = useLoaded(settle, [asked]).answer;
+  const { answer: known, again } = useLoaded<Known<T> & { asked: string }>(settle, [asked]);
+  useRetry(known?.trouble, again);
   return known?.asked === asked ? known : {};
 }
 
@@ -149,6 +161,7 @@ export interface Command {
 export function useCommand(): Command {
   const isRunning = useRef(false);
   const [state, tell] = useState<Omit<Command, "run">>({ isBusy: false });
+  const outage = useOutage();
   const run = async (work: () => Promise<unknown>) => {
     if (isRunning.current) return;
     isRunning.current = true;
@@ -162,7 +175,9 @@ export function useCommand(): Command {
       isRunning.current = false;
     }
   };
-  return { ...state, run };
+  if (!(state.trouble instanceof Outage)) return { ...state, run };
+  const trouble = state.trouble === outage ? Error(`${outage.message} Try again when it is back.`) : undefined;
+  return { isBusy: false, trouble, run };
 }
 
 /** The TaskRun of a step, if it has one. */

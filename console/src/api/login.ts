@@ -8,6 +8,7 @@ import {
   validateAuthResponse,
   type AuthorizationServer,
 } from "oauth4webapi";
+import { overNetwork } from "./connection";
 import { session, store, stored, type Tokens } from "./session";
 
 const REVOCATION_TIMEOUT_MS = 3000;
@@ -38,7 +39,7 @@ interface PendingLogin {
 
 /** The listener's identity provider, or undefined if it has no login. Throws if the provider is unavailable. */
 export async function provider(): Promise<Provider | undefined> {
-  const response = await fetch("/login");
+  const response = await overNetwork(() => fetch("/login"));
   if (response.status === 503) throw new Error(((await response.json()) as { message: string }).message);
   const answer = response.ok ? ((await response.json()) as Provider) : undefined;
   return answer?.url ? answer : undefined;
@@ -47,7 +48,7 @@ export async function provider(): Promise<Provider | undefined> {
 /** Whether the server is `konik dev`, whose visitors can pick a user. */
 export async function allowsVisitors(): Promise<boolean> {
   if (session.tokens) return false;
-  const response = await fetch("/login");
+  const response = await overNetwork(() => fetch("/login"));
   return response.ok && !!((await response.json()) as { visitors?: boolean }).visitors;
 }
 
@@ -114,11 +115,9 @@ export async function finishLogin(): Promise<void> {
   if (!pending || !query.has("state")) return;
   store(STORAGE_KEY, undefined);
   history.replaceState(null, "", `/${pending.hash}`);
-  const response = await fetch("/login", {
-    method: "POST",
-    body: JSON.stringify({ code: codeIn(query, pending), verifier: pending.verifier, address: redirectUri() }),
-  });
-  const answer = (await response.json()) as Tokens & { message?: string };
+  const body = JSON.stringify({ code: codeIn(query, pending), verifier: pending.verifier, address: redirectUri() });
+  const redeem = async () => (await fetch("/login", { method: "POST", body })).json();
+  const answer: Tokens & { message?: string } = await overNetwork(redeem);
   if (!answer.token) throw new Error(`Login failed: ${answer.message}`);
   session.tokens = answer;
   store(PROVIDER_KEY, pending.provider);

@@ -14,6 +14,9 @@ export interface Visitor {
   groups: string[];
 }
 
+/** The node has refused a request, and the token for another try cannot be had now. */
+export class LoginUnavailable extends Error {}
+
 /** A token is renewed after this share of its lifetime. */
 const RENEWAL_SHARE = 0.75;
 const RENEWAL_TIMEOUT_MS = 20_000;
@@ -28,14 +31,16 @@ export function store(key: string, value: unknown): void {
   else sessionStorage.setItem(key, JSON.stringify(value));
 }
 
+/** The tenant that the address names. Otherwise a tab keeps its own, and a new tab takes the latest of any tab. */
+function chosenTenant(): string {
+  const linked = new URLSearchParams(location.search).get("tenant") ?? "";
+  if (!/^[\w.-]+$/.test(linked)) return sessionStorage.getItem("tenant") ?? localStorage.getItem("tenant") ?? "default";
+  return linked;
+}
+
 export const session = {
-  /** A new tab starts with the latest choice of any tab. */
-  get tenant(): string {
-    return sessionStorage.getItem("tenant") ?? localStorage.getItem("tenant") ?? "default";
-  },
-  set tenant(name: string) {
-    for (const storage of [sessionStorage, localStorage]) storage.setItem("tenant", name);
-  },
+  /** It is fixed for the life of the page. */
+  tenant: chosenTenant(),
   get tokens(): Tokens | undefined {
     const token = sessionStorage.getItem("token");
     return token ? { ...stored<Partial<Tokens>>("tokens"), token } : undefined;
@@ -64,13 +69,13 @@ export async function authenticated(send: (headers: Record<string, string>) => P
     renew().catch(() => {}); // The current token may still be valid.
   }
   const token = session.tokens?.token;
-  const response = await send(headers());
+  const response = await send(callerHeaders());
   if (response.status !== 401) return response;
   if (session.tokens?.token === token) await renew();
-  return session.tokens?.token === token ? response : send(headers());
+  return session.tokens?.token === token ? response : send(callerHeaders());
 }
 
-function headers(): Record<string, string> {
+export function callerHeaders(): Record<string, string> {
   const { tenant, tokens, visitor } = session;
   return {
     tenantid: tenant,
@@ -96,7 +101,9 @@ async function redeemRefreshToken(): Promise<void> {
   const signal = AbortSignal.timeout(RENEWAL_TIMEOUT_MS);
   const response = await fetch("/login", { method: "POST", body: JSON.stringify({ refresh_token }), signal });
   if (!response.ok && response.status !== 401)
-    throw Error("Your login cannot be renewed, because the identity provider is unavailable. Try again shortly.");
+    throw new LoginUnavailable(
+      "Your login cannot be renewed, because the identity provider is unavailable. Try again shortly.",
+    );
   const renewed = response.ok ? { refresh_token, ...((await response.json()) as Tokens) } : { token: "" };
   if (session.tokens?.token === token) session.tokens = { id_token, ...renewed }; // Otherwise the user has logged out.
 }

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
+import { Outage } from "../api/connection";
 import { Icon, type IconName } from "./icons";
 
 /** A page's heading. `path` has the links to the pages above it, and the children are its actions. */
@@ -61,8 +62,9 @@ export function Empty(props: { icon: IconName; title: string; children?: Compone
   );
 }
 
+/** An outage has one notice for the whole page. */
 export function Trouble({ of }: { of?: Error }) {
-  return of ? (
+  return of && !(of instanceof Outage) ? (
     <p class="notice bad" role="alert">
       {of.message}
     </p>

@@ -1,6 +1,7 @@
 /** Timestamps in the browser's time zone, and durations in words. */
 
 import { useEffect, useState } from "preact/hooks";
+import { currentOutage } from "../api/connection";
 
 const CLOCK = { hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZoneName: "short" } as const;
 const TODAY = new Intl.DateTimeFormat([], { ...CLOCK, second: "2-digit" });
@@ -16,7 +17,8 @@ const UNITS = [
 
 /** A timestamp with its zone. The date is omitted if it is today's. */
 export function timeText(of: string | number): string {
-  const [time, now] = [new Date(of), new Date()];
+  const time = new Date(of);
+  const now = new Date();
   if (Number.isNaN(time.getTime())) return String(of);
   if (time.toDateString() === now.toDateString()) return TODAY.format(time);
   return (time.getFullYear() === now.getFullYear() ? THIS_YEAR : OTHER_YEAR).format(time);
@@ -31,14 +33,14 @@ export function Time({ of }: { of?: string }) {
   );
 }
 
-/** The current time, updated every second. */
+/** The current time, updated every second. It stops during an outage, like the figures that it is compared with. */
 export function useNow(): number {
   const [, tick] = useState(0);
   useEffect(() => {
     const timer = setInterval(() => tick((count) => count + 1), 1000);
     return () => clearInterval(timer);
   }, []);
-  return Date.now();
+  return currentOutage()?.since ?? Date.now();
 }
 
 /** "in 3 minutes" or "2 hours ago". */

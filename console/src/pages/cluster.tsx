@@ -1,6 +1,7 @@
 /** The cluster's status, as seen by the node that serves this page. */
 
 import { useEffect, useRef, useState } from "preact/hooks";
+import { useOutage } from "../api/connection";
 import { useCalled, useFollowed } from "../api/hooks";
 import { Fact, Facts, Header, Panel, Trouble } from "../components/layout";
 import type { Member, NodeStatus, PartitionStatus, Problem } from "../contract";
@@ -35,16 +36,23 @@ function bytes(of = "0"): string {
   return `${size.toFixed(size < 10 && power > 0 ? 1 : 0)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
 }
 
-function roleOf(member: Member, leader?: string) {
+/** A role is only as current as the answer of the node that serves the page. */
+function Role({ of: member, status }: { of: Member; status: NodeStatus }) {
+  if (useOutage()?.isSilent)
+    return member.node === status.node ? (
+      <span class="status bad">does not answer</span>
+    ) : (
+      <span class="status neutral">unknown</span>
+    );
   if (!member.connected) return <span class="status bad">cannot be reached</span>;
-  if (member.node === leader) return <span class="status good">leader</span>;
+  if (member.node === status.leader) return <span class="status good">leader</span>;
   return member.votes ? <span class="status neutral">follower</span> : <span class="status still">learner</span>;
 }
 
 function PartitionRow({ status, problems }: { status: PartitionStatus; problems?: Problem[] }) {
   const { partition = 0, slots, nodes = [], replica } = status;
   const commands = useRate(status, replica ? [replica] : []);
-  const own = problems?.filter((each) => each.partition === partition);
+  const own = problems?.filter((problem) => problem.partition === partition);
   return (
     <tr>
       <td>{partition}</td>
@@ -76,8 +84,8 @@ function Partitions({ status, problems }: { status: NodeStatus; problems?: Probl
           </tr>
         </thead>
         <tbody>
-          {status.partitions?.map((each, number) => (
-            <PartitionRow key={number} status={each} problems={problems} />
+          {status.partitions?.map((partition, number) => (
+            <PartitionRow key={number} status={partition} problems={problems} />
           ))}
         </tbody>
       </table>
@@ -90,8 +98,9 @@ export function Cluster() {
   const { answer: report, trouble: unchecked } = useFollowed("konik.v1.Cluster/Health", {});
   const version = useCalled("littlehorse.LittleHorse/GetServerVersion", {});
   const isPartitioned = Boolean(status?.partitions?.length);
-  const replicas = status?.partitions?.flatMap((each) => each.replica ?? []) ?? (status ? [status] : []);
+  const replicas = status?.partitions?.flatMap((partition) => partition.replica ?? []) ?? (status ? [status] : []);
   const commands = useRate(status, replicas);
+  const where = isPartitioned ? " on this node" : "";
   const knowsOthers = status?.node === status?.leader;
   return (
     <main>
@@ -101,8 +110,8 @@ export function Cluster() {
       {status && (
         <>
           <Facts areTiles>
-            <Fact name="Commands per second">{commands}</Fact>
-            <Fact name="Entries to apply">{sum(replicas, backlog)}</Fact>
+            <Fact name={`Commands per second${where}`}>{commands}</Fact>
+            <Fact name={`Entries to apply${where}`}>{sum(replicas, backlog)}</Fact>
             <Fact name="Log sync, p50">{(status.syncP50Ms ?? 0).toFixed(1)} ms</Fact>
             <Fact name="Log">{bytes(status.logBytes)}</Fact>
             <Fact name="State">{bytes(status.stateBytes)}</Fact>
@@ -127,11 +136,13 @@ export function Cluster() {
                     <td>
                       {member.node} {member.node === status.node && <span class="faint">serves this page</span>}
                     </td>
-                    <td>{roleOf(member, status.leader)}</td>
+                    <td>
+                      <Role of={member} status={status} />
+                    </td>
                     <td>
                       <code>{member.address}</code>
                     </td>
-                    {knowsOthers && <td class="number">{member.behind ?? 0}</td>}
+                    {knowsOthers && <td class="number">{member.connected ? (member.behind ?? 0) : "–"}</td>}
                   </tr>
                 ))}
               </tbody>
@@ -143,7 +154,7 @@ export function Cluster() {
               <Fact name="Term">{status.term}</Fact>
               <Fact name="Release">{status.version}</Fact>
               <Fact name="LittleHorse API">
-                {version.answer?.majorVersion ?? 0}.{version.answer?.minorVersion ?? 0}
+                {version.answer ? `${version.answer.majorVersion ?? 0}.${version.answer.minorVersion ?? 0}` : "–"}
               </Fact>
             </Facts>
           </Panel>

@@ -1,11 +1,11 @@
 /** The page for external events and workflow events, newest first. */
 
-import { useState } from "preact/hooks";
 import { call, NEWEST } from "../api/calls";
 import { useCalled, useEach, useEveryPage, useFollowed, useLoaded } from "../api/hooks";
 import { idOf } from "../api/ids";
 import { isPublishedMasked, isReceivedMasked } from "../api/masking";
-import { Action, type Asked, Fields } from "../components/dialog";
+import { useDenial } from "../api/permissions";
+import { type Asked, Dialog, Fields, Opener } from "../components/dialog";
 import { Empty, Header, Trouble } from "../components/layout";
 import { Pager, usePages } from "../components/pager";
 import { RunLinkById } from "../components/run_link";
@@ -14,6 +14,7 @@ import { Time } from "../components/time";
 import { Value } from "../components/values";
 import type { VariableValue, WfRunId } from "../contract";
 import { useContent } from "../fields/events";
+import { useChoice } from "../routes";
 
 const AT_ONCE = 25;
 
@@ -28,11 +29,12 @@ interface Shown {
 export function Events() {
   const outside = useEveryPage("littlehorse.LittleHorse/SearchExternalEventDef", {});
   const told = useEveryPage("littlehorse.LittleHorse/SearchWorkflowEventDef", {});
-  const [chosen, choose] = useState("");
-  const [names, tellings] = [outside, told].map((found) => (found.answer?.results ?? []).map((id) => id.name!));
-  const options = [...names!.map((name) => `to/${name}`), ...tellings!.map((name) => `from/${name}`)];
-  const [way, ...parts] = (chosen || options[0] || "/").split("/");
-  const name = parts.join("/");
+  const received = (outside.answer?.results ?? []).map((id) => id.name!);
+  const published = (told.answer?.results ?? []).map((id) => id.name!);
+  const options = [...received.map((name) => `to/${name}`), ...published.map((name) => `from/${name}`)];
+  const isLoaded = (outside.answer ?? outside.trouble) && (told.answer ?? told.trouble);
+  const [kind, choose] = useChoice("kind", isLoaded ? options[0] : undefined);
+  const [, way, name = ""] = (options.includes(kind) && /^(\w+)\/(.*)/.exec(kind)) || [];
   return (
     <main>
       <Header title="Events" description="The events that were sent to runs or published by them, the latest first.">
@@ -40,9 +42,9 @@ export function Events() {
           <>
             <label>
               Kind
-              <select value={`${way}/${name}`} onChange={(event) => choose(event.currentTarget.value)}>
-                <Group label="Sent to runs" way="to" names={names!} />
-                <Group label="Published by runs" way="from" names={tellings!} />
+              <select value={kind} onChange={(event) => choose(event.currentTarget.value)}>
+                <Group label="Sent to runs" way="to" names={received} />
+                <Group label="Published by runs" way="from" names={published} />
               </select>
             </label>
             {way === "to" && <Send key={name} name={name} />}
@@ -50,11 +52,14 @@ export function Events() {
         )}
       </Header>
       <Trouble of={outside.trouble ?? told.trouble} />
-      {outside.answer && told.answer && options.length === 0 && (
-        <Empty icon="event" title="No workflow waits for events or publishes any." />
+      {outside.answer && told.answer && !way && (
+        <Empty
+          icon="event"
+          title={kind ? "There is no such kind of event." : "No workflow waits for events or publishes any."}
+        />
       )}
-      {way === "to" && name && <Received key={name} name={name} />}
-      {way === "from" && name && <Published key={name} name={name} />}
+      {way === "to" && <Received key={name} name={name} />}
+      {way === "from" && <Published key={name} name={name} />}
     </main>
   );
 }
@@ -105,7 +110,7 @@ function Received({ name }: { name: string }) {
   return (
     <>
       <List
-        of={shown}
+        of={given.answer && free.answer && shown}
         isMasked={masking.answer}
         trouble={masking.trouble ?? given.trouble ?? free.trouble ?? waiting.trouble ?? events.trouble}
       />
@@ -132,16 +137,20 @@ function Published({ name }: { name: string }) {
   const masking = useLoaded(() => isPublishedMasked(name), []);
   return (
     <>
-      <List of={shown} isMasked={masking.answer} trouble={masking.trouble ?? found.trouble ?? events.trouble} />
+      <List
+        of={found.answer && shown}
+        isMasked={masking.answer}
+        trouble={masking.trouble ?? found.trouble ?? events.trouble}
+      />
       <Pager of={pages} next={found.answer?.bookmark} label="Events" isByTime />
     </>
   );
 }
 
 /** No content is shown until `isMasked` is known. */
-function List({ of, isMasked, trouble }: { of: Shown[]; isMasked?: boolean; trouble?: Error }) {
-  if (of.length === 0)
-    return trouble ? <Trouble of={trouble} /> : <Empty icon="event" title="There are no events of this kind." />;
+function List({ of, isMasked, trouble }: { of?: Shown[]; isMasked?: boolean; trouble?: Error }) {
+  if (!of?.length)
+    return trouble || !of ? <Trouble of={trouble} /> : <Empty icon="event" title="There are no events of this kind." />;
   return (
     <>
       <Trouble of={trouble} />
@@ -173,27 +182,29 @@ function List({ of, isMasked, trouble }: { of: Shown[]; isMasked?: boolean; trou
   );
 }
 
-/** Sends an event to the runs that wait for a key, or to one run. */
 function Send({ name }: { name: string }) {
-  const defined = useCalled("littlehorse.LittleHorse/GetExternalEventDef", { name });
-  const [texts, change] = useState<Record<string, string>>({});
-  const [isOpen, open] = useState(false);
-  const [needsReceiver, demand] = useState(false);
-  const { fields, isLoading, trouble, submit } = useContent(isOpen ? name : undefined);
-  if (!defined.answer) return null;
-  const hasKey = defined.answer.correlatedEventConfig !== undefined;
+  const { answer } = useCalled("littlehorse.LittleHorse/GetExternalEventDef", { name });
+  const denial = useDenial("ACL_EXTERNAL_EVENT", "RUN", name);
+  if (!answer) return null;
+  return (
+    <Opener name="Send" isPrimary obstacle={denial}>
+      <Sending name={name} hasKey={answer.correlatedEventConfig !== undefined} />
+    </Opener>
+  );
+}
+
+/** Sends an event to the runs that wait for a key, or to one run. */
+function Sending({ name, hasKey }: { name: string; hasKey: boolean }) {
+  const { fields, isLoading, trouble, submit } = useContent(name);
   const asked: Asked[] = [{ name: "to", label: hasKey ? "Key" : "Run", type: "STR", isRequired: true }];
-  const send = async () => {
-    const [{ to = "" }, externalEventDefId] = [texts, { name }];
+  const send = async (to: string, needsReceiver: boolean) => {
+    const event = { externalEventDefId: { name }, needsReceiver };
     if (hasKey)
-      return submit((content) =>
-        call("littlehorse.LittleHorse/PutCorrelatedEvent", { externalEventDefId, content, key: to, needsReceiver }),
-      );
+      return submit((content) => call("littlehorse.LittleHorse/PutCorrelatedEvent", { ...event, content, key: to }));
     const wfRunId = idOf(to);
     const run = await call("littlehorse.LittleHorse/GetWfRun", wfRunId).catch(() => undefined); // It may start later.
     return submit(
-      (content) =>
-        call("littlehorse.LittleHorse/PutExternalEvent", { externalEventDefId, content, wfRunId, needsReceiver }),
+      (content) => call("littlehorse.LittleHorse/PutExternalEvent", { ...event, content, wfRunId }),
       run?.wfSpecId,
     );
   };
@@ -201,22 +212,27 @@ function Send({ name }: { name: string }) {
     ? "The event goes to each run that waits for this key, or to the next one that does."
     : "The event goes to this run.";
   return (
-    <Action
-      isPrimary
-      name="Send"
+    <Dialog
       question={question}
-      opened={() => open(true)}
-      closed={() => open(false)}
-      isIncomplete={isLoading}
-      act={send}
+      initial={{ to: "", needsReceiver: false }}
+      isIncomplete={({ to }) => isLoading || !to}
+      act={(_, { values }) => send(values.to, values.needsReceiver)}
     >
-      <Fields of={asked} values={texts} set={change} />
-      <Trouble of={trouble} />
-      {fields}
-      <label class="check">
-        <input type="checkbox" checked={needsReceiver} onChange={(event) => demand(event.currentTarget.checked)} />
-        Send it only if a run can take it now
-      </label>
-    </Action>
+      {({ values, set }) => (
+        <>
+          <Fields of={asked} values={values} set={set} />
+          <Trouble of={trouble} />
+          {fields}
+          <label class="check">
+            <input
+              type="checkbox"
+              checked={values.needsReceiver}
+              onChange={(event) => set({ needsReceiver: event.currentTarget.checked })}
+            />
+            Send it only if a run can take it now
+          </label>
+        </>
+      )}
+    </Dialog>
   );
 }

@@ -1,18 +1,20 @@
 /** The limits with their backlogs, the keys of one limit, and the permits and waiters of one key. */
 
-import { useState } from "preact/hooks";
 import { call } from "../api/calls";
 import { useCalled, useCurrent } from "../api/hooks";
 import { idOf, idText } from "../api/ids";
-import { Action, type Asked, Fields } from "../components/dialog";
+import { useDenial } from "../api/permissions";
+import { Action, type Asked, type Confirmed, Fields } from "../components/dialog";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../components/layout";
+import { Pager, usePages } from "../components/pager";
 import { RunLink } from "../components/run_link";
 import { runStatus, Status } from "../components/status";
 import { Deadline, Elapsed, words } from "../components/time";
-import type { LimitKey, LimitSettings, Permit } from "../contract";
+import type { LimitKey, LimitKeyDetails, LimitSettings, Permit } from "../contract";
 import { link } from "../routes";
 
-const PAGE = 1000;
+const KEYS_READ = 1000;
+const PAGE_LIMITS = 50;
 const KEYS_SHOWN = 50;
 
 const count = (of?: number | string) => Number(of ?? 0).toLocaleString();
@@ -28,7 +30,8 @@ function settingsText({ concurrent, rate, isNoLock }: LimitSettings = {}): strin
 }
 
 export function Limits() {
-  const { answer, trouble } = useCalled("konik.v1.Limits/ListLimits", { limit: PAGE });
+  const pages = usePages();
+  const { answer, trouble } = useCalled("konik.v1.Limits/ListLimits", { limit: PAGE_LIMITS, bookmark: pages.bookmark });
   return (
     <main>
       <Header title="Limits" description="Each key of a limit has its own count and rate." />
@@ -39,7 +42,7 @@ export function Limits() {
         </Empty>
       )}
       {answer?.results && (
-        <Panel title="All limits" note={answer.bookmark && `the first ${count(PAGE)}`}>
+        <Panel title="All limits">
           <table>
             <thead>
               <tr>
@@ -69,6 +72,7 @@ export function Limits() {
           </table>
         </Panel>
       )}
+      <Pager of={pages} next={answer?.bookmark} label="Limits" />
     </main>
   );
 }
@@ -80,22 +84,25 @@ export function Limit({ name, keyName }: { name: string; keyName?: string }) {
   const { holders, waiters, closedUntil } = answer?.key ?? {};
   const states = useRunStates(answer?.holders ?? []);
   const held = [...states.values()].filter((state) => state === "HELD").length;
+  const isSample = Number(holders ?? 0) > (answer?.holders?.length ?? 0);
+  const which = keyName ? "" : " without a key";
   return (
     <main>
       <Header title={keyName ?? name} path={path} description={answer && settingsText(answer.settings)}>
-        {answer && <Override name={name} keyName={keyName} done={again} />}
+        {answer && <Override name={name} keyName={keyName} current={answer} done={again} />}
       </Header>
       <Trouble of={trouble} />
       {held > 0 && (
         <p class="notice bad">
+          {isSample && "At least "}
           {held === 1 ? "1 run that uses this limit is" : `${count(held)} runs that use this limit are`} held after a
           failure. See <a href={link("incidents")}>Incidents</a>.
         </p>
       )}
       {(keyName || holders || waiters || closedUntil) && answer && (
         <Facts areTiles>
-          <Fact name="In use">{count(holders)}</Fact>
-          <Fact name="Waiting">{count(waiters)}</Fact>
+          <Fact name={`In use${which}`}>{count(holders)}</Fact>
+          <Fact name={`Waiting${which}`}>{count(waiters)}</Fact>
           {closedUntil && (
             <Fact name="Closed by a task until">
               <Deadline of={closedUntil} />
@@ -178,14 +185,14 @@ function Permits({
 }
 
 function Keys({ name, isIdle }: { name: string; isIdle: boolean }) {
-  const { answer, trouble } = useCalled("konik.v1.Limits/ListLimitKeys", { name, limit: PAGE });
+  const { answer, trouble } = useCalled("konik.v1.Limits/ListLimitKeys", { name, limit: KEYS_READ });
   const load = (of: LimitKey) => Number(of.waiters ?? 0) + (of.holders ?? 0);
-  const keys = (answer?.results ?? []).filter((each) => each.id?.key).toSorted((one, two) => load(two) - load(one));
+  const keys = (answer?.results ?? []).filter((key) => key.id?.key).toSorted((one, two) => load(two) - load(one));
   if (!answer) return <Trouble of={trouble} />;
   if (!keys.length) return isIdle ? <Empty icon="wait" title="Nothing uses this limit or waits for it." /> : null;
   const read = answer.bookmark ? `the first ${count(keys.length)}` : count(keys.length);
   return (
-    <Panel title="Keys" note={keys.length > KEYS_SHOWN && `the busiest of ${read}`}>
+    <Panel title="Keys" note={(keys.length > KEYS_SHOWN || answer.bookmark) && `the busiest of ${read}`}>
       <table>
         <thead>
           <tr>
@@ -213,43 +220,79 @@ function Keys({ name, isIdle }: { name: string; isIdle: boolean }) {
 const SETTINGS: Asked[] = [
   { name: "concurrent", label: "At once", type: "INT", hint: "0 pauses it." },
   { name: "count", label: "Starts per period", type: "INT" },
-  { name: "seconds", label: "Period in seconds", type: "INT", hint: "1 if it is empty." },
+  { name: "seconds", label: "Period in seconds", type: "DOUBLE", hint: "1 if it is empty." },
   { name: "burst", label: "Burst", type: "INT", hint: "Further starts after an idle time. None if it is empty." },
 ];
 
-function settingsOf(texts: Record<string, string>): LimitSettings {
-  const [concurrent, count, seconds, burst] = SETTINGS.map(({ name }) => {
-    const text = texts[name]?.trim();
-    if (text && !/^\d+$/.test(text)) throw Error(`${text} is not a whole number.`);
-    return text || undefined;
-  });
-  if (!count && (seconds || burst)) throw Error("A period or a burst needs the starts per period.");
-  if (!count && !concurrent) throw Error("Enter a number of calls at once, a rate, or both.");
+type Texts = Record<"concurrent" | "count" | "seconds" | "burst", string>;
+
+function textsOf({ concurrent, rate }: LimitSettings = {}): Texts {
   return {
-    concurrent: concurrent ? Number(concurrent) : undefined,
-    rate: count ? { count, burst, periodMs: `${seconds ?? 1}000` } : undefined,
+    concurrent: String(concurrent ?? ""),
+    count: rate ? (rate.count ?? "0") : "",
+    seconds: rate ? String(Number(rate.periodMs) / 1000) : "",
+    // A rate that is not strict and names no burst has one as large as its count.
+    burst: rate?.burst ?? ((!rate?.strict && rate?.count) || ""),
   };
 }
 
-function Override({ name, keyName: key, done }: { name: string; keyName?: string; done: () => void }) {
-  const [texts, change] = useState<Record<string, string>>({});
+function wholeNumber(label: string, text: string): string {
+  if (!/^\d{1,9}$/.test(text))
+    throw Error(`${label}: write a whole number from 0 to 999999999. Reset removes an override.`);
+  return text;
+}
+
+function rateOf({ count, seconds, burst }: Texts): LimitSettings["rate"] {
+  const periodMs = Math.round(Number(seconds || 1) * 1000);
+  if (!(periodMs >= 1)) throw Error("Period in seconds: write a number of at least 0.001, such as 60.");
+  return {
+    count: wholeNumber("Starts per period", count),
+    periodMs: String(periodMs),
+    burst: wholeNumber("Burst", burst || "0"),
+  };
+}
+
+/** A setting that the user has left alone gets no override, so that it still follows the code. */
+function overrideOf({ values, changes: { concurrent, ...ofRate } }: Confirmed<Texts>): LimitSettings {
+  return {
+    concurrent: concurrent === undefined ? undefined : Number(wholeNumber("At once", concurrent)),
+    rate: Object.keys(ofRate).length > 0 ? rateOf(values) : undefined,
+  };
+}
+
+function Override(props: { name: string; keyName?: string; current: LimitKeyDetails; done: () => void }) {
+  const { name, keyName: key, current } = props;
+  const listed = useCalled("konik.v1.Limits/ListLimits", { name });
+  const limit = listed.answer?.results?.[0]?.limit;
+  const denial = useDenial("ACL_WORKFLOW", "WRITE_METADATA", name);
   const subject = key ? `the key ${key} of ${name}` : name;
+  const canReset = [current.key, key ? undefined : limit].some(
+    (part) => Object.keys(part?.override ?? {}).length > 0 || part?.closedUntil,
+  );
+  const done = () => (props.done(), listed.again());
+  const set = async (_: string, confirmed: Confirmed<Texts>) => {
+    if (Object.keys(confirmed.changes).length === 0) return;
+    await call("konik.v1.Limits/OverrideLimit", { name, key, settings: overrideOf(confirmed) });
+  };
   return (
     <>
       <Action
         name="Reset"
         question={`Removes the override of ${subject}, and opens it if a task has closed it.`}
+        obstacle={denial ?? (canReset ? undefined : `There is no override of ${subject}, and no task has closed it.`)}
         act={() => call("konik.v1.Limits/OverrideLimit", { name, key, reset: true })}
         done={done}
       />
       <Action
         name="Set"
-        question={`Overrides the settings of ${subject} until you reset it, also across deploys. No permit is revoked.`}
+        question={`What you change overrides the settings of ${subject} until you reset it, also across deploys. No permit is revoked.`}
         isPrimary
-        act={async () => call("konik.v1.Limits/OverrideLimit", { name, key, settings: settingsOf(texts) })}
+        obstacle={denial}
+        initial={textsOf(current.settings)}
+        act={set}
         done={done}
       >
-        <Fields of={SETTINGS} values={texts} set={change} />
+        {(draft) => <Fields of={SETTINGS} {...draft} />}
       </Action>
     </>
   );

@@ -7,7 +7,7 @@ import type { TaskQueue } from "../contract";
 import { link } from "../routes";
 import { Calls, WorkerLink } from "./queues/calls";
 import { type Queue, total, useQueues } from "./queues/summaries";
-import { QueueTable, UnservedTile } from "./queues/table";
+import { LowCounts, QueueTable, UnservedTile } from "./queues/table";
 
 interface Worker {
   id: string;
@@ -41,6 +41,7 @@ export function Workers() {
         description="Konik's workers are listed while they are connected. LittleHorse's, and those before 0.5.0, stay for 90 seconds after their last heartbeat."
       />
       <Trouble of={trouble} />
+      {answer?.isIncomplete && <LowCounts />}
       {answer && (
         <Facts areTiles>
           <Fact name="Workers">{workers.length.toLocaleString()}</Fact>

@@ -53,8 +53,8 @@ function Tenant({ names }: { names: string[] }) {
 }
 
 export function enter(tenant: string): void {
-  session.tenant = tenant;
-  location.reload();
+  // The filters and bookmarks of one tenant mean nothing in another.
+  location.assign(`/?tenant=${tenant}${location.hash.split("?")[0]}`);
 }
 
 function visit(visitor?: Visitor): void {

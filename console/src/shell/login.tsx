@@ -6,9 +6,14 @@ import { provider, startLogin } from "../api/login";
 import { session } from "../api/session";
 import { Header, Trouble } from "../components/layout";
 
+const ADVICE = "Paste a current access token of its identity provider.";
+/** An HTTP header can carry nothing else. */
+const TOKEN = /^[ -~]+$/;
+
 /** `hasExpired` says that the node has accepted the token before. */
 export function Login({ trouble, hasExpired }: { trouble?: Error; hasExpired: boolean }) {
   const [token, type] = useState("");
+  const [typo, refuse] = useState<Error>();
   const { answer: at, trouble: providerError } = useLoaded(provider, []);
   return (
     <main class="narrow">
@@ -18,7 +23,7 @@ export function Login({ trouble, hasExpired }: { trouble?: Error; hasExpired: bo
           Your login has expired. Log in again to continue. What you have typed into a form is kept.
         </p>
       ) : (
-        <Trouble of={session.tokens && trouble} />
+        <Trouble of={session.tokens && Error(`The cluster has refused the token (${trouble?.message}). ${ADVICE}`)} />
       )}
       <Trouble of={providerError} />
       {at && (
@@ -32,7 +37,9 @@ export function Login({ trouble, hasExpired }: { trouble?: Error; hasExpired: bo
         class="panel"
         onSubmit={(event) => {
           event.preventDefault();
-          session.tokens = { token: token.trim() };
+          const pasted = token.trim().replace(/^Bearer\s+/i, "");
+          if (!TOKEN.test(pasted)) return refuse(Error(`Token has characters that no token has. ${ADVICE}`));
+          session.tokens = { token: pasted };
           location.reload();
         }}
       >
@@ -49,6 +56,7 @@ export function Login({ trouble, hasExpired }: { trouble?: Error; hasExpired: bo
             onInput={(event) => type(event.currentTarget.value)}
           />
         </label>
+        <Trouble of={typo} />
         <footer>
           <button class={at ? "" : "primary"}>Use token</button>
         </footer>

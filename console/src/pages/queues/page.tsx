@@ -1,16 +1,16 @@
 /** What waits in the queues, and why. */
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
 import { Elapsed } from "../../components/time";
 import type { OpenCall_State } from "../../contract";
-import { link } from "../../routes";
+import { link, useChoice, useQuery } from "../../routes";
 import { Jobs, useJobs } from "../jobs";
 import { Choice } from "../runs/filters";
 import { QueueActions, Resume } from "./actions";
 import { Calls, WorkerLink } from "./calls";
-import { conditionOf, type Count, COUNTS, type Queue, selectionText, selects, total, useQueues } from "./summaries";
-import { Condition, countsOf, QueueTable, trendOf, UnservedTile } from "./table";
+import { conditionOf, COUNTS, type Queue, selectionText, selects, total, useQueues } from "./summaries";
+import { Condition, countsOf, LowCounts, QueueTable, trendOf, UnservedTile } from "./table";
 
 /** The queues are loaded again as their bulk jobs make progress. */
 function useQueuesWithJobs(task?: string) {
@@ -20,7 +20,7 @@ function useQueuesWithJobs(task?: string) {
   const notices = (
     <>
       <Trouble of={found.trouble} />
-      {found.answer?.isIncomplete && <p class="notice busy">An upgrade is under way, so the counts may be too low.</p>}
+      {found.answer?.isIncomplete && <LowCounts />}
       <Jobs {...jobs} />
     </>
   );
@@ -29,7 +29,7 @@ function useQueuesWithJobs(task?: string) {
 
 export function Queues() {
   const { answer, queues, again, notices, started } = useQueuesWithJobs();
-  const [chosen, choose] = useState({ task: "", queue: "" });
+  const [chosen, choose] = useQuery({ task: "", queue: "" });
   const shown = queues.filter((each) => selects(chosen, each));
   return (
     <main>
@@ -38,15 +38,17 @@ export function Queues() {
           name="Task"
           of={queues.map((each) => each.task).toSorted()}
           value={chosen.task}
-          changed={(task) => choose({ ...chosen, task })}
+          changed={(task) => choose({ task })}
         />
         <Choice
           name="Queue"
           of={queues.map((each) => each.name).toSorted()}
           value={chosen.queue}
-          changed={(queue) => choose({ ...chosen, queue })}
+          changed={(queue) => choose({ queue })}
         />
-        {(chosen.task || chosen.queue) && <QueueActions of={chosen} queues={shown} changed={again} started={started} />}
+        {(chosen.task || chosen.queue) && (
+          <QueueActions of={chosen} queues={shown} pauses={answer?.pauses} changed={again} started={started} />
+        )}
       </Header>
       {notices}
       {answer && (
@@ -66,7 +68,7 @@ export function Queues() {
                   <td>Calls wait in {selectionText(each)}.</td>
                   <td>
                     <div class="actions">
-                      <Resume of={each} changed={again} />
+                      <Resume of={each} pauses={answer.pauses} changed={again} />
                     </div>
                   </td>
                 </tr>
@@ -95,7 +97,15 @@ export function QueuePage({ task, name }: { task: string; name: string }) {
         badge={queue && <Condition of={queue} />}
         path={<a href={link("queues")}>Queues</a>}
       >
-        {queue && <QueueActions of={{ task, queue: name }} queues={[queue]} changed={again} started={started} />}
+        {queue && (
+          <QueueActions
+            of={{ task, queue: name }}
+            queues={[queue]}
+            pauses={answer?.pauses}
+            changed={again}
+            started={started}
+          />
+        )}
       </Header>
       {notices}
       {queue ? (
@@ -109,7 +119,8 @@ export function QueuePage({ task, name }: { task: string; name: string }) {
 
 function Details({ of }: { of: Queue }) {
   const counts = countsOf([of]);
-  const [shown, show] = useState<Count>(of.queued ? "queued" : (counts.find((count) => of[count]) ?? "queued"));
+  const busiest = of.queued ? "queued" : (counts.find((count) => of[count]) ?? "queued");
+  const [shown, show] = useChoice("state", busiest);
   const state = shown.toUpperCase() as OpenCall_State;
   return (
     <>

@@ -56,6 +56,10 @@ export function QueueTable({ of }: { of: Queue[] }) {
   );
 }
 
+export function LowCounts() {
+  return <p class="notice busy">An upgrade is under way, so the counts may be too low.</p>;
+}
+
 export function Condition({ of }: { of: Queue }) {
   const condition = conditionOf(of);
   return condition ? <Status of={condition} /> : null;
