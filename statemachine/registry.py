@@ -54,7 +54,7 @@ class Traits(NamedTuple):
     alternatives: tuple[ACLAction, ...] = ()
     """Other actions on the same resource that admit the call. The handler decides what each of them allows."""
     filters_names: bool = False
-    """The permission for any one name admits the call. The handler leaves out what the caller may not read."""
+    """The permission for any one name admits the call. The handler checks the names that it reads or changes."""
     answers_with: Table[Any] | None = None
     """The command's answer is a whole object of this table, which can grow. See `execution/short_results.py`."""
 

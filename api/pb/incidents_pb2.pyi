@@ -202,7 +202,7 @@ class IncidentRunList(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[IncidentRun, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
 
 class ResolveIncidentRequest(_message.Message):
-    __slots__ = ("wf_spec_name", "id", "action", "reason", "totals", "repair", "queues", "to_queue", "include_waiting")
+    __slots__ = ("wf_spec_name", "id", "action", "reason", "totals", "repair", "queues", "to_queue", "include_waiting", "confirmed")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         UNSPECIFIED: _ClassVar[ResolveIncidentRequest.Action]
@@ -228,6 +228,7 @@ class ResolveIncidentRequest(_message.Message):
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     TO_QUEUE_FIELD_NUMBER: _ClassVar[int]
     INCLUDE_WAITING_FIELD_NUMBER: _ClassVar[int]
+    CONFIRMED_FIELD_NUMBER: _ClassVar[int]
     wf_spec_name: str
     id: str
     action: ResolveIncidentRequest.Action
@@ -237,7 +238,16 @@ class ResolveIncidentRequest(_message.Message):
     queues: _calls_pb2.QueueSelection
     to_queue: str
     include_waiting: bool
-    def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ..., repair: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., queues: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ..., to_queue: _Optional[str] = ..., include_waiting: bool = ...) -> None: ...
+    confirmed: ConfirmedRuns
+    def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ..., repair: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., queues: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ..., to_queue: _Optional[str] = ..., include_waiting: bool = ..., confirmed: _Optional[_Union[ConfirmedRuns, _Mapping]] = ...) -> None: ...
+
+class ConfirmedRuns(_message.Message):
+    __slots__ = ("wf_runs", "until")
+    WF_RUNS_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_FIELD_NUMBER: _ClassVar[int]
+    wf_runs: int
+    until: _timestamp_pb2.Timestamp
+    def __init__(self, wf_runs: _Optional[int] = ..., until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class IncidentTotals(_message.Message):
     __slots__ = ("state", "wf_runs", "rescuable", "is_failed_compensation", "last_joined_ms", "unserved")
@@ -256,7 +266,7 @@ class IncidentTotals(_message.Message):
     def __init__(self, state: _Optional[_Union[Incident.State, str]] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., is_failed_compensation: bool = ..., last_joined_ms: _Optional[int] = ..., unserved: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ...) -> None: ...
 
 class IncidentResolution(_message.Message):
-    __slots__ = ("request", "total", "reached", "succeeded", "refused", "skipped", "refusals", "state")
+    __slots__ = ("request", "total", "reached", "succeeded", "refused", "skipped", "refusals", "state", "failed_again")
     class Refusal(_message.Message):
         __slots__ = ("wf_run_id", "reason")
         WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
@@ -272,6 +282,7 @@ class IncidentResolution(_message.Message):
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     REFUSALS_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    FAILED_AGAIN_FIELD_NUMBER: _ClassVar[int]
     request: ResolveIncidentRequest
     total: int
     reached: int
@@ -280,4 +291,5 @@ class IncidentResolution(_message.Message):
     skipped: int
     refusals: _containers.RepeatedCompositeFieldContainer[IncidentResolution.Refusal]
     state: Incident.State
-    def __init__(self, request: _Optional[_Union[ResolveIncidentRequest, _Mapping]] = ..., total: _Optional[int] = ..., reached: _Optional[int] = ..., succeeded: _Optional[int] = ..., refused: _Optional[int] = ..., skipped: _Optional[int] = ..., refusals: _Optional[_Iterable[_Union[IncidentResolution.Refusal, _Mapping]]] = ..., state: _Optional[_Union[Incident.State, str]] = ...) -> None: ...
+    failed_again: int
+    def __init__(self, request: _Optional[_Union[ResolveIncidentRequest, _Mapping]] = ..., total: _Optional[int] = ..., reached: _Optional[int] = ..., succeeded: _Optional[int] = ..., refused: _Optional[int] = ..., skipped: _Optional[int] = ..., refusals: _Optional[_Iterable[_Union[IncidentResolution.Refusal, _Mapping]]] = ..., state: _Optional[_Union[Incident.State, str]] = ..., failed_again: _Optional[int] = ...) -> None: ...

@@ -47,7 +47,7 @@ class Caller(_message.Message):
     def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ..., tenants: _Optional[_Iterable[str]] = ..., is_login: bool = ..., ignores_case: bool = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ..., cluster_acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ...) -> None: ...
 
 class RunSummary(_message.Message):
-    __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name", "delayed_until", "call_state", "stage")
+    __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name", "delayed_until", "call_state", "stage", "instance")
     ID_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -60,6 +60,7 @@ class RunSummary(_message.Message):
     DELAYED_UNTIL_FIELD_NUMBER: _ClassVar[int]
     CALL_STATE_FIELD_NUMBER: _ClassVar[int]
     STAGE_FIELD_NUMBER: _ClassVar[int]
+    INSTANCE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfRunId
     wf_spec_id: _ids_pb2.WfSpecId
     status: _enums_pb2.LHStatus
@@ -72,7 +73,8 @@ class RunSummary(_message.Message):
     delayed_until: _timestamp_pb2.Timestamp
     call_state: _calls_pb2.OpenCall.State
     stage: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[_incidents_pb2.CurrentStep, _Mapping]]] = ..., inputs: _Optional[_Iterable[_Union[_incidents_pb2.IdentifyingInput, _Mapping]]] = ..., failure_name: _Optional[str] = ..., delayed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ..., stage: _Optional[str] = ...) -> None: ...
+    instance: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error_message: _Optional[str] = ..., steps: _Optional[_Iterable[_Union[_incidents_pb2.CurrentStep, _Mapping]]] = ..., inputs: _Optional[_Iterable[_Union[_incidents_pb2.IdentifyingInput, _Mapping]]] = ..., failure_name: _Optional[str] = ..., delayed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ..., stage: _Optional[str] = ..., instance: _Optional[str] = ...) -> None: ...
 
 class RunList(_message.Message):
     __slots__ = ("results", "bookmark")
@@ -159,23 +161,27 @@ class CountRecentRunsRequest(_message.Message):
     def __init__(self, wf_spec_name: _Optional[str] = ...) -> None: ...
 
 class RecentRuns(_message.Message):
-    __slots__ = ("minutes",)
+    __slots__ = ("minutes", "is_capped")
     class Minute(_message.Message):
-        __slots__ = ("start", "started", "completed", "failed", "exceptions")
+        __slots__ = ("start", "started", "completed", "failed", "exceptions", "unresolved")
         START_FIELD_NUMBER: _ClassVar[int]
         STARTED_FIELD_NUMBER: _ClassVar[int]
         COMPLETED_FIELD_NUMBER: _ClassVar[int]
         FAILED_FIELD_NUMBER: _ClassVar[int]
         EXCEPTIONS_FIELD_NUMBER: _ClassVar[int]
+        UNRESOLVED_FIELD_NUMBER: _ClassVar[int]
         start: _timestamp_pb2.Timestamp
         started: int
         completed: int
         failed: int
         exceptions: int
-        def __init__(self, start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., exceptions: _Optional[int] = ...) -> None: ...
+        unresolved: int
+        def __init__(self, start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., exceptions: _Optional[int] = ..., unresolved: _Optional[int] = ...) -> None: ...
     MINUTES_FIELD_NUMBER: _ClassVar[int]
+    IS_CAPPED_FIELD_NUMBER: _ClassVar[int]
     minutes: _containers.RepeatedCompositeFieldContainer[RecentRuns.Minute]
-    def __init__(self, minutes: _Optional[_Iterable[_Union[RecentRuns.Minute, _Mapping]]] = ...) -> None: ...
+    is_capped: bool
+    def __init__(self, minutes: _Optional[_Iterable[_Union[RecentRuns.Minute, _Mapping]]] = ..., is_capped: bool = ...) -> None: ...
 
 class ListTaskQueuesRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "task")

@@ -27,7 +27,7 @@ _STATES: Final[dict[int, _State]] = {pb.BULK_JOB_RUNNING: "running", pb.BULK_JOB
 
 @dataclass(frozen=True, slots=True)
 class BulkJob:
-    """A migration, a deletion or an action on an incident, which the cluster applies to many runs in the background.
+    """A migration, a deletion or an action on an incident or on selected runs, which runs in the background.
 
     `action` describes it, such as "migrate to 0.2". `runs` counts the runs that it has changed, and is None for a
     deletion. A job that waits for its turn is "running" too. `reason` says why it has failed or was cancelled.
@@ -101,6 +101,10 @@ def _described(job: pb.BulkJob) -> BulkJob:
         runs = sum(line.wf_runs for line in job.bulk_migration.report.lines if line.verdict.moves)
     elif job.HasField("bulk_retention"):
         workflow, action = job.bulk_retention.wf_spec_name, "apply retention"
+    elif job.HasField("bulk_control"):
+        workflow = job.bulk_control.wf_spec_name
+        action = f"{pb.BulkControl.Action.Name(job.bulk_control.action).lower()} selected runs"
+        runs = job.bulk_control.succeeded
     elif job.HasField("incident_resolution"):
         request, runs = job.incident_resolution.request, job.incident_resolution.succeeded
         verb = request.repair.WhichOneof("action") or ResolveIncidentRequest.Action.Name(request.action).lower()

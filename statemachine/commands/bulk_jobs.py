@@ -1,4 +1,4 @@
-"""Bulk jobs, which delete, rescue, abort, repair or migrate WfRuns, or change their retention, in background batches.
+"""Bulk jobs, which control, delete, repair or migrate WfRuns, or change their retention, in background batches.
 
 `runs/jobs/` has their order and their progress, and `timing/batches.py` their pace.
 """
@@ -9,6 +9,7 @@ from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.bulk_job_pb2 import (
     BULK_JOB_RUNNING,
+    BulkControl,
     BulkDeleteWfRun,
     BulkJob,
     CreateBulkJobRequest,
@@ -31,7 +32,7 @@ from konik.statemachine.rejection import failed_precondition, invalid, not_found
 from konik.statemachine.runs import bulk_migration, bulk_retention, deletion, deliveries, run_actions, wf_runs
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import bulk_repair, resolution
-from konik.statemachine.runs.jobs import progress, queue
+from konik.statemachine.runs.jobs import control, progress, queue
 from konik.statemachine.runs.queues import actions
 from konik.statemachine.security import carriers
 from konik.statemachine.security.subject import wf_spec_of_job
@@ -131,7 +132,9 @@ def _on_batch_due(context: Context, work: BulkWork, created_ms: int) -> None:
 
 def _start_batch(context: Context, job: BulkJob, work: BulkWork, repair: BulkRepair | None) -> None:
     """Runs the batch, or asks its partition to run it."""
-    if work.partition != routing.own_number(context.txn):
+    if job.HasField("bulk_control"):
+        control.run_batch(context, job, work)
+    elif work.partition != routing.own_number(context.txn):
         batch = BulkBatch(job=job, work=work, repair=repair)
         if job.HasField("bulk_migration"):
             batch.job.bulk_migration.ClearField("report")
@@ -233,6 +236,7 @@ def cancel_bulk_job(context: Context, id: BulkJobId) -> BulkJob:
     is_repair = job.HasField("bulk_migration") or progress.is_repair(job)
     # Cancelling a job needs the same permission as starting one of its kind.
     deletes = job.HasField("bulk_delete_wf_run") or job.HasField("bulk_retention")
+    deletes |= job.bulk_control.action == BulkControl.DELETE
     action = WRITE_METADATA if deletes else REPAIR if is_repair else RUN
     context.require((ACL_WORKFLOW, action), wf_spec_of_job(job))
     if job.status == BULK_JOB_RUNNING:

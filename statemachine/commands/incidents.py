@@ -70,6 +70,11 @@ def resolve_incident(context: Context, request: ResolveIncidentRequest) -> BulkJ
         context.require((ACL_WORKFLOW, REPAIR), request.wf_spec_name)
     job = _new_job(context, request, incident)
     stored = job.incident_resolution.request
+    if request.HasField("confirmed"):
+        if request.confirmed.wf_runs <= 0 or not 0 < milliseconds(request.confirmed.until) <= limits.TIME_MS_MAX:
+            raise invalid("confirmed needs the incident's wf_runs, and the time of its latest run")
+        stored.confirmed.CopyFrom(request.confirmed)
+        job.incident_resolution.total = request.confirmed.wf_runs
     if is_repair:
         repair = _repair(context, request, incident)
         context.create(BULK_REPAIRS, bulk_repair_key(context.tenant, job.id), repair)

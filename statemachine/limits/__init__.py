@@ -56,7 +56,13 @@ BULK_DELETED_PER_BATCH = 10
 """WfRuns that a bulk job deletes in one entry."""
 
 BULK_RESOLVED_PER_BATCH = 10
-"""WfRuns of an incident that a bulk job rescues or aborts in one entry."""
+"""WfRuns of an incident or a selection on which a bulk job acts in one entry."""
+
+BULK_SELECTED_PER_ROW = 200
+"""WfRuns in one stored row of a selection. Each batch parses one row, and the start of the job writes them all."""
+
+RECENT_FAILURES_COUNTED_MAX = 5_000
+"""Unresolved failures of the last hour that a partition counts for a chart."""
 
 BULK_REPAIR_BYTES_MAX = 64_000
 """The repair of a whole incident, with its values. Every batch carries it, and every WfRun stores the values."""
@@ -65,7 +71,7 @@ BULK_REFUSAL_BYTES_MAX = 2_000
 """The reason for which a WfRun refuses such a repair. It can list several findings."""
 
 BULK_REFUSALS_LISTED_MAX = 10
-"""Refused WfRuns that a bulk job lists with their reasons. It only counts the others."""
+"""Refused WfRuns that a bulk job lists with their reasons, and likewise skipped ones. It only counts the others."""
 
 HASTENED_PER_WF_RUN_MAX = 2_000
 """Retried tasks of one WfRun whose backoff a bulk rescue ends."""

@@ -52,6 +52,7 @@ START_BYTES_MAX: Final = Limit(8 << 20, "bytes", Code.RESOURCE_EXHAUSTED)
 
 FILTER_ITEMS_MAX: Final = Limit(100, "items")
 LIST_ITEMS_MAX: Final = Limit(1_000, "items")
+SELECTED_RUNS_MAX: Final = Limit(20_000, "runs")
 DEFINITION_ITEMS_MAX: Final = Limit(DEFINITION_MESSAGES_MAX, "items")
 VALUE_ITEMS_MAX: Final = Limit(300_000, "items", Code.RESOURCE_EXHAUSTED)
 """More than the numbers that fit into one stored object."""
@@ -86,6 +87,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListFormsRequest.user_groups[] ListFormsRequest.name ListFormsRequest.title ListAnswersRequest.wf_spec_name
         PartitionCut.entry_digest PartitionCut.state_checksum PartitionCut.computed_by BackupRequest.resume_id
         BackupReport.destination BackupReport.problem ForgetContinuousBackupRequest.destination
+        ControlWfRunsRequest.reason RunSelection.Run.instance
         HeldAttempts.process TransferLeadershipRequest.node AddMemberRequest.node RemoveMemberRequest.node
         StopWfRunRequest.reason ResumeWfRunRequest.reason RescueThreadRunRequest.reason FailWfRunRequest.reason
         RetryCompensationsRequest.reason RepairWfRunRequest.reason MigrateWfRunsRequest.reason
@@ -159,7 +161,7 @@ _FIELDS_BY_LIMIT: Final = {
         EditScheduleRequest.variables[] EditScheduleRequest.removed_variables[]
         CompleteUserTaskRunRequest.results[] SaveUserTaskRunProgressRequest.results[]
         BulkRetention.wf_spec_name GetRetentionRequest.wf_spec_name PutRetentionRequest.wf_spec_name
-        BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name
+        BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name RunSelection.wf_spec_name
         UserTaskNode.user_task_def_name RunChildWfNode.wf_spec_name RunChildWfNode.inputs[] Restart.inputs[]
         RunChildWfNode.passed[] RunChildWfNode.defaulted[]
         WfSpec.ParentWfSpecReference.wf_spec_name ConvertInputsRequest.wf_spec_name ConvertAnswerRequest.name
@@ -196,6 +198,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
         RepairAction.Assign.accept RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
+        ControlWfRunsRequest.selections
         RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks AcquireTaskPermitRequest.within
         PutSubscriptionRequest.kinds PutSubscriptionRequest.workflows PutSubscriptionRequest.statuses
         AwaitWfRunsRequest.ids UserTaskNode.escalations EditScheduleRequest.paths
@@ -232,6 +235,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutPrincipalRequest.per_tenant_acls ServerACLs.acls
         AwaitWorkflowEventRequest.workflow_events_to_ignore HeldAttempts.attempts TaskSet.queues
     """,
+    SELECTED_RUNS_MAX: "RunSelection.runs",
     VALUE_ITEMS_MAX: "Array.items Map.entries",
 }
 

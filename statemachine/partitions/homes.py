@@ -13,6 +13,7 @@ from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.feed_pb2 import FeedTrim
 from konik.api.pb.ids_pb2 import (
+    BulkJobId,
     CorrelatedEventId,
     ExternalEventDefId,
     ExternalEventId,
@@ -79,6 +80,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.LostAttempt: _run("attempt.task_run_id.wf_run_id"),
     internal.MigrationSlice: _run("wf_run_id"),
     internal.RepairSlice: _run("wf_run_id"),
+    internal.RunControl: _run("run.id"),
     internal.Turn: _run("node_run_id.wf_run_id"),
     internal.VariableChange: _run("variable.wf_run_id"),
     internal.WakeThreads: _run("wf_run_id"),
@@ -97,6 +99,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.SentGuid: _at("id", slots.of_correlation),
     internal.TakenEvent: _at("id", slots.of_correlation),
     internal.ScheduledRunReport: _at("schedule_id", slots.of_schedule),
+    BulkJobId: lambda tenant, id: slots.of_bulk_jobs(tenant),
     internal.BulkBatchResult: lambda tenant, result: slots.of_bulk_jobs(tenant),
     internal.IncidentOutcome: lambda tenant, outcome: slots.of_bulk_jobs(tenant),
     internal.OfferInquiry: _run("known.details.node_run_id.wf_run_id"),

@@ -1,6 +1,8 @@
 """Current figures for a dashboard: the runs of the last hour."""
 
+from collections import Counter
 from collections.abc import Iterable, Iterator
+from itertools import islice
 from typing import Final
 
 from konik.api.pb.enums_pb2 import WORKFLOW_METRIC
@@ -16,10 +18,11 @@ from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.metrics import subject
 from konik.statemachine.metrics.subject import Subject
+from konik.statemachine.queries import incidents
 from konik.statemachine.registry import query
 from konik.statemachine.security import carriers
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
     METRIC_WINDOWS,
     metric_window_key,
@@ -33,7 +36,15 @@ _MINUTES: Final = 60
 def count_recent_runs(reader: Reader, request: CountRecentRunsRequest) -> RecentRuns:
     """Unlike ListWfMetrics, it includes the current minute and adds up the versions of a WfSpec."""
     names = carriers.wf_specs(reader.txn, reader.tenant, request.wf_spec_name)
-    return by_minute(_minute(window) for name in names for window in _windows(reader, name))
+    minutes = [_minute(window) for name in names for window in _windows(reader, name)]
+    failures = incidents.failure_times_ms(reader, request.wf_spec_name, first_minute_ms(reader.now_ms))
+    counted = Counter(
+        time_ms // limits.METRIC_MINUTE_MS for time_ms in islice(failures, limits.RECENT_FAILURES_COUNTED_MAX)
+    )
+    for number, count in counted.items():
+        minutes.append(minute := RecentRuns.Minute(unresolved=count))
+        set_timestamp(minute.start, number * limits.METRIC_MINUTE_MS)
+    return by_minute(minutes, is_capped=next(failures, None) is not None)
 
 
 def first_minute_ms(now_ms: int) -> int:
@@ -41,7 +52,7 @@ def first_minute_ms(now_ms: int) -> int:
     return max(0, now_ms - now_ms % limits.METRIC_MINUTE_MS - (_MINUTES - 1) * limits.METRIC_MINUTE_MS)
 
 
-def by_minute(parts: Iterable[RecentRuns.Minute]) -> RecentRuns:
+def by_minute(parts: Iterable[RecentRuns.Minute], *, is_capped: bool) -> RecentRuns:
     """Adds up the parts that have the same start."""
     minutes = dict[int, RecentRuns.Minute]()
     for part in parts:
@@ -50,7 +61,8 @@ def by_minute(parts: Iterable[RecentRuns.Minute]) -> RecentRuns:
         minute.completed += part.completed
         minute.failed += part.failed
         minute.exceptions += part.exceptions
-    return RecentRuns(minutes=[minute for _, minute in sorted(minutes.items())])
+        minute.unresolved += part.unresolved
+    return RecentRuns(minutes=[minute for _, minute in sorted(minutes.items())], is_capped=is_capped)
 
 
 def _minute(window: MetricWindow) -> RecentRuns.Minute:

@@ -27,6 +27,7 @@ from konik.statemachine.runs.incidents import backfill, records
 from konik.statemachine.runs.queues import groups
 from konik.statemachine.security import carriers
 from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import INCIDENTS, WF_RUNS, wf_run_key
 
 
@@ -70,6 +71,25 @@ def list_incidents(reader: Reader, request: ListIncidentsRequest) -> IncidentLis
     share.heartbeat_tasks.extend(unserved.heartbeat_tasks(reader))
     share.clock_ms = reader.now_ms + reader.lag_ms
     return only_reported(page, [share])
+
+
+def stored(reader: Reader, wf_spec: str) -> Iterator[Incident]:
+    """Yields this partition's incidents of a WfSpec or of all, except those of calls without a worker."""
+    for name in carriers.wf_specs(reader.txn, reader.tenant, wf_spec):
+        prefix = records.incidents_prefix(reader.tenant, name)
+        yield from (INCIDENTS.parse(raw) for _, raw in reader.scan(prefix, keys.after(prefix)))
+
+
+def failure_times_ms(reader: Reader, wf_spec: str, since_ms: int) -> Iterator[int]:
+    """Yields the end time of each WfRun that has failed since then, and is still in that incident."""
+    for incident in stored(reader, wf_spec):
+        if incident.state != Incident.FAILED or incident.step.is_failed_compensation:
+            continue
+        prefix = records.wf_runs_prefix(reader.tenant, incident.wf_spec_name, incident.id)
+        recent = prefix + keys.long(since_ms), keys.after(prefix)
+        first = reader.first(*recent)
+        if first is not None and not is_business_error(reader, incident, IncidentRun.FromString(first[1])):
+            yield from (milliseconds(IncidentRun.FromString(raw).time) for _, raw in reader.scan(*recent))
 
 
 def only_reported(page: IncidentList, shares: Sequence[Share]) -> IncidentList:

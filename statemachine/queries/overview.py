@@ -34,6 +34,7 @@ from konik.statemachine.queries.wf_runs import find
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import stages
+from konik.statemachine.runs.jobs import selections
 from konik.statemachine.security import access, carriers
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -70,6 +71,7 @@ def summary(reader: Reader, wf_run: WfRun) -> RunSummary:
     run.inputs.extend(arguments.listed(reader, wf_run))
     run.call_state = max(calls.states_of(reader, wf_run), default=run.call_state)
     run.stage = stages.of(reader, wf_run)
+    run.instance = selections.instance_of(wf_run)
     run.failure_name = wf_run.failure.failure_name
     if wf_run.is_delayed and not wf_run.HasField("end_time"):
         run.delayed_until.CopyFrom(wf_run.delayed_until)

@@ -7,6 +7,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.ids_pb2 import TaskRunId, VariableId, WfRunId
+from konik.api.pb.incidents_pb2 import Incident, IncidentRun
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_run_pb2 import WfRun
@@ -15,7 +16,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN, PAGE_MISSES_MAX, PAGE_SKIPPED_IDS_MAX
 from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.moves.switch import previews as switch_previews
-from konik.statemachine.queries import calls
+from konik.statemachine.queries import calls, incidents
 from konik.statemachine.queries.shared.arguments import ArgumentFilter, argument_filters
 from konik.statemachine.queries.shared.input_filters import groups_of
 from konik.statemachine.queries.shared.intersections import Condition, intersection
@@ -38,6 +39,7 @@ from konik.statemachine.queries.shared.variable_filters import VariableFilter, f
 from konik.statemachine.queries.threads import add_threads
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs.incidents import records
 from konik.statemachine.security import carriers
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
@@ -82,6 +84,8 @@ def find[Page: Results](reader: Reader, request: SearchWfRunRequest, page: Page,
         """Fills the page from a range. `looks_up` says that each candidate needs a lookup outside the range."""
         if request.call_state and is_narrow:
             pick = _then(pick, partial(_with_call, reader, request))
+        if request.held_only:
+            pick = _then(pick, partial(_with_hold, reader))
         is_index_only = pick is None and scan is None
         if request.roots_only or request.id_prefix:
             pick = _then(pick, partial(_by_id, request))
@@ -94,10 +98,15 @@ def find[Page: Results](reader: Reader, request: SearchWfRunRequest, page: Page,
         in_state = calls.in_state(reader, request.call_state, wf_spec=request.wf_spec_name)
         return add(
             everything(calls.common_prefix(reader)),
-            _pick(reader, filters, _caller_once(), request),
+            _pick(reader, filters, _each_run_once(TaskRunId), request),
             in_state,
             looks_up=True,
         )
+    if request.held_only and not is_narrow:
+        held = [each for each in incidents.stored(reader, request.wf_spec_name) if each.state == Incident.HELD]
+        lists = [records.wf_runs_prefix(reader.tenant, each.wf_spec_name, each.id) for each in held]
+        holding = _pick(reader, filters, _each_run_once(IncidentRun), request)
+        return add(everything(calls.common_prefix(reader)), holding, calls.union(reader, lists), looks_up=True)
     if request.id_prefix and not request.input_filters and not request.HasField("parent_wf_run_id"):
         if reader.last_first:
             raise invalid("a search with id_prefix cannot be reversed; use the default order")
@@ -139,18 +148,18 @@ def find[Page: Results](reader: Reader, request: SearchWfRunRequest, page: Page,
     return add(created(own, request), pick, calls.union(reader, [own, *of_members], own) if of_members else None)
 
 
-def _caller_once() -> Callable[[bytes], WfRunId | None]:
-    """Returns a function that gives the WfRun of a serialised TaskRunId, unless it has given that WfRun before."""
+def _each_run_once(kind: type[TaskRunId] | type[IncidentRun]) -> Callable[[bytes], WfRunId | None]:
+    """Returns a function that gives the WfRun of a serialised `kind`, unless it has given that WfRun before."""
     seen = set[str]()
 
-    def caller(raw: bytes) -> WfRunId | None:
-        id = TaskRunId.FromString(raw).wf_run_id
+    def run_of(raw: bytes) -> WfRunId | None:
+        id = kind.FromString(raw).wf_run_id
         if (text := keys.wf_run_text(id)) in seen:
             return None
         seen.add(text)
         return id
 
-    return caller
+    return run_of
 
 
 def _then(first: Pick | None, second: Pick) -> Pick:
@@ -163,6 +172,10 @@ def _then(first: Pick | None, second: Pick) -> Pick:
 def _with_call(reader: Reader, request: SearchWfRunRequest, id: bytes) -> bytes | None:
     wf_run = get(reader, WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
     return id if request.call_state in calls.states_of(reader, wf_run) else None
+
+
+def _with_hold(reader: Reader, id: bytes) -> bytes | None:
+    return id if get(reader, WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id))).threads_held else None
 
 
 def _by_id(request: SearchWfRunRequest, raw: bytes) -> bytes | None:

@@ -14,6 +14,7 @@ Some requests need a second permission.
 * `ScheduleWf` or `CreateBulkJob` with an existing id: the same permission for the WfSpec of the existing object.
 * Any that needs `RUN` on the workflow `task:NAME`, such as starting, scheduling or rescuing a job: `RUN` on the task
   `NAME` (`ACL_TASK`), which also allows reporting that task's results.
+* `ControlWfRuns`: for the WfSpec of each selection, `WRITE_METADATA` to delete, and otherwise `RUN`.
 * `CancelBulkJob`: `REPAIR` for a migration or a repair, `WRITE_METADATA` for a deletion, and otherwise `RUN`.
 * `ResolveIncident` with `FAIL` or `REPAIR`, or on an incident of failed compensations: `REPAIR` for the WfSpec.
 * `GetMetricWindow` of a quota: `READ` on `ACL_QUOTA`.

@@ -35,6 +35,7 @@ def wf_spec_of_job(job: BulkJob) -> str:
         job.bulk_delete_wf_run.wf_spec_name
         or job.bulk_retention.wf_spec_name
         or job.incident_resolution.request.wf_spec_name
+        or job.bulk_control.wf_spec_name
         or job.bulk_migration.migrate.wf_spec_id.name
     )
 

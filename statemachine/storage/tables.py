@@ -8,7 +8,7 @@ from typing import Any
 from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from konik.api.pb.bulk_job_pb2 import BulkJob
+from konik.api.pb.bulk_job_pb2 import BulkJob, RunSelection
 from konik.api.pb.bulk_migration_pb2 import SwitchRule
 from konik.api.pb.calls_pb2 import QueuePauses
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent, ExternalEventDef
@@ -111,6 +111,7 @@ SCHEDULED_WF_RUNS = Table(ScheduledWfRun)
 SCHEDULE_STATES = Table(ScheduleState)
 BULK_JOBS = Table(BulkJob)
 BULK_REPAIRS = Table(BulkRepair)
+BULK_SELECTIONS = Table(RunSelection)
 BULK_QUEUE = Table(QueuedBulkJob)
 WF_RUNS = Table(WfRun, keys.PART_WF_RUN)
 NODE_RUNS = Table(NodeRun, keys.PART_NODE_RUN)
@@ -275,6 +276,11 @@ def schedule_state_key(tenant: str, id: ScheduledWfRunId) -> bytes:
 
 def bulk_repair_key(tenant: str, id: BulkJobId) -> bytes:
     return keys.BULK_REPAIR + keys.text(tenant) + keys.text(id.id)
+
+
+def bulk_selection_prefix(tenant: str, id: BulkJobId) -> bytes:
+    """The key continues with the position of the row's first WfRun among those of the job."""
+    return keys.BULK_SELECTION + keys.text(tenant) + keys.text(id.id)
 
 
 def bulk_job_key(tenant: str, id: BulkJobId) -> bytes:

@@ -158,7 +158,9 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _schedule_wf: "ScheduleWf",
     _by(slots.of_schedule): "GetScheduledWfRun PauseSchedule ResumeSchedule TriggerSchedule CancelBackfill",
     _by(slots.of_schedule, "id"): "BackfillSchedule EditSchedule RefreshTimeZone DeleteScheduledWfRun",
-    _bulk_jobs: "CreateBulkJob ResolveIncident MigrateWfRuns GetBulkJob SearchBulkJob CancelBulkJob DeleteBulkJob",
+    _bulk_jobs: """
+        CreateBulkJob ResolveIncident MigrateWfRuns ControlWfRuns GetBulkJob SearchBulkJob CancelBulkJob DeleteBulkJob
+    """,
     # The change feed, which each partition keeps for its own slots.
     _by(_first_slot, "after"): "AwaitChanges",
     _by(_first_slot, "cursor"): "AcknowledgeChanges",

@@ -580,6 +580,8 @@ SHORT_RESULTS: Final = Change(8)
 """A command that answers with a large form or run stores only its ids, and a repeated request reads it again."""
 QUICKER_SPLITS: Final = Change(8)
 """The batches of a split have a shorter pause than other background work."""
+BULK_CONTROL: Final = Change(8)
+"""A bulk job can act on listed runs, and a bulk rescue counts the runs that fail again."""
 PACKED_STATE: Final = Change(8)
 """A replica stores its state in compressed blocks. No entry's result changes, but earlier releases cannot read them."""
 RECORDED_OUTAGES: Final = Change(8)

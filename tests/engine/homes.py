@@ -24,7 +24,7 @@ def home_of(key: bytes) -> tuple[bytes, ...] | None:
         texts[-1] = texts[-1].split(b"_")[0]
     if table == keys.SCHEDULE_STATE:
         table = keys.SCHEDULED_WF_RUN
-    if table in (keys.BULK_REPAIR, keys.BULK_QUEUE):
+    if table in (keys.BULK_REPAIR, keys.BULK_QUEUE, keys.BULK_SELECTION):
         table = keys.BULK_JOB
     if table == keys.PERMIT:
         table = keys.LIMIT_KEY

@@ -192,6 +192,7 @@ def world():
         (f"Delete{kind}", {"id": {"name": "unused"}})
         for kind in ("StructDef", "TaskDef", "UserTaskDef", "ExternalEventDef", "WorkflowEventDef", "WfSpec")
     ]
+    listed = {"id": RUN, "instance": "0"}
     examples += [(f"{verb}Schedule", SCHEDULE) for verb in ("Pause", "Resume", "Trigger")]
     examples += [(f"{verb}WfRun", {"wf_run_id": PYTHON_RUN}) for verb in ("Stop", "Resume", "Abort", "Terminate")]
     examples += [("RunWf", {"wf_spec_name": "wf", "variables": {name: each}}) for name, each in values.items()]
@@ -272,6 +273,7 @@ def world():
         ("PutStandaloneTask", {"task": {"task_def_id": {"name": "work"}}, "inputs": [{"name": "n", "type_def": INT}]}),
         ("PutRetention", {"wf_spec_name": "python", "retention": {}}),
         ("PutSwitchRule", {"wf_spec_id": {"name": "python"}}),
+        ("ControlWfRuns", {"action": "PAUSE", "selections": [{"wf_spec_name": "wf", "runs": [listed]}]}),
         ("CancelBulkJob", {"id": "job"}),
         ("DeleteBulkJob", {"id": {"id": "job"}}),
         ("PutLimit", {"name": "new", "settings": SETTINGS}),

@@ -107,7 +107,7 @@ ACTIONS = [
     ("ResolveIncident", 1, "dismissed", lambda c, run: (run.abort(), in_bulk("abort_incident")(c, run))),
 ]
 WITH_OWN_TESTS = """RunWf CompleteUserTaskRun DeleteWfRun CreateBulkJob PutSwitchRule ApplyWorkflowMigrationPlan
-    MigrateWfSpec TriggerSchedule BackfillSchedule"""
+    ControlWfRuns MigrateWfSpec TriggerSchedule BackfillSchedule"""
 ONLY_IN_THE_FORM = "SaveUserTaskRunProgress PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment"
 DATA_FOR_THE_CODE = """PutExternalEvent PutCorrelatedEvent DeleteCorrelatedEvent PutRequest ReportTask CompleteTask
 RenewLease

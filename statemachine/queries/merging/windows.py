@@ -66,8 +66,9 @@ def search(shares: Shares) -> Message:
 
 def recent_runs(shares: Shares) -> RecentRuns:
     first_ms = activity.first_minute_ms(shares.now_ms)
-    minutes = (minute for share in shares.each for minute in RecentRuns.FromString(share.response).minutes)
-    return activity.by_minute(minute for minute in minutes if milliseconds(minute.start) >= first_ms)
+    answers = [RecentRuns.FromString(share.response) for share in shares.each]
+    minutes = (minute for answer in answers for minute in answer.minutes if milliseconds(minute.start) >= first_ms)
+    return activity.by_minute(minutes, is_capped=any(answer.is_capped for answer in answers))
 
 
 def _collect(reader: ShareReader, windows: Iterable[MetricWindow]) -> None:

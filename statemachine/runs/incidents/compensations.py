@@ -20,6 +20,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import repairs, wf_runs
 from konik.statemachine.runs.incidents import patterns, records, steps
+from konik.statemachine.runs.jobs import rescues
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task
@@ -87,6 +88,7 @@ def _join(run: Run, guid: str, step: Step, error: str, error_class: str, *, resc
     member = IncidentRun(wf_run_id=run.wf_run.id, error=patterns.excerpt(error), rescuable=rescuable)
     set_timestamp(member.time, run.now_ms)
     records.join(run.context, _CAUSE + keys.rare_text(guid), incident, member)
+    rescues.on_failed(run, is_compensation=True)
 
 
 def _record_success(run: Run, task: Task) -> None:

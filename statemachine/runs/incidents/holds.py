@@ -16,6 +16,7 @@ from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import patterns, records, steps
+from konik.statemachine.runs.jobs import rescues
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
@@ -44,6 +45,7 @@ def join(at: At, *, rescuable: bool) -> None:
     member.held_until.CopyFrom(at.node_run.hold.until)
     set_timestamp(member.time, run.now_ms)
     records.join(run.context, _CAUSE + keys.number(at.thread.number), incident, member)
+    rescues.on_failed(run)
 
 
 def leave(at: At) -> None:

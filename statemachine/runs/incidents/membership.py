@@ -12,6 +12,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import compensations, patterns, records, steps
+from konik.statemachine.runs.jobs import rescues
 from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys
@@ -49,6 +50,8 @@ def _on_wf_run_changed(context: Context, id: WfRunId) -> None:
     rescuable = wf_run.status == ERROR and engine_of(run.plan).is_rescuable(run.threads[0])
     member = IncidentRun(wf_run_id=id, time=wf_run.end_time, error=patterns.excerpt(error), rescuable=rescuable)
     records.join(context, FAILURE, _incident(run, Incident.FAILED, step, error, error_class), member)
+    if wf_run.status == ERROR:
+        rescues.on_failed(run)
 
 
 @task_runs.REVIEW_INCIDENT.on_receipt()

@@ -19,7 +19,7 @@ from konik.statemachine.runs import run_actions, standalone, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.incidents import compensations, holds, losses, membership, records, steps
-from konik.statemachine.runs.jobs import progress
+from konik.statemachine.runs.jobs import progress, rescues
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
@@ -35,6 +35,8 @@ def entries(context: Context, job: BulkJob, begin: bytes) -> Iterator[tuple[byte
     request = job.incident_resolution.request
     prefix = records.wf_runs_prefix(context.tenant, request.wf_spec_name, request.id)
     until_ms = max(milliseconds(job.created_at), request.totals.last_joined_ms)  # The partitions' times differ.
+    if request.HasField("confirmed"):
+        until_ms = min(until_ms, milliseconds(request.confirmed.until))
     return context.scan(max(prefix, begin), prefix + keys.long(until_ms + 1))
 
 
@@ -72,6 +74,8 @@ def _act(run: Run, action: IncidentAction, joined: IncidentMembership) -> None:
     is_abort = request.action == ResolveIncidentRequest.ABORT
     detail = "compensations" if incident.step.is_failed_compensation else ""
     run_actions.record(run, _kind(run, request, incident), action.origin, detail)
+    if request.action == ResolveIncidentRequest.RESCUE and incident.state in (Incident.FAILED, Incident.HELD):
+        rescues.note(run, action.job, is_compensation=incident.step.is_failed_compensation)
     if incident.state == Incident.HELD and not is_abort:
         holds.decide(run, request.action, request.id)
     elif incident.state == Incident.STUCK and losses.dismiss(run, request.id):

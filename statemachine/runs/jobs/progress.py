@@ -8,7 +8,7 @@ A batch that fails five times fails its job. A deletion that has to keep some ru
 
 from typing import Final
 
-from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BULK_JOB_RUNNING, BulkJob
+from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BULK_JOB_RUNNING, BulkControl, BulkJob
 from konik.api.pb.ids_pb2 import BulkJobId, WfRunId
 from konik.api.pb.incidents_pb2 import IncidentResolution
 from konik.api.pb.internal_pb2 import BulkBatchResult, BulkWork, IncidentOutcome, MigrationPass, Timer
@@ -17,7 +17,7 @@ from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import deliveries, migration_reports, wf_runs
 from konik.statemachine.runs.failures import cut
-from konik.statemachine.runs.jobs import queue
+from konik.statemachine.runs.jobs import queue, selections
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import BULK_JOBS, BULK_REPAIRS, bulk_job_key, bulk_repair_key
 from konik.statemachine.timing import batches
@@ -46,7 +46,7 @@ def is_repair(job: BulkJob) -> bool:
 def cover(context: Context, job: BulkJob) -> None:
     """Gives the job a subprocess for each partition that has none."""
     for number in context.routing.partitions[len(job.subprocesses) :]:
-        job.subprocesses.add(id=number, status=BULK_JOB_RUNNING)
+        job.subprocesses.add(id=number, status=job.status)
     job.total_subprocesses = len(job.subprocesses)
 
 
@@ -135,6 +135,8 @@ def end(context: Context, job: BulkJob, reason: str, *, is_cancelled: bool = Fal
             share.status = job.status
     if is_repair(job):
         context.remove(BULK_REPAIRS, bulk_repair_key(context.tenant, job.id))
+    elif job.HasField("bulk_control"):
+        selections.remove(context, job.id)
     queue.remove(context, job)
 
 
@@ -171,13 +173,26 @@ def _on_outcome(context: Context, outcome: IncidentOutcome) -> None:
     _save(context, job)
     if job.HasField("incident_resolution"):
         _count(job.incident_resolution, outcome)
+    elif job.HasField("bulk_control"):
+        _count_listed(context, job, outcome)
     elif job.status == BULK_JOB_RUNNING:
         job.reason = job.reason or outcome.refusal
     else:
         fail(context, job.id, outcome.refusal)
 
 
-def _count(counts: IncidentResolution, outcome: IncidentOutcome) -> None:
+def _count_listed(context: Context, job: BulkJob, outcome: IncidentOutcome) -> None:
+    """The time of another partition tells a review whether a recovery may have lost what the job did there."""
+    control = job.bulk_control
+    _count(control, outcome)
+    if outcome.skipped and len(control.skips) < limits.BULK_REFUSALS_LISTED_MAX:
+        control.skips.add(wf_run_id=outcome.wf_run_id, reason=outcome.skip_reason)
+    if outcome.partition != routing.own_number(context.txn):
+        cover(context, job)
+        job.subprocesses[outcome.partition].last_batch_ms = outcome.time_ms
+
+
+def _count(counts: IncidentResolution | BulkControl, outcome: IncidentOutcome) -> None:
     if outcome.skipped:
         counts.skipped += 1
     elif outcome.HasField("refusal"):

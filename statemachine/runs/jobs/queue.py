@@ -21,7 +21,10 @@ from konik.statemachine.storage.tables import BULK_JOBS, BULK_QUEUE, TENANTS, bu
 from konik.statemachine.timing import batches
 
 _ABORTS, _ACTIONS, _REPAIRS, _OTHERS = b"0", b"1", b"2", b"3"
-"""The ranks. The first three are of jobs on an incident, and the last is of migrations and deletions."""
+"""The ranks. The first three are of jobs on an incident, and the last is of migrations and deletions.
+
+All jobs on listed WfRuns have the rank of repairs, so that they keep their order, as in a pause and then a resumption.
+"""
 
 
 def add(context: Context, job: BulkJob) -> None:
@@ -38,10 +41,10 @@ def add(context: Context, job: BulkJob) -> None:
 def _rank(context: Context, job: BulkJob) -> bytes:
     """The jobs of one incident keep their order, as in `set` and then `rescue`. Only an abort overtakes a repair."""
     action = job.incident_resolution.request.action
+    if job.HasField("bulk_control") or action == ResolveIncidentRequest.REPAIR:
+        return _REPAIRS
     if not job.HasField("incident_resolution"):
         return _OTHERS
-    if action == ResolveIncidentRequest.REPAIR:
-        return _REPAIRS
     own, lower = (_ABORTS, _ACTIONS) if action == ResolveIncidentRequest.ABORT else (_ACTIONS, _REPAIRS)
     earlier = (row.incident for _, row in _rows(context, _queue(context, job) + lower))
     return lower if _incident(job) in earlier else own

@@ -15,7 +15,8 @@ TREATMENTS = {
     "Keys and claims repeat their permits (runs/permits/sweeps.py).": "AcquirePermit GrantPermit UpdatePermit",
     "The review advances each key, which sends it again.": "ReclaimPermit",
     "Their jobs fail (commands/reviews/jobs.py).": """
-        RunBatchOfBulkJob RecordBatchOfBulkJob RecordOutcomeOfIncidentAction""",
+        RunBatchOfBulkJob RecordBatchOfBulkJob RecordOutcomeOfIncidentAction ControlWfRunOfBulkJob""",
+    "Nothing waits for it. The job lacks that count, and the run is in its incident.": "CountFailureAfterRescue",
     "Nothing waits for it. It is lost like an event from a client.": "ReturnBatchedEvent RecordEarlyEvent",
     "Nothing waits for it. The key accepts a further event.": "GuardCorrelationKey ReleaseCorrelationKey",
     "The events stay at their key, and the next wait sends it again.": "RespellCorrelationKey",

@@ -36,7 +36,7 @@ RUNNERS = {
     "EditUserTaskRunComment DeleteUserTaskRunComment ConvertAnswer",
     "ACL_WORKFLOW": "RunWf StopWfRun ResumeWfRun RescueThreadRun ScheduleWf DeleteScheduledWfRun "
     "PauseSchedule ResumeSchedule TriggerSchedule BackfillSchedule CancelBackfill RefreshTimeZone EditSchedule "
-    "ResolveIncident ApplyWorkflowMigrationPlan AbortWfRun TerminateWfRun ConvertInputs",
+    "ResolveIncident ControlWfRuns ApplyWorkflowMigrationPlan AbortWfRun TerminateWfRun ConvertInputs",
     "ACL_TASK": "ReportTask PutCheckpoint CompleteTask AcquireTaskPermit AwaitTaskPermit ReleaseTaskPermit "
     "RenewLease ConvertReport ListCallFiles",
     "ACL_EXTERNAL_EVENT": "PutExternalEvent PutRequest PutCorrelatedEvent DeleteCorrelatedEvent CheckEvent "

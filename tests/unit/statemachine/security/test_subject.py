@@ -84,6 +84,7 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "ListCalls": {"queues": {"task": "order"}},
     "PauseQueues": {"queues": {"task": "order"}},
     "ResolveIncident": {"wf_spec_name": "order"},
+    "ControlWfRuns": {"selections": [{"wf_spec_name": "order"}]},
     "CountNodeRun": {"wf_spec_filter": {"wf_spec_name": "order"}},
     "ScheduleWf": {"wf_spec_name": "order", "id": "daily"},
     "DeleteScheduledWfRun": {"id": SCHEDULE},
