@@ -673,16 +673,36 @@ class IncidentAction(_message.Message):
     def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., request: _Optional[_Union[_incidents_pb2.ResolveIncidentRequest, _Mapping]] = ..., entry: _Optional[bytes] = ..., begin: _Optional[bytes] = ..., task_guid: _Optional[str] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
 
 class IncidentOutcome(_message.Message):
-    __slots__ = ("job", "wf_run_id", "skipped", "refusal")
+    __slots__ = ("job", "wf_run_id", "skipped", "refusal", "skip_reason", "partition", "time_ms")
     JOB_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    SKIP_REASON_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
     job: _ids_pb2.BulkJobId
     wf_run_id: _ids_pb2.WfRunId
     skipped: bool
     refusal: str
-    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., skipped: bool = ..., refusal: _Optional[str] = ...) -> None: ...
+    skip_reason: str
+    partition: int
+    time_ms: int
+    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., skipped: bool = ..., refusal: _Optional[str] = ..., skip_reason: _Optional[str] = ..., partition: _Optional[int] = ..., time_ms: _Optional[int] = ...) -> None: ...
+
+class RunControl(_message.Message):
+    __slots__ = ("job", "action", "wf_spec_name", "run", "origin")
+    JOB_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    ORIGIN_FIELD_NUMBER: _ClassVar[int]
+    job: _ids_pb2.BulkJobId
+    action: _bulk_job_pb2.BulkControl.Action
+    wf_spec_name: str
+    run: _bulk_job_pb2.RunSelection.Run
+    origin: _run_actions_pb2.RunAction
+    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., action: _Optional[_Union[_bulk_job_pb2.BulkControl.Action, str]] = ..., wf_spec_name: _Optional[str] = ..., run: _Optional[_Union[_bulk_job_pb2.RunSelection.Run, _Mapping]] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
 
 class BulkDeletion(_message.Message):
     __slots__ = ("id", "status", "job", "retention", "origin")

@@ -4,6 +4,7 @@ export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REP
 export type ACLResource = "ACL_WORKFLOW" | "ACL_TASK" | "ACL_EXTERNAL_EVENT" | "ACL_USER_TASK" | "ACL_PRINCIPAL" | "ACL_TENANT" | "ACL_ALL_RESOURCES" | "ACL_TASK_WORKER_GROUP" | "ACL_WORKFLOW_EVENT" | "ACL_STRUCT" | "ACL_QUOTA";
 export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_UPDATES";
 export type BackupReport_Kind = "SINGLE" | "CONTINUOUS" | "VERIFICATION";
+export type BulkControl_Action = "UNSPECIFIED" | "PAUSE" | "RESUME" | "RESCUE" | "ABORT" | "TERMINATE" | "DELETE";
 export type BulkJobStatus = "BULK_JOB_RUNNING" | "BULK_JOB_COMPLETED" | "BULK_JOB_FAILED";
 export type ChangeKind = "CHANGE_GAP" | "CHANGE_TASK_RUN" | "CHANGE_WORKFLOW_EVENT" | "CHANGE_WF_RUN" | "CHANGE_USER_TASK_RUN" | "CHANGE_VARIABLE" | "CHANGE_EXTERNAL_EVENT" | "CHANGE_CORRELATED_EVENT" | "CHANGE_TASK_CHECKPOINT" | "CHANGE_DEFINITION" | "CHANGE_DELETED" | "CHANGE_ACTION";
 export type Compaction_Phase = "MEASURING" | "COPYING" | "DONE" | "FAILED";
@@ -269,6 +270,19 @@ export interface BackupRequest {
   report?: BackupReport;
 }
 
+export interface BulkControl {
+  action?: BulkControl_Action;
+  wfSpecName?: string;
+  total?: string;
+  reached?: string;
+  succeeded?: string;
+  refused?: string;
+  skipped?: string;
+  refusals?: IncidentResolution_Refusal[];
+  skips?: IncidentResolution_Refusal[];
+  failedAgain?: string;
+}
+
 export interface BulkDeleteWfRun {
   wfSpecName?: string;
   earliestStart?: string;
@@ -284,6 +298,7 @@ export interface BulkJob {
   incidentResolution?: IncidentResolution;
   bulkMigration?: BulkMigration;
   bulkRetention?: BulkRetention;
+  bulkControl?: BulkControl;
   subprocesses?: BulkJob_Subprocess[];
   totalSubprocesses?: number;
   reason?: string;
@@ -438,6 +453,11 @@ export interface CompleteUserTaskRunRequest {
   checkConstraints?: boolean;
 }
 
+export interface ConfirmedRuns {
+  wfRuns?: string;
+  until?: string;
+}
+
 export interface Continuation {
   replacesFrom?: number;
   nodeName?: string;
@@ -446,6 +466,12 @@ export interface Continuation {
   changed?: string[];
   awaitsPermits?: boolean;
   repeats?: boolean;
+}
+
+export interface ControlWfRunsRequest {
+  action?: BulkControl_Action;
+  selections?: RunSelection[];
+  reason?: string;
 }
 
 export interface ConvertAnswerRequest {
@@ -1047,6 +1073,7 @@ export interface IncidentResolution {
   skipped?: string;
   refusals?: IncidentResolution_Refusal[];
   state?: Incident_State;
+  failedAgain?: string;
 }
 
 export interface IncidentResolution_Refusal {
@@ -2179,6 +2206,7 @@ export interface RebalanceRequest {
 
 export interface RecentRuns {
   minutes?: RecentRuns_Minute[];
+  isCapped?: boolean;
 }
 
 export interface RecentRuns_Minute {
@@ -2187,6 +2215,7 @@ export interface RecentRuns_Minute {
   completed?: number;
   failed?: number;
   exceptions?: number;
+  unresolved?: number;
 }
 
 export interface RecoverPartitionRequest {
@@ -2344,6 +2373,7 @@ export interface ResolveIncidentRequest {
   queues?: QueueSelection;
   toQueue?: string;
   includeWaiting?: boolean;
+  confirmed?: ConfirmedRuns;
 }
 
 export interface Restart {
@@ -2458,6 +2488,16 @@ export interface RunMatchList {
   unsearched?: string[];
 }
 
+export interface RunSelection {
+  wfSpecName?: string;
+  runs?: RunSelection_Run[];
+}
+
+export interface RunSelection_Run {
+  id?: WfRunId;
+  instance?: string;
+}
+
 export interface RunSummary {
   id?: WfRunId;
   wfSpecId?: WfSpecId;
@@ -2471,6 +2511,7 @@ export interface RunSummary {
   delayedUntil?: string;
   callState?: OpenCall_State;
   stage?: string;
+  instance?: string;
 }
 
 export interface RunWfRequest {
@@ -2762,6 +2803,7 @@ export interface SearchWfRunRequest {
   inputFilters?: InputMatch[];
   statuses?: LHStatus[];
   callState?: OpenCall_State;
+  heldOnly?: boolean;
 }
 
 export interface SearchWfSpecRequest {
@@ -2880,6 +2922,10 @@ export interface StartThreadNode {
 export interface StartThreadRun {
   childThreadId?: number;
   threadSpecName?: string;
+}
+
+export interface StartedBulkJobs {
+  jobs?: BulkJob[];
 }
 
 export interface StateGrowth {
@@ -4259,6 +4305,7 @@ export interface Methods {
   "konik.v1.Runs/FailWfRun": [FailWfRunRequest, Record<string, never>];
   "konik.v1.Runs/RetryCompensations": [RetryCompensationsRequest, Record<string, never>];
   "konik.v1.Runs/ResolveIncident": [ResolveIncidentRequest, BulkJob];
+  "konik.v1.Runs/ControlWfRuns": [ControlWfRunsRequest, StartedBulkJobs];
   "konik.v1.Runs/RepairWfRun": [RepairWfRunRequest, RepairResult];
   "konik.v1.Runs/GetVariablesAtStep": [NodeRunId, StepVariables];
   "konik.v1.Runs/MigrateWfRuns": [MigrateWfRunsRequest, BulkJob];
@@ -4365,6 +4412,7 @@ export const COMMANDS = new Set<keyof Methods>([
   "konik.v1.Runs/FailWfRun",
   "konik.v1.Runs/RetryCompensations",
   "konik.v1.Runs/ResolveIncident",
+  "konik.v1.Runs/ControlWfRuns",
   "konik.v1.Runs/RepairWfRun",
   "konik.v1.Runs/MigrateWfRuns",
   "konik.v1.Runs/PutSwitchRule",

@@ -17,6 +17,7 @@ import { Inbox } from "./pages/forms/inbox";
 import { FormPage } from "./pages/forms/page";
 import { parseFormId } from "./pages/forms/parts";
 import { IncidentPage, Incidents } from "./pages/incidents/page";
+import { JobList } from "./pages/job_list";
 import { Limit, Limits } from "./pages/limits";
 import { QueuePage, Queues } from "./pages/queues/page";
 import { Run } from "./pages/run/page";
@@ -121,6 +122,7 @@ function Page({ name, rest }: { name: string; rest: string[] }) {
   const [first, second] = rest;
   if (name === "runs") return first ? <Run key={first} id={first} view={second} /> : <Runs />;
   if (name === "find" && first) return <Matches key={first} text={first} workflow={second} />;
+  if (name === "bulk-jobs") return <JobList />;
   if (name === "incidents" && first && second) return <IncidentPage key={second} workflow={first} id={second} />;
   if (name === "incidents") return <Incidents workflow={first} />;
   if (name === "workflows")

@@ -9,7 +9,7 @@ from playwright.sync_api import expect
 
 from konik.sdk import SyncClient
 from tests.console import shop
-from tests.console.browsing import answer, begin, refusal, serious, take
+from tests.console.browsing import answer, assert_address_keeps_list, begin, refusal, serious, take
 from tests.console.clusters import working
 from tests.polling import eventually
 
@@ -73,8 +73,9 @@ def test_an_incident_lists_its_runs(page, images):
     take(page, images / "incident.png")
     page.get_by_role("button", name="Older").click()
     expect(rows(page)).to_have_count(8)
+    assert_address_keeps_list(page)
     rows(page).first.get_by_role("link").click()
-    expect(page.get_by_role("heading", level=1)).to_contain_text("error")
+    expect(page.get_by_role("heading", level=1)).to_contain_text("failed")
 
 
 def test_the_list_of_runs_has_the_step_or_the_cause(page, images):
@@ -83,7 +84,7 @@ def test_the_list_of_runs_has_the_step_or_the_cause(page, images):
     expect(row(has_text="order-1054")).to_contain_text("event paid")
     expect(row(has_text="order-1059")).to_contain_text(re.compile("retrying.*book-carrier.*POST /shipments/1059"))
     expect(row(has_text="order-1060")).to_contain_text(re.compile("charge.*ConnectionError: the bank"))
-    expect(page.get_by_role("img", name="In the last hour 61 started, 6 completed, 34 failed, 3 with")).to_be_visible()
+    expect(page.get_by_role("img", name="61 started, 6 completed, 34 failed and unresolved, 3 with")).to_be_visible()
     take(page, images / "runs.png")
 
 
@@ -106,7 +107,7 @@ def test_runs_are_found_by_a_field_of_their_input(page):
     expect(rows(page)).to_have_count(10)
     page.get_by_label("State").select_option("failed")
     expect(rows(page)).to_have_count(5)
-    page.get_by_label("State").select_option("business error or aborted")
+    page.get_by_label("State").select_option("business error, aborted or terminated")
     expect(rows(page)).to_have_count(1)
 
 
@@ -180,7 +181,7 @@ def test_a_rescue_shows_its_progress_and_ends_the_incident(page):
     shop.down.discard("bank")
     answer(page, "Rescue", {})
     jobs = page.get_by_role("region", name="Bulk jobs")
-    expect(jobs.get_by_role("status")).to_have_text("Finished: 33 of 33 runs rescued", timeout=15_000)
+    expect(jobs.get_by_role("status")).to_have_text("Finished: 33 of 33 runs retried", timeout=15_000)
     expect(rows(page).filter(has_text="ConnectionError")).to_have_count(0)
     assert serious(page) == []
 

@@ -36,7 +36,7 @@ def red(page):
 def test_a_timeout_is_a_timeout_error_and_is_red_only_if_it_is_not_caught(page, way):
     for catches, state in ((True, "timed out"), (False, "error")):
         page.goto(f"/#/runs/{begin(page, 'remind', way={'str': way}, catches={'bool': catches})}")
-        expect(page.get_by_role("heading", level=1)).to_contain_text("completed" if catches else "error")
+        expect(page.get_by_role("heading", level=1)).to_contain_text("completed" if catches else "failed")
         step(page, f"event collected, {state}").click()
         expect(page.get_by_role("region", name="Step").locator("article")).to_contain_text("TimeoutError")
         assert (red(page).count() == 0) == catches
@@ -61,7 +61,7 @@ def test_a_business_error_and_an_abort_are_no_failures(page):
     expect(red(page)).to_have_count(0)
     assert "was aborted" in refusal(page, "Rescue")
     page.goto("/#/workflows/lend")
-    expect(page.get_by_role("img", name="2 started, 0 completed, 0 failed, 2 with a business error")).to_be_visible()
+    expect(page.get_by_role("img", name="2 started, 0 completed, 0 failed and unresolved, 2 with")).to_be_visible()
     expect(page.locator(".runs .status")).to_have_text(["aborted", "business error"])
     page.goto("/#/incidents/lend")
     expect(page.get_by_role("region", name="Business errors")).to_contain_text("another reader has it")
@@ -80,7 +80,7 @@ def test_a_list_has_the_inputs_before_a_generated_id(page):
 
 
 def test_a_run_is_started_again_with_its_first_inputs_and_a_masked_one_is_asked_for(page):
-    id = lend(page, "Edsger", "Dune", "error")
+    id = lend(page, "Edsger", "Dune", "failed")
     page.get_by_role("button", name="Rerun").click()
     dialog = page.get_by_role("dialog")
     expect(dialog.get_by_label("Reader")).to_have_value("Edsger")

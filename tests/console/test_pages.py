@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_why_did_this_customers_order_fail(page: Page, images: Path) -> None:
-    open_run(page, "bill", "error")
+    open_run(page, "bill", "failed")
     why = page.get_by_role("region", name="Why it failed")
     expect(why).to_contain_text("the invoices' database does not answer")
     expect(why).to_contain_text("line")
@@ -110,7 +110,7 @@ def test_a_compensated_run_begins_with_its_original_cause_and_says_why_it_has_no
 
 def test_a_run_that_has_failed_in_a_branch_is_rescued(page: Page) -> None:
     page.goto(f"/#/runs/{begin(page, 'close-day', invoices={'jsonArr': '[7]'})}")
-    expect(page.get_by_role("heading", level=1)).to_contain_text("error")
+    expect(page.get_by_role("heading", level=1)).to_contain_text("failed")
     answer(page, "Rescue", {})
     expect(page.get_by_role("button", name=re.compile("task fetch-invoice, 2×"))).to_be_visible()
 
@@ -122,7 +122,7 @@ def test_runs_are_found_by_what_one_remembers(page: Page) -> None:
     page.get_by_label("Where").fill("number=7")
     page.get_by_label("Where").press("Enter")
     expect(page.get_by_role("row")).to_have_count(1 + 1)
-    expect(page.get_by_role("row").last).to_contain_text("error")
+    expect(page.get_by_role("row").last).to_contain_text("failed")
     page.get_by_label("From").fill("2999-01-01T00:00")
     expect(page.get_by_text("No run matches.")).to_be_visible()
     page.get_by_label("From").fill("2000-01-01T00:00")
@@ -176,23 +176,6 @@ def test_a_run_of_ten_thousand_steps_can_be_used(page: Page) -> None:
     last = page.get_by_role("region", name="Step").locator("article").first
     page.get_by_role("button", name=re.compile("task fetch-invoice.*completed")).click()
     expect(last).to_contain_text("completed")
-
-
-def test_many_runs_are_changed_at_once(page: Page) -> None:
-    page.goto("/#/runs")
-    page.get_by_label("Workflow").select_option("bill")
-    expect(page.get_by_role("row").filter(has_text="buy")).to_have_count(0)
-    expect(page.get_by_role("row").filter(has_text="bill").first).to_be_visible()
-    count = page.get_by_role("row").count() - 1
-    page.get_by_label("Select all on this page").check()
-    page.get_by_role("group", name="Selected runs").get_by_role("button", name="Rescue").click()
-    dialog = page.get_by_role("dialog")
-    dialog.get_by_role("button", name="Rescue").click()
-    expect(dialog.get_by_role("status")).to_have_text(f"{count} done")
-    expect(dialog.get_by_role("alert")).to_contain_text(f"{count - 1} of {count} failed")
-    dialog.get_by_role("button", name="Close").click()
-    answer(page, "Resume", {})
-    expect(page.get_by_role("group", name="Selected runs")).to_have_count(0)
 
 
 def test_events_are_sent_and_seen(page: Page, images: Path) -> None:
@@ -259,7 +242,7 @@ def test_everybody_can_use_it(page: Page, path: str, scheme: Any) -> None:
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_everybody_can_use_a_run(page: Page, scheme: Any) -> None:
     page.emulate_media(color_scheme=scheme)
-    open_run(page, "bill", "error")
+    open_run(page, "bill", "failed")
     expect(page.get_by_role("region", name="Timeline")).to_be_visible()
     assert serious(page) == []
 

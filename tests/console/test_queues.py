@@ -118,12 +118,13 @@ def test_a_task_is_paused_and_its_jobs_are_counted_before_they_are_aborted_and_d
     assert client.start(index, "kept").result(30) == "'kept'"
 
     page.goto("/#/runs")
-    page.get_by_label("State").select_option("business error or aborted")
+    page.get_by_label("State").select_option("business error, aborted or terminated")
     expect(page.locator(".runs .status")).to_have_text(["aborted"] * 25)
     page.get_by_label("Select all on this page").check()
     page.get_by_role("button", name="Select all matching").click()
     question(page, "Delete", "30 runs will be deleted")
     answer(page, "Delete", {})
+    expect(page.get_by_role("status")).to_have_text("Finished: 30 of 30 runs deleted")
     assert len(list(client.runs(index))) == 1
 
 

@@ -164,6 +164,7 @@ def test_an_operators_reasons_are_recorded_with_their_name(visit):
     page = visit("otto", "operator")
     field(page, "Choose loan-1997").check()
     answer(page, "Pause", {"Reason": "Fraud <b>check</b>"})
+    expect(page.get_by_role("status")).to_have_text("Finished: 1 of 1 run paused")
     page.get_by_role("link", name="loan-1997").click()
     answer(page, "Resume", {"Reason": "Cleared"})
     actions = [re.compile("otto.*paused.*Fraud <b>check</b>"), re.compile("otto.*resumed.*Cleared")]

@@ -94,7 +94,7 @@ def test_the_curl_command_works_and_its_text_stays_text(page):
 
 def test_a_failed_task_is_rescued_and_offers_no_repair_of_code(page):
     outages.append("the mail server is down")
-    expect(start(page, to="grace")).to_contain_text("error")
+    expect(start(page, to="grace")).to_contain_text("failed")
     expect(page.get_by_role("region", name="Why it failed")).to_contain_text("the mail server is down")
     repairs = page.get_by_role("button", name=re.compile("Migrate|Rewind|Set a variable"))
     expect(repairs).to_have_count(0)

@@ -132,7 +132,7 @@ def test_a_text_stays_a_text(page: Page, put: Put, path: str) -> None:
         page.goto("/#/" + "/".join([name, *(quote(put(each), safe="") for each in of)]))
         expect(page.locator("table, .empty").first).to_be_visible()
     else:
-        open_run(page, "bill", "error")
+        open_run(page, "bill", "failed")
         expect(page.get_by_role("region", name="Graph")).to_be_visible()
     is_text_only(page)
     for step in page.locator(".vertex > button").all():

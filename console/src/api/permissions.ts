@@ -21,7 +21,10 @@ export function useLoginName(): string | undefined {
 
 /** Whether the caller has one of the actions for this name, or without `about` for any name. */
 export function useAllowed(resource: ACLResource, actions: ACLAction[], about?: string): boolean {
-  const caller = useContext(CurrentCaller);
+  return isAllowed(useContext(CurrentCaller), resource, actions, about);
+}
+
+function isAllowed(caller: Caller | undefined, resource: ACLResource, actions: ACLAction[], about?: string): boolean {
   if (!caller) return true;
   return (caller.acls?.acls ?? []).some(
     ({ resources = [], allowedActions = [], name, prefix = "" }) =>
@@ -49,8 +52,12 @@ export function isReader(caller: Caller): boolean {
 
 /** The `obstacle` of an action that needs this permission, or undefined if the caller has it. */
 export function useDenial(resource: ACLResource, action: ACLAction, about?: string): string | undefined {
-  const caller = useContext(CurrentCaller);
-  if (useAllowed(resource, [action], about)) return undefined;
+  return denialOf(useContext(CurrentCaller), resource, action, about);
+}
+
+/** Like `useDenial`, for a loop over several names. */
+export function denialOf(caller: Caller | undefined, resource: ACLResource, action: ACLAction, about?: string) {
+  if (isAllowed(caller, resource, [action], about)) return undefined;
   const kind = resource.replace("ACL_", "").replaceAll("_", " ").toLowerCase();
   const subject = about ? `the ${kind} ${about}` : `${kind}s`;
   return `${caller?.name} lacks the permission ${action} for ${subject}. An administrator can grant it.`;

@@ -8,6 +8,7 @@ const MOODS: Record<string, string> = {
   DONE: "good",
   RUNNING: "busy",
   STARTING: "busy",
+  RUNNING_A_TASK: "busy",
   TASK_RUNNING: "busy",
   TASK_SCHEDULED: "busy",
   TASK_PENDING: "busy",
@@ -51,16 +52,22 @@ export function outcome(status: LHStatus = "STARTING", failureName = ""): string
   return Object.hasOwn(EXCEPTIONS, failureName) ? EXCEPTIONS[failureName]! : "BUSINESS_ERROR";
 }
 
+/** The words are those of the filter in the list of runs. */
+function runOutcome(status?: LHStatus, failureName?: string): string {
+  return status === "ERROR" ? "FAILED" : outcome(status, failureName);
+}
+
 /** A run that holds a failure keeps its status, although it needs an operator. */
 export function runStatus(run: WfRun): string {
   if (run.isDelayed && run.status === "RUNNING") return "DELAYED";
-  return run.threadsHeld ? "HELD" : outcome(run.status, run.failure?.failureName);
+  return run.threadsHeld ? "HELD" : runOutcome(run.status, run.failure?.failureName);
 }
 
 export function summaryStatus(run: RunSummary): string {
   if (run.delayedUntil && run.status === "RUNNING") return "DELAYED";
   if (run.steps?.some((step) => step.heldUntil)) return "HELD";
-  return (run.status === "RUNNING" && run.callState) || outcome(run.status, run.failureName);
+  if (run.status !== "RUNNING" || !run.callState) return runOutcome(run.status, run.failureName);
+  return run.callState === "RUNNING" ? "RUNNING_A_TASK" : run.callState;
 }
 
 export function statusText(status: string): string {

@@ -1,12 +1,13 @@
 /** Bulk actions on the runs of an incident. */
 
 import { call } from "../../api/calls";
-import { useRepairDenial } from "../../api/permissions";
+import { useDenial, useRepairDenial } from "../../api/permissions";
 import { Action } from "../../components/dialog";
 import { runsText } from "../../components/run_link";
 import type { BulkJob, Incident } from "../../contract";
 import type { Verb } from "../jobs";
 import { Move } from "../queues/actions";
+import { confirmedRuns } from "./counts";
 
 interface Props {
   of: Incident;
@@ -16,15 +17,20 @@ interface Props {
 /** With `isComplete`, it also offers the actions that are rarely used. */
 export function Actions({ of: incident, started, isComplete }: Props & { isComplete?: boolean }) {
   const { id, wfSpecName, step, state = "FAILED", wfRuns } = incident;
-  const denial = useRepairDenial(wfSpecName);
+  const runDenial = useDenial("ACL_WORKFLOW", "RUN", wfSpecName);
+  const repairDenial = useRepairDenial(wfSpecName);
+  const denial = runDenial ?? repairDenial;
   const includeWaiting = incident.unserved && true;
   const resolve = (action: Verb) => async (reason: string) =>
-    started(await call("konik.v1.Runs/ResolveIncident", { id, wfSpecName, action, reason, includeWaiting }));
+    started(
+      await call("konik.v1.Runs/ResolveIncident", { ...confirmedRuns(incident), action, reason, includeWaiting }),
+    );
   const runs = `${runsText(wfRuns)} of ${wfSpecName}`;
   const abort = (
     <Action
       name={includeWaiting ? "Abort the waiting runs" : "Abort"}
       question={`${runs} will compensate and end.${includeWaiting ? " Nothing has failed: a worker could still run them." : ""}`}
+      obstacle={runDenial}
       hasReason
       act={resolve("ABORT")}
       isDangerous
@@ -46,6 +52,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
           <Action
             name="Rescue"
             question={`${runs} will leave this incident, and continue unchanged. Repair the reported loss first.`}
+            obstacle={runDenial}
             hasReason
             act={resolve("RESCUE")}
           />
@@ -59,6 +66,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
         <Action
           name="Rescue"
           question={`${runs} will make the next attempt at ${step?.label} without waiting for the backoff.`}
+          obstacle={runDenial}
           hasReason
           act={resolve("RESCUE")}
           isPrimary={isComplete}
@@ -67,12 +75,14 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
       </>
     );
   const isUndo = step?.isFailedCompensation;
-  const obstacle = (isUndo && denial) || obstacleToRescue(incident);
+  const obstacle = (isUndo ? denial : runDenial) ?? obstacleToRescue(incident);
+  const hopeless = Number(wfRuns) - Number(incident.rescuable ?? 0);
+  const exception = hopeless > 0 ? ` ${hopeless.toLocaleString()} of them cannot be rescued, and will be refused.` : "";
   return (
     <>
       <Action
         name="Rescue"
-        question={`${runs} will repeat ${step?.label}${isUndo ? ", and keep their status" : " and continue"}.`}
+        question={`${runs} will repeat ${step?.label}${isUndo ? ", and keep their status" : " and continue"}.${exception}`}
         obstacle={obstacle}
         hasReason
         act={resolve("RESCUE")}
@@ -82,7 +92,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
         <Action
           name="Skip the step"
           question={`${runs} will continue as if ${step?.label} had returned nothing.`}
-          obstacle={state === "HELD" && step?.kind === "CHILD_WORKFLOW" ? undefined : obstacle}
+          obstacle={state === "HELD" && step?.kind === "CHILD_WORKFLOW" ? runDenial : obstacle}
           hasReason
           act={resolve("SKIP")}
         />
@@ -103,7 +113,7 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
         <Action
           name="Dismiss"
           question={`${runs} will leave this incident. Each keeps its status and its history.`}
-          obstacle={isUndo ? denial : undefined}
+          obstacle={isUndo ? denial : runDenial}
           hasReason
           act={resolve("ABORT")}
           isDangerous={!incident.isBusinessError}

@@ -2,7 +2,7 @@
 
 import { call } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
-import type { BulkJob, Incident, Incident_State, IncidentList } from "../../contract";
+import type { BulkJob, Incident, Incident_State, IncidentList, ResolveIncidentRequest } from "../../contract";
 
 const INCIDENTS_MAX = 1000;
 
@@ -22,6 +22,11 @@ export function useIncidents(wfSpecName: string, jobs?: BulkJob[]) {
 /** Business errors do not count, because nothing is broken. */
 export function runsIn(incidents: IncidentList | undefined, ...states: Incident_State[]): number {
   return (incidents?.results ?? [])
-    .filter((each) => !each.isBusinessError && states.includes(each.state ?? "FAILED"))
-    .reduce((total, each) => total + Number(each.wfRuns ?? 0), 0);
+    .filter((incident) => !incident.isBusinessError && states.includes(incident.state ?? "FAILED"))
+    .reduce((total, incident) => total + Number(incident.wfRuns ?? 0), 0);
+}
+
+/** Names the runs that the page shows for an incident, so that an action spares those that have joined it since. */
+export function confirmedRuns({ wfSpecName, id, wfRuns, latest }: Incident): ResolveIncidentRequest {
+  return { wfSpecName, id, confirmed: { wfRuns, until: latest?.time } };
 }

@@ -1,11 +1,11 @@
 /** Incidents: failed and retrying runs, grouped by workflow, step and error. */
 
-import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { useStartable } from "../../api/specs";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
+import { Pager, usePages } from "../../components/pager";
 import { RunLink, runsText } from "../../components/run_link";
 import { mood, Status } from "../../components/status";
 import { StepName } from "../../components/step";
@@ -26,16 +26,20 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
   const found = useIncidents(workflow, jobs.answer);
   const specs = useStartable().answer?.results ?? [];
   const answer = found.answer?.wfSpecName === workflow ? found.answer : undefined;
-  const incidents = answer?.results?.filter((each) => !each.isBusinessError) ?? [];
-  const expected = answer?.results?.filter((each) => each.isBusinessError) ?? [];
-  const [failed, held, retrying] = [runsIn(answer, "FAILED"), runsIn(answer, "HELD"), runsIn(answer, "RETRYING")];
+  const incidents = answer?.results?.filter((incident) => !incident.isBusinessError) ?? [];
+  const expected = answer?.results?.filter((incident) => incident.isBusinessError) ?? [];
+  const undos = runsIn({ results: incidents.filter((incident) => incident.step?.isFailedCompensation) }, "FAILED");
+  // A run with a failed compensation can have any status, and can also be in the incident of its own failure.
+  const failed = runsIn(answer, "FAILED") - undos;
+  const held = runsIn(answer, "HELD");
+  const retrying = runsIn(answer, "RETRYING");
   const stuck = runsIn(answer, "STUCK");
-  const rescuable = incidents.reduce((total, each) => total + Number(each.rescuable ?? 0), 0);
+  const rescuable = incidents.reduce((total, incident) => total + Number(incident.rescuable ?? 0), 0);
   return (
     <main>
       <Header
         title="Incidents"
-        description="Failed, held, retrying and stuck runs, and those without a worker, grouped by workflow, step and error."
+        description="Failed, held, retrying and stuck runs, and those without a worker, grouped by workflow, step and error. A run that is in several incidents counts in each."
       >
         <Choice
           name="Workflow"
@@ -53,6 +57,11 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
           <Fact name="Failed runs" mood={failed ? "bad" : undefined}>
             {failed.toLocaleString()}
           </Fact>
+          {undos > 0 && (
+            <Fact name="With a failed compensation" mood="bad">
+              {undos.toLocaleString()}
+            </Fact>
+          )}
           {held > 0 && (
             <Fact name="Held runs" mood="bad">
               {held.toLocaleString()}
@@ -96,8 +105,8 @@ function Table({ name, of, started }: { name: string; of: Incident[]; started: (
         </tr>
       </thead>
       <tbody>
-        {of.map((each) => (
-          <Row key={each.id} of={each} started={started} />
+        {of.map((incident) => (
+          <Row key={incident.id} of={incident} started={started} />
         ))}
       </tbody>
     </table>
@@ -150,7 +159,7 @@ function stateOf(incident: Incident): string {
 export function IncidentPage({ workflow, id }: { workflow: string; id: string }) {
   const jobs = useJobs((job) => job.incidentResolution);
   const found = useIncidents(workflow, jobs.answer);
-  const incident = found.answer?.results?.find((each) => each.id === id);
+  const incident = found.answer?.results?.find((candidate) => candidate.id === id);
   const unserved = incident?.unserved;
   return (
     <main>
@@ -213,13 +222,12 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
 }
 
 function Members({ of }: { of: Incident }) {
-  const [bookmarks, turn] = useState<string[]>([]);
-  const request = { wfSpecName: of.wfSpecName, id: of.id, limit: PAGE_RUNS, bookmark: bookmarks.at(-1) };
+  const pages = usePages();
+  const request = { wfSpecName: of.wfSpecName, id: of.id, limit: PAGE_RUNS, bookmark: pages.bookmark };
   const { answer, trouble } = useCurrent(
     () => call("konik.v1.Overview/ListIncidentRuns", request, { lastFirst: true }),
     [request.bookmark, of.wfRuns],
   );
-  const next = answer?.bookmark;
   return (
     <>
       <Panel title="Runs" note={Number(of.wfRuns).toLocaleString()}>
@@ -250,10 +258,7 @@ function Members({ of }: { of: Incident }) {
           </tbody>
         </table>
       </Panel>
-      <nav class="pages" aria-label="Pages">
-        {bookmarks.length > 0 && <button onClick={() => turn(bookmarks.slice(0, -1))}>Newer</button>}
-        {next && <button onClick={() => turn([...bookmarks, next])}>Older</button>}
-      </nav>
+      <Pager of={pages} next={answer?.bookmark} label="Runs" isByTime />
     </>
   );
 }

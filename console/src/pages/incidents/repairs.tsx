@@ -13,6 +13,7 @@ import { Migrate } from "../repairs/migration";
 import { RewindByName } from "../repairs/rewind";
 import { NOT_PYTHON, type Target } from "../repairs/target";
 import { newestFirst, versionOf } from "../workflows/versions";
+import { confirmedRuns } from "./counts";
 
 /** The dry run of a migration judges this many of the runs. */
 const SAMPLE_RUNS = 100;
@@ -26,7 +27,7 @@ interface Props {
 /** Variables and steps are those of the current version. */
 export function Repairs({ workflow, of: incident, started }: Props) {
   if (useContext(IsReadOnly) || incident.step?.isFailedCompensation || isTask(workflow)) return null;
-  const request = { wfSpecName: workflow, id: incident.id, action: "REPAIR" } as const;
+  const request = { ...confirmedRuns(incident), action: "REPAIR" } as const;
   const apply = async (repair: RepairAction, reason: string) =>
     started(await call("konik.v1.Runs/ResolveIncident", { ...request, repair, reason }));
   return (

@@ -1,6 +1,6 @@
 /** The fields that filter the list of runs. */
 
-import { useId } from "preact/hooks";
+import { useEffect, useId, useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { useStartable } from "../../api/specs";
@@ -88,8 +88,8 @@ export function Choice({ name, of, value, changed }: Field & { name: string; of:
       {name}
       <select value={value} onChange={(event) => changed(event.currentTarget.value)}>
         <option value="">any</option>
-        {[...new Set([...of, value])].filter(Boolean).map((each) => (
-          <option key={each}>{each}</option>
+        {[...new Set([...of, value])].filter(Boolean).map((option) => (
+          <option key={option}>{option}</option>
         ))}
       </select>
     </label>
@@ -108,18 +108,21 @@ function hasStages(spec?: WfSpec): boolean {
 /** It offers the stages that a sample of the runs has had. */
 function Stage({ workflow, ...field }: Field & { workflow: string }) {
   const { answer } = useLoaded(() => call("konik.v1.Overview/GetStepTimes", { wfSpecName: workflow }), [workflow]);
-  return <Choice name="Stage" of={answer?.stages?.map((each) => each.stage!) ?? []} {...field} />;
+  return <Choice name="Stage" of={answer?.stages?.map((times) => times.stage!) ?? []} {...field} />;
 }
 
 function Where({ names, value, changed }: Field & { names: string[] }) {
   const list = useId();
+  const [typed, type] = useState(value);
+  useEffect(() => type(value), [value]);
   return (
     <>
       <label>
         Where
         <input
           list={list}
-          defaultValue={value}
+          value={typed}
+          onInput={(event) => type(event.currentTarget.value)}
           placeholder={`${names[0] ?? "name"}=…`}
           onChange={(event) => changed(event.currentTarget.value)}
         />
@@ -133,11 +136,23 @@ function Where({ names, value, changed }: Field & { names: string[] }) {
   );
 }
 
+/** The value is in UTC, and the field shows it in the browser's time zone. */
 function Moment({ name, value, changed }: Field & { name: string }) {
   return (
     <label>
       {name} ({ZONE})
-      <input type="datetime-local" value={value} onChange={(event) => changed(event.currentTarget.value)} />
+      <input
+        type="datetime-local"
+        max="9999-12-30T00:00"
+        value={value && localMinute(new Date(value))}
+        onChange={(event) => changed(new Date(event.currentTarget.value).toJSON() ?? "")}
+      />
     </label>
   );
+}
+
+function localMinute(time: Date): string {
+  const parts = [time.getMonth() + 1, time.getDate(), time.getHours(), time.getMinutes()];
+  const [month, day, hour, minute] = parts.map((part) => String(part).padStart(2, "0"));
+  return `${String(time.getFullYear()).padStart(4, "0")}-${month}-${day}T${hour}:${minute}`;
 }

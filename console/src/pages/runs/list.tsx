@@ -1,38 +1,33 @@
 /** The list of runs, newest first. */
 
-import { useContext, useState } from "preact/hooks";
+import { useContext } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
-import { idOf, idText } from "../../api/ids";
+import { idText } from "../../api/ids";
 import { IsReadOnly } from "../../api/permissions";
 import { isTask } from "../../api/specs";
 import { Empty, Header, Panel, Trouble } from "../../components/layout";
+import { Pager, usePages } from "../../components/pager";
 import { RunLink } from "../../components/run_link";
 import { Status, summaryStatus } from "../../components/status";
 import { StepName } from "../../components/step";
 import { Deadline, Elapsed, Time } from "../../components/time";
 import type { RunSummary } from "../../contract";
-import { link } from "../../routes";
+import { link, useQuery } from "../../routes";
+import { Jobs, useJobs, workflowOf } from "../jobs";
 import { Backlogs } from "../queues/table";
-import { ForMany } from "./bulk_actions";
+import { Chosen } from "./bulk_actions";
 import { LastHour } from "./chart";
 import { FilterFields } from "./filters";
-import { everyRun, type Filters, NO_FILTERS, orderOf, type Search, searchFor, useRunPage } from "./search";
+import { NO_FILTERS, orderOf, searchFor, useRunPage } from "./search";
+import { keyOf, type Selection, useSelection } from "./selection";
 
 /** A page of its own, or with `workflow` a part of that workflow's page. */
 export function Runs({ workflow }: { workflow?: string }) {
   const initial = { ...NO_FILTERS, workflow: workflow ?? "" };
-  // The filters are kept in the history entry, so that Back from a run returns to the same list.
-  const [filters, filter] = useState<Filters>(history.state?.filters ?? initial);
-  const [bookmarks, open] = useState<string[]>([]);
-  const [chosen, mark] = useState<ReadonlySet<string>>(new Set());
-  const choice: Choice = { chosen, choose: (ids) => mark(new Set(ids)) };
-  const turn = (pages: string[]) => (open(pages), choice.choose([]));
-  const change = (changes: Partial<Filters>) => {
-    history.replaceState({ filters: { ...filters, ...changes } }, "");
-    filter({ ...filters, ...changes });
-    turn([]);
-  };
+  const [query, change] = useQuery(initial);
+  const filters = { ...query, workflow: workflow ?? query.workflow };
+  const pages = usePages();
   const name = filters.workflow;
   const spec = useLoaded(
     async () => (name ? call("littlehorse.LittleHorse/GetLatestWfSpec", { name }) : undefined),
@@ -40,43 +35,40 @@ export function Runs({ workflow }: { workflow?: string }) {
   );
   const wanted = searchFor(filters, spec);
   const search = wanted instanceof Error ? undefined : wanted;
-  const found = useRunPage(search, bookmarks.at(-1), !workflow);
-  const [runs, next] = [found.answer?.results ?? [], found.answer?.bookmark];
+  const found = useRunPage(search, pages.bookmark, !workflow);
+  const runs = found.answer?.results ?? [];
+  const next = found.answer?.bookmark;
+  const selection = useSelection(search, pages.bookmark, runs);
+  const jobs = useJobs((job) => job.bulkControl && (!workflow || workflowOf(job) === workflow));
   const openRun = () => {
     const id = runs.length === 1 ? idText(runs[0]!.id) : filters.id.trim();
     if (id && (runs.length <= 1 || runs.some((run) => idText(run.id) === id))) location.hash = link("runs", id);
   };
-  const isFiltered = bookmarks.length > 0 || JSON.stringify(filters) !== JSON.stringify(initial);
+  const isFiltered = pages.number > 1 || JSON.stringify(filters) !== JSON.stringify(initial);
   const isByTime = !search || orderOf(search).lastFirst;
   const content = (
     <>
       <LastHour workflow={name} />
+      <Jobs {...jobs} />
       <FilterFields filters={filters} change={change} spec={spec.answer} isWorkflowFixed={!!workflow} open={openRun} />
       <Trouble of={wanted instanceof Error ? wanted : found.trouble} />
       {found.answer && runs.length === 0 && <NoRuns isFiltered={isFiltered} isPartial={!!next} />}
-      {search && (
-        <Chosen
-          key={JSON.stringify([search, bookmarks])}
-          {...choice}
-          search={search}
-          canBeMore={next !== undefined && runs.every((run) => chosen.has(idText(run.id)))}
-        />
-      )}
-      {runs.length > 0 && <Table {...choice} runs={runs} />}
-      {(next || bookmarks.length > 0) && (
-        <nav class="pages" aria-label="Pages">
-          {bookmarks.length > 0 && (
-            <button onClick={() => turn(bookmarks.slice(0, -1))}>{isByTime ? "Newer" : "Previous"}</button>
-          )}
-          {next && <button onClick={() => turn([...bookmarks, next])}>{isByTime ? "Older" : "Next"}</button>}
-        </nav>
-      )}
+      <Trouble of={selection.trouble} />
+      <Chosen
+        of={selection}
+        started={jobs.started}
+        canBeMore={(!!next || pages.number > 1) && runs.every(selection.has)}
+      />
+      <Table runs={runs} selection={selection} />
+      <Pager of={pages} next={next} label="Runs" isByTime={isByTime} />
     </>
   );
   if (workflow) return <Panel title="Runs">{content}</Panel>;
   return (
     <main>
-      <Header title="Runs" />
+      <Header title="Runs">
+        <a href={link("bulk-jobs")}>Bulk jobs</a>
+      </Header>
       <Backlogs />
       {content}
     </main>
@@ -93,28 +85,12 @@ function NoRuns({ isFiltered, isPartial }: { isFiltered: boolean; isPartial: boo
   );
 }
 
-interface Choice {
-  chosen: ReadonlySet<string>;
-  choose: (ids: Iterable<string>) => void;
-}
-
-/** The actions on the selected runs. It stays visible when an action removes them from the list. */
-function Chosen({ chosen, choose, search, canBeMore }: Choice & { search: Search; canBeMore: boolean }) {
-  const [isEvery, takeEvery] = useState(false);
-  if (chosen.size === 0) return null;
-  return (
-    <div class="chosen" role="group" aria-label="Selected runs">
-      <span>{isEvery ? "All that match" : `${chosen.size} selected`}</span>
-      {canBeMore && !isEvery && <button onClick={() => takeEvery(true)}>Select all matching runs, on all pages</button>}
-      <ForMany pages={() => (isEvery ? everyRun(search) : [[...chosen].map(idOf)])} done={() => choose([])} />
-    </div>
-  );
-}
-
-function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
-  const ids = runs.map((run) => idText(run.id));
+/** A ticked run that leaves the live page keeps its row, so that no action reaches a run that the user cannot see. */
+function Table({ runs, selection }: { runs: RunSummary[]; selection: Selection }) {
   const mayAct = !useContext(IsReadOnly);
-  const areChosen = ids.every((id) => chosen.has(id));
+  const left = selection.spansPages ? [] : selection.elsewhere;
+  const areChosen = runs.every(selection.has);
+  if (runs.length + left.length === 0) return null;
   return (
     <table class="runs">
       <thead>
@@ -124,7 +100,8 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
               type="checkbox"
               aria-label="Select all on this page"
               checked={areChosen}
-              onChange={() => choose(areChosen ? [] : ids)}
+              disabled={selection.isCounting}
+              onChange={() => (areChosen ? selection.clear() : selection.tick(runs))}
             />
           </th>
           <th>Run</th>
@@ -136,51 +113,63 @@ function Table({ runs, chosen, choose }: Choice & { runs: RunSummary[] }) {
         </tr>
       </thead>
       <tbody>
-        {runs.map((run, index) => {
-          const id = ids[index]!;
-          return (
-            <tr key={id}>
-              <td class="choice" hidden={!mayAct}>
-                <input
-                  type="checkbox"
-                  aria-label={`Choose ${id}`}
-                  checked={chosen.has(id)}
-                  onChange={() => choose(chosen.has(id) ? [...chosen].filter((each) => each !== id) : [...chosen, id])}
-                />
+        {[...runs, ...left].map((run, index) => (
+          <tr key={keyOf(run)}>
+            <td class="choice" hidden={!mayAct}>
+              <input
+                type="checkbox"
+                aria-label={`Choose ${idText(run.id)}`}
+                checked={selection.has(run)}
+                disabled={selection.isCounting}
+                onChange={() => (selection.has(run) ? selection.untick(run) : selection.tick([run]))}
+              />
+            </td>
+            <td>
+              <RunLink id={run.id} inputs={run.inputs} />
+            </td>
+            <td class="nowrap">
+              {run.wfSpecId?.name}{" "}
+              <span class="faint">
+                {run.wfSpecId?.majorVersion ?? 0}.{run.wfSpecId?.revision ?? 0}
+              </span>
+            </td>
+            {index < runs.length ? (
+              <Progress of={run} />
+            ) : (
+              <td colSpan={4} class="faint">
+                No longer on this page, and still selected
               </td>
-              <td>
-                <RunLink id={run.id} inputs={run.inputs} />
-              </td>
-              <td class="nowrap">
-                {run.wfSpecId?.name}{" "}
-                <span class="faint">
-                  {run.wfSpecId?.majorVersion ?? 0}.{run.wfSpecId?.revision ?? 0}
-                </span>
-              </td>
-              <td>
-                <Status of={summaryStatus(run)} />
-              </td>
-              <td>
-                {run.delayedUntil ? (
-                  <>
-                    Begins at <Deadline of={run.delayedUntil} />
-                  </>
-                ) : (
-                  <Steps of={run} />
-                )}
-                {isTask(run.wfSpecId?.name) && <Arguments of={run} />}
-              </td>
-              <td>
-                <Time of={run.startTime} />
-              </td>
-              <td class="number">
-                <Elapsed from={run.startTime} to={run.endTime} />
-              </td>
-            </tr>
-          );
-        })}
+            )}
+          </tr>
+        ))}
       </tbody>
     </table>
+  );
+}
+
+function Progress({ of: run }: { of: RunSummary }) {
+  return (
+    <>
+      <td>
+        <Status of={summaryStatus(run)} />
+      </td>
+      <td>
+        {run.delayedUntil ? (
+          <>
+            Begins at <Deadline of={run.delayedUntil} />
+          </>
+        ) : (
+          <Steps of={run} />
+        )}
+        {isTask(run.wfSpecId?.name) && <Arguments of={run} />}
+      </td>
+      <td>
+        <Time of={run.startTime} />
+      </td>
+      <td class="number">
+        <Elapsed from={run.startTime} to={run.endTime} />
+      </td>
+    </>
   );
 }
 

@@ -6,7 +6,7 @@ import { type Known, useCurrent } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { isTask, TASK_OPTIONS } from "../../api/specs";
 import { valueOf } from "../../components/dialog";
-import type { RunList, VariableType, WfRunId, WfSpec } from "../../contract";
+import type { RunList, RunSummary, VariableType, WfSpec } from "../../contract";
 
 export type Search = Request<"konik.v1.Overview/ListRuns">;
 
@@ -17,6 +17,7 @@ export interface Filters {
   version: string;
   where: string;
   stage: string;
+  /** Both are minutes in UTC, so that a link gives the same runs in every time zone. Both are included. */
   from: string;
   until: string;
   id: string;
@@ -36,21 +37,23 @@ export const NO_FILTERS: Filters = {
 };
 
 export const STATES: Record<string, Search> = {
-  "in progress": { status: "RUNNING" },
+  running: { status: "RUNNING" },
   delayed: { callState: "DELAYED" },
   "waiting for a limit": { callState: "LIMITED" },
   queued: { callState: "QUEUED" },
   "running a task": { callState: "RUNNING" },
   retrying: { callState: "RETRYING" },
+  held: { heldOnly: true },
   paused: { status: "HALTED" },
   completed: { status: "COMPLETED" },
   failed: { status: "ERROR" },
-  "business error or aborted": { status: "EXCEPTION" },
+  "business error, aborted or terminated": { status: "EXCEPTION" },
 };
 
 const PAGE_RUNS = 25;
 const PAGE_CALLS_MAX = 20;
-const IDS_PER_CALL = 1000;
+const RUNS_PER_CALL = 100;
+const MINUTE_MS = 60_000;
 
 const FORMS: Partial<Record<VariableType, [RegExp, string]>> = {
   INT: [/^[+-]?\d+$/, "a whole number"],
@@ -64,6 +67,9 @@ export function searchFor(filters: Filters, spec: Known<WfSpec | undefined>): Se
   const [earliest, latest] = [from, until].map((time) => (time ? new Date(time) : undefined));
   if ([earliest, latest].some((time) => time && Number.isNaN(time.getTime()))) return Error("A date is not valid.");
   if (earliest && latest && earliest > latest) return Error("From is after Until, so no run can match.");
+  if (filters.state && !Object.hasOwn(STATES, filters.state)) return Error(`No run has the state ${filters.state}.`);
+  if (version && !/^\d+\.\d+$/.test(version)) return Error(`${version} is not a version, such as 0.1.`);
+  if (!workflow && (where.trim() || filters.stage)) return Error("A filter by value or stage needs a workflow.");
   let byValue: Search | Error = {};
   if (where.trim()) {
     if (spec.answer?.id?.name !== workflow) return spec.trouble;
@@ -80,7 +86,7 @@ export function searchFor(filters: Filters, spec: Known<WfSpec | undefined>): Se
     wfSpecMajorVersion,
     wfSpecRevision,
     earliestStart: earliest?.toISOString(),
-    latestStart: latest?.toISOString(),
+    latestStart: latest && new Date(latest.getTime() + MINUTE_MS - 1).toISOString(),
     idPrefix: filters.id.trim(),
     rootsOnly: !workflow && !filters.withChildren,
   };
@@ -171,13 +177,12 @@ async function filled(request: Search, start: RunList): Promise<RunList> {
   return { results: [...new Map(results.map((run) => [idText(run.id), run])).values()], bookmark };
 }
 
-/** The ids of all runs that match, page by page. The search repeats a run that has several calls in one state. */
-export async function* everyRun(search: Search): AsyncGenerator<WfRunId[]> {
-  const seen = new Set<string>();
-  let bookmark: string | undefined;
+/** All runs that match, page by page. A search by the state of calls, or for held runs, can repeat a run. */
+export async function* everyRun(search: Search): AsyncGenerator<RunSummary[]> {
+  let page: RunList = {};
   do {
-    const page = await call("littlehorse.LittleHorse/SearchWfRun", { ...search, limit: IDS_PER_CALL, bookmark });
-    yield (page.results ?? []).filter((id) => !seen.has(idText(id)) && seen.add(idText(id)));
-    bookmark = page.bookmark;
-  } while (bookmark);
+    const request = { ...search, limit: RUNS_PER_CALL, bookmark: page.bookmark };
+    page = await call("konik.v1.Overview/ListRuns", request, orderOf(search));
+    yield page.results ?? [];
+  } while (page.bookmark);
 }

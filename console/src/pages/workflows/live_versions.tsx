@@ -40,7 +40,7 @@ async function liveRuns(id: WfSpecId): Promise<Live> {
 export function LiveVersions(props: { ids: WfSpecId[]; choose: (id: WfSpecId) => void; hasModule: boolean }) {
   const { ids, choose } = props;
   const name = ids[0]!.name;
-  const jobs = useJobs((job) => workflowOf(job) === name);
+  const jobs = useJobs((job) => workflowOf(job) === name && !job.bulkControl);
   const denial = useRepairDenial(name);
   const target: Target = {
     name: "Each run of an earlier version",
