@@ -39,6 +39,7 @@ SERVICES = {
     "konik.v1.Starts": ("starts.proto", "Starts many runs with one request."),
     "konik.v1.Schedules": ("schedule_control.proto", "Controls [schedules](../guides/schedule.md)."),
     "konik.v1.Forms": ("forms.proto", "Serves [inboxes](../guides/inbox.md)."),
+    "konik.v1.Exports": ("exports.proto", "Writes [exports](exports.md) for the console."),
     "konik.v1.Limits": ("limits.proto", "Declares, changes and shows [limits](../guides/limits.md)."),
     "konik.v1.Changes": ("changes.proto", "Serves [the change feed](../guides/changes.md)."),
     "konik.v1.Streams": ("streams.proto", "Reads [streams](../guides/streams.md)."),

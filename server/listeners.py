@@ -21,6 +21,7 @@ from konik.server.auth.certificates import KEY_ADVICE, Certificates, key_problem
 from konik.server.auth.token_gate import TokenInterceptor
 from konik.server.grpc.admin import AdminService
 from konik.server.grpc.announcements import announcement
+from konik.server.grpc.exports import NodeExports
 from konik.server.grpc.methods import RPCS
 from konik.server.grpc.pulses import PulseHandler
 from konik.server.grpc.server import Handlers, Port, handlers
@@ -60,6 +61,7 @@ class Server:
         self._transfers = Transfers()
         spool = UploadSpool(config.data_dir, partial(reserve_bytes, config))
         self._files = partial(FileStore, spool=spool, requests=self.store_requests, transfers=self._transfers)
+        self._exports = NodeExports(router, config.data_dir, partial(reserve_bytes, config))
         self.health = self._administration.health
         announced, pulses = partial(announcement, router.partitions), PulseHandler(router.partitions)
         self._grpc_port = partial(Port, announcement=announced, pulses=pulses)
@@ -94,7 +96,7 @@ class Server:
             self.local_routes += [*console.routes(), heartbeat, EventSources(router, capacity.readers_max).route, *api]
 
     def _handlers(self, listener: Listener) -> Handlers:
-        return handlers(self._serving, self._admin(listener), listener)
+        return handlers(self._serving, self._admin(listener), listener) | self._exports.handlers(listener)
 
     def _admin(self, listener: Listener) -> AdminService:
         return AdminService(self._administration, self._serving, listener)

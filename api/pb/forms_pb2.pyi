@@ -1,6 +1,7 @@
 import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import export_rows_pb2 as _export_rows_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import user_task_pb2 as _user_task_pb2
 from google.protobuf.internal import containers as _containers
@@ -97,11 +98,11 @@ class ListAnswersRequest(_message.Message):
     class Format(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         FIELDS: _ClassVar[ListAnswersRequest.Format]
-        CSV: _ClassVar[ListAnswersRequest.Format]
         JSON_LINES: _ClassVar[ListAnswersRequest.Format]
+        CELLS: _ClassVar[ListAnswersRequest.Format]
     FIELDS: ListAnswersRequest.Format
-    CSV: ListAnswersRequest.Format
     JSON_LINES: ListAnswersRequest.Format
+    CELLS: ListAnswersRequest.Format
     SINCE_FIELD_NUMBER: _ClassVar[int]
     UNTIL_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -119,17 +120,15 @@ class ListAnswersRequest(_message.Message):
     def __init__(self, since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., format: _Optional[_Union[ListAnswersRequest.Format, str]] = ..., limit: _Optional[int] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
 
 class AnswerList(_message.Message):
-    __slots__ = ("results", "bookmark", "header")
+    __slots__ = ("results", "bookmark")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
-    HEADER_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[AnsweredForm]
     bookmark: bytes
-    header: str
-    def __init__(self, results: _Optional[_Iterable[_Union[AnsweredForm, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., header: _Optional[str] = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[AnsweredForm, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
 
 class AnsweredForm(_message.Message):
-    __slots__ = ("id", "scheduled_time", "answered_time", "wf_spec_name", "name", "title", "notes", "user_id", "user_group", "caller", "json", "line")
+    __slots__ = ("id", "scheduled_time", "answered_time", "wf_spec_name", "name", "title", "notes", "user_id", "user_group", "caller", "json", "line", "row")
     ID_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
     ANSWERED_TIME_FIELD_NUMBER: _ClassVar[int]
@@ -142,6 +141,7 @@ class AnsweredForm(_message.Message):
     CALLER_FIELD_NUMBER: _ClassVar[int]
     JSON_FIELD_NUMBER: _ClassVar[int]
     LINE_FIELD_NUMBER: _ClassVar[int]
+    ROW_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.UserTaskRunId
     scheduled_time: _timestamp_pb2.Timestamp
     answered_time: _timestamp_pb2.Timestamp
@@ -154,4 +154,5 @@ class AnsweredForm(_message.Message):
     caller: str
     json: str
     line: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., answered_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., name: _Optional[str] = ..., title: _Optional[str] = ..., notes: _Optional[str] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ..., caller: _Optional[str] = ..., json: _Optional[str] = ..., line: _Optional[str] = ...) -> None: ...
+    row: _export_rows_pb2.ExportRow
+    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., answered_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., name: _Optional[str] = ..., title: _Optional[str] = ..., notes: _Optional[str] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ..., caller: _Optional[str] = ..., json: _Optional[str] = ..., line: _Optional[str] = ..., row: _Optional[_Union[_export_rows_pb2.ExportRow, _Mapping]] = ...) -> None: ...

@@ -5,6 +5,7 @@ from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import calls_pb2 as _calls_pb2
 from konik.api.pb import credentials_pb2 as _credentials_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
+from konik.api.pb import export_rows_pb2 as _export_rows_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
 from konik.api.pb import queries_pb2 as _queries_pb2

@@ -44,13 +44,26 @@ _STARTING: Final = {
     ),
     **_WAITING,
 }
+_CURSOR: Final = _text("The cursor of the previous page.", pattern="^([0-9a-f]{2})+$")
 _LISTING: Final[Mapping[str, Schema]] = {
     "box": _text("By default, all open forms.", enum=["open", "mine", "groups", "answered"]),
     "name": _text("Only forms with this name."),
     "user": _text("The user whose forms are listed."),
     "group": _text("The group whose forms are listed."),
     "limit": {"type": "integer", "minimum": 1, "maximum": 1000, "description": "The most forms in one page."},
-    "cursor": _text("The cursor of the previous page.", pattern="^([0-9a-f]{2})+$"),
+    "cursor": _CURSOR,
+}
+_SEARCHING: Final[Mapping[str, Schema]] = {
+    "workflow": _text("Only runs of this workflow, or of a job as `task:NAME`.", minLength=1),
+    "status": _text("Only runs with this status.", enum=["running", "paused", "completed", "failed"]),
+    "stage": _text("Only runs of the named workflow that are at this stage.", minLength=1),
+    "since": _text("Only runs that started then or later.", format="date-time"),
+    "until": _text("Only runs that started then or earlier.", format="date-time"),
+    "id_prefix": _text("Only runs whose id starts with this. Without `stage`, they are ordered by id.", minLength=1),
+    "children": {"type": "boolean", "description": "Includes child runs. Those of a named workflow always are."},
+    "inputs": _text("The inputs to return, such as `order.total,region`. By default, all.", minLength=1),
+    "limit": {"type": "integer", "minimum": 1, "maximum": 100, "description": "The most runs in one page."},
+    "cursor": _CURSOR,
 }
 _ANSWERING: Final = {"user": _text("The user for whom a backend answers.")}
 _SENDING: Final[Mapping[str, Schema]] = {
@@ -87,6 +100,7 @@ START_WORKFLOW: Final = JsonRoute("POST", "/v1/workflows/{name}", (200, 202), _S
 START_JOB: Final = JsonRoute("POST", "/v1/jobs/{name}", (200, 202), _STARTING, _KEYED)
 GET_WORKFLOW_RUN: Final = JsonRoute("GET", "/v1/workflows/{name}/{id}", (200, 202), _WAITING)
 GET_JOB: Final = JsonRoute("GET", "/v1/jobs/{name}/{id}", (200, 202), _WAITING)
+LIST_RUNS: Final = JsonRoute("GET", "/v1/runs", (200,), _SEARCHING)
 GET_RUN: Final = JsonRoute("GET", "/v1/runs/{id}", (200, 202), _WAITING)
 ABORT_RUN: Final = JsonRoute("POST", "/v1/runs/{id}/abort", (204,), headers=_KEYED)
 SEND_EVENT: Final = JsonRoute("POST", "/v1/runs/{id}/events/{name}", (204,), _SENDING, _KEYED)
@@ -134,6 +148,26 @@ OUTCOME: Final = _object(
 )
 """A run, or the reply to a request."""
 
+_ANY_OBJECT: Final[Schema] = {"type": "object", "additionalProperties": True}
+RUN_SUMMARY: Final = _object(
+    "id workflow version status stage started inputs",
+    id={"type": "string"},
+    workflow={"type": "string"},
+    version={"type": "string"},
+    status=OUTCOME["properties"]["status"],
+    stage=_text("Empty if it has none."),
+    started={"type": "string", "format": "date-time"},
+    finished={"type": "string", "format": "date-time"},
+    inputs=_ANY_OBJECT | {"description": "By name. A masked value is `*****`."},
+    result={"description": "Present once it has completed. A masked one is `*****`."},
+    error=FAILURE,
+)
+RUN_PAGE: Final = _object(
+    "runs",
+    runs={"type": "array", "items": RUN_SUMMARY},
+    cursor=_text("Present if more runs may follow, even after a short page."),
+)
+
 ABORT: Final = _object("", reason={"type": "string"}) | {"additionalProperties": False}
 
 FORM_SUMMARY: Final = _object(
@@ -154,7 +188,6 @@ FORM_PAGE: Final = _object(
     forms={"type": "array", "items": FORM_SUMMARY},
     cursor=_text("Present if more forms may follow, even after a short page."),
 )
-_ANY_OBJECT: Final[Schema] = {"type": "object", "additionalProperties": True}
 FORM: Final = _object(
     " ".join([*FORM_SUMMARY["required"], "schema", "shown", "initial", "values"]),
     **FORM_SUMMARY["properties"],

@@ -77,6 +77,7 @@ _KINDS: Final = {
 _STARTED: Final = (ListedSchema.WORKFLOW, ListedSchema.JOB)
 
 _GET_RUN: Final = _RouteOperation(routes.GET_RUN, "getRun", "Get the status and the result of any run")
+_LIST_RUNS: Final = _RouteOperation(routes.LIST_RUNS, "listRuns", "List runs, the latest first")
 _ABORT_RUN: Final = _RouteOperation(routes.ABORT_RUN, "abortRun", "Abort a run")
 _LIST_FORMS: Final = _RouteOperation(routes.LIST_FORMS, "listForms", "List forms")
 
@@ -100,6 +101,8 @@ _FIXED: Final = {
     "KonikStatus": routes.OUTCOME["properties"]["status"],
     "KonikFailure": routes.FAILURE,
     "KonikRun": routes.OUTCOME,
+    "KonikRunSummary": routes.RUN_SUMMARY,
+    "KonikRunPage": routes.RUN_PAGE,
     "KonikAbort": routes.ABORT,
     "KonikFormSummary": routes.FORM_SUMMARY,
     "KonikFormPage": routes.FORM_PAGE,
@@ -186,6 +189,7 @@ class _DocumentBuilder:
             self._operation(read, tag, name, owner, answer=answer)
             if kind in _STARTED:
                 self._operation(_GET_RUN, "runs", answer=self._linked(routes.OUTCOME))
+                self._operation(_LIST_RUNS, "runs", answer=self._linked(routes.RUN_PAGE))
             elif kind == ListedSchema.FORM:
                 self._operation(_LIST_FORMS, tag, answer=self._linked(routes.FORM_PAGE))
         else:

@@ -10,6 +10,8 @@ export type ChangeKind = "CHANGE_GAP" | "CHANGE_TASK_RUN" | "CHANGE_WORKFLOW_EVE
 export type Compaction_Phase = "MEASURING" | "COPYING" | "DONE" | "FAILED";
 export type Comparator = "LESS_THAN" | "GREATER_THAN" | "LESS_THAN_EQ" | "GREATER_THAN_EQ" | "EQUALS" | "NOT_EQUALS" | "IN" | "NOT_IN";
 export type CredentialKind = "ANY_CREDENTIAL" | "CERTIFICATE" | "LOGIN" | "SERVICE";
+export type ExportCell_Kind = "TEXT" | "NUMBER" | "FLOAT" | "BOOLEAN" | "DATE" | "DATETIME";
+export type ExportRequest_Format = "CSV" | "XLSX" | "JSON_LINES";
 export type FailureHandlerDef_LHFailureType = "FAILURE_TYPE_ERROR" | "FAILURE_TYPE_EXCEPTION";
 export type FailureHold_Outcome = "UNDECIDED" | "RETRIED" | "SKIPPED" | "RELEASED" | "EXPIRED" | "CANCELLED";
 export type Firing_Cause = "CRON" | "TRIGGER" | "BACKFILL";
@@ -21,7 +23,7 @@ export type IndexedInput_Form = "TEXT" | "NUMBER" | "BOOLEAN" | "UUID";
 export type JointRequest_Wait = "NOT_WAITING" | "NEXT" | "QUEUED" | "ASIDE";
 export type LHErrorType = "CHILD_FAILURE" | "VAR_SUB_ERROR" | "VAR_MUTATION_ERROR" | "USER_TASK_CANCELLED" | "TIMEOUT" | "TASK_FAILURE" | "VAR_ERROR" | "TASK_ERROR" | "INTERNAL_ERROR";
 export type LHStatus = "STARTING" | "RUNNING" | "COMPLETED" | "HALTING" | "HALTED" | "ERROR" | "EXCEPTION";
-export type ListAnswersRequest_Format = "FIELDS" | "CSV" | "JSON_LINES";
+export type ListAnswersRequest_Format = "FIELDS" | "JSON_LINES" | "CELLS";
 export type ListFormsRequest_Box = "OPEN" | "MINE" | "GROUPS" | "ANSWERED";
 export type ListedSchema_Kind = "WORKFLOW" | "JOB" | "EVENT" | "KEYED_EVENT" | "REQUEST" | "FORM" | "TASK" | "FAILURE";
 export type MetadataStatus = "ACTIVE" | "ARCHIVED" | "TERMINATING";
@@ -108,7 +110,6 @@ export interface AddMemberRequest {
 export interface AnswerList {
   results?: AnsweredForm[];
   bookmark?: string;
-  header?: string;
 }
 
 export interface AnsweredForm {
@@ -124,6 +125,7 @@ export interface AnsweredForm {
   caller?: string;
   json?: string;
   line?: string;
+  row?: ExportRow;
 }
 
 export interface ApplyWorkflowMigrationPlanRequest {
@@ -720,6 +722,31 @@ export interface ExponentialBackoffRetryPolicy {
   maxDelayMs?: string;
   multiplier?: number;
   jitter?: number;
+}
+
+export interface ExportCell {
+  column?: string;
+  kind?: ExportCell_Kind;
+  text?: string;
+}
+
+export interface ExportPiece {
+  rows?: number;
+  content?: string;
+  isComplete?: boolean;
+}
+
+export interface ExportRequest {
+  format?: ExportRequest_Format;
+  answers?: ListAnswersRequest;
+  runs?: ListRunRowsRequest;
+}
+
+export interface ExportRow {
+  run?: string;
+  cells?: ExportCell[];
+  line?: string;
+  missingInputs?: string[];
 }
 
 export interface ExternalEvent {
@@ -1399,6 +1426,14 @@ export interface ListRunActionsRequest {
   limit?: number;
   wfRunId?: WfRunId;
   withDetails?: boolean;
+}
+
+export interface ListRunRowsRequest {
+  bookmark?: string;
+  limit?: number;
+  search?: SearchWfRunRequest;
+  inputs?: string[];
+  asCells?: boolean;
 }
 
 export interface ListSchedulesRequest {
@@ -2486,6 +2521,11 @@ export interface RunMatchList {
   bookmark?: string;
   incomplete?: boolean;
   unsearched?: string[];
+}
+
+export interface RunRowList {
+  results?: ExportRow[];
+  bookmark?: string;
 }
 
 export interface RunSelection {
@@ -4277,6 +4317,7 @@ export interface Methods {
   "konik.v1.Limits/AwaitTaskPermit": [TaskBlockId, AwaitTaskPermitResponse];
   "konik.v1.Limits/ReleaseTaskPermit": [ReleaseTaskPermitRequest, Record<string, never>];
   "konik.v1.Overview/ListRuns": [SearchWfRunRequest, RunList];
+  "konik.v1.Overview/ListRunRows": [ListRunRowsRequest, RunRowList];
   "konik.v1.Overview/FindRuns": [FindRunsRequest, RunMatchList];
   "konik.v1.Overview/CountSteps": [CountStepsRequest, StepCountList];
   "konik.v1.Overview/GetStepTimes": [GetStepTimesRequest, StepTimes];
@@ -4348,6 +4389,7 @@ export interface Methods {
   "konik.v1.Cluster/ForgetContinuousBackup": [ForgetContinuousBackupRequest, Record<string, never>];
   "konik.v1.Cluster/ResumeCluster": [ResumeClusterRequest, ResumeClusterResponse];
   "konik.v1.Cluster/Audit": [AuditRequest, AuditPart];
+  "konik.v1.Exports/Export": [ExportRequest, ExportPiece];
   "konik.v1.Splits/SplitPartition": [SplitPartitionRequest, Split];
   "konik.v1.Splits/GetSplit": [GetSplitRequest, Split];
   "konik.v1.Starts/RunWfs": [RunWfsRequest, RunWfsResponse];

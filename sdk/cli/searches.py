@@ -1,7 +1,9 @@
 """Searches for runs by what needs no knowledge of their types: workflow, status, id and period."""
 
 from datetime import datetime, tzinfo
+from typing import NamedTuple
 
+from konik.api.exports.order import is_latest_first
 from konik.api.inputs.times import parse_time
 from konik.api.pb.overview_pb2 import RunList, RunSummary
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
@@ -11,6 +13,13 @@ from konik.sdk.errors import InvalidArgument
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.transport.connection import Connection
+
+
+class Matches(NamedTuple):
+    """The first runs of a search, and the request that finds all of them."""
+
+    runs: list[RunSummary]
+    search: SearchWfRunRequest
 
 
 def period(since: str | None, until: str | None, zone: tzinfo | None = None) -> tuple[datetime | None, datetime | None]:
@@ -26,12 +35,10 @@ def period(since: str | None, until: str | None, zone: tzinfo | None = None) -> 
     return start, end
 
 
-async def latest_of(
-    workflow: str | None, request: SearchWfRunRequest, limit: int, client: Connection
-) -> list[RunSummary]:
+async def latest_of(workflow: str | None, request: SearchWfRunRequest, limit: int, client: Connection) -> Matches:
     """Like `latest`, for a workflow or a task as the user has named it. Raises UsageError if there is none."""
     if workflow is None:
-        return await latest(client, request, limit)
+        return Matches(await latest(client, request, limit), request)
     request.wf_spec_name = await spec_name(client, workflow)
     try:
         runs = await latest(client, request, limit)
@@ -40,17 +47,16 @@ async def latest_of(
         raise
     if not runs:
         await current_spec(client, workflow)  # Raises if the name is misspelt.
-    return runs
+    return Matches(runs, request)
 
 
 async def latest(client: Connection, request: SearchWfRunRequest, limit: int) -> list[RunSummary]:
     """Returns up to `limit` runs, the latest first, or by id if the request has only a prefix."""
     if request.input_filters or request.statuses or request.id_prefix or request.call_state:
         await require_konik(client, "this search")
-    is_by_id = bool(request.id_prefix) and not request.input_filters
     runs, page = dict[str, RunSummary](), RunList(bookmark=b"")
     while len(runs) < limit and page.HasField("bookmark"):
         request.bookmark, request.limit = page.bookmark, limit - len(runs)
-        page = await client.call("ListRuns", request, RunList, last_first=not is_by_id)
+        page = await client.call("ListRuns", request, RunList, last_first=is_latest_first(request))
         runs |= {wf_run_id_text(run.id): run for run in page.results}  # A run can be on several pages.
     return list(runs.values())

@@ -1,22 +1,18 @@
-"""Lists and exports answered forms."""
+"""Lists answered forms."""
 
 import json
-from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from konik.api.pb import forms_pb2
 from konik.api.pb.forms_pb2 import AnswerList, ListAnswersRequest
 from konik.sdk.client.inbox import full_page
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.resources.machine_version import require_konik
-from konik.sdk.resources.searches import pages
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
-
-_EXPORTED_PER_PAGE: Final = 500
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,14 +61,6 @@ async def page(client: "ApiClient", request: ListAnswersRequest, limit: int, aft
     await require_konik(client, "The list of answers")
     found, following = await full_page(client, "ListAnswers", request, AnswerList, limit, after)
     return AnswerPage(list(map(_answered, found.results)), following)
-
-
-async def exported(client: "ApiClient", request: ListAnswersRequest) -> AsyncIterator[tuple[bytes, int]]:
-    """Yields each piece of an export in the request's format, and its number of forms."""
-    await require_konik(client, "The export of answers")
-    request.limit = _EXPORTED_PER_PAGE
-    async for found in pages(client, "ListAnswers", request, AnswerList):
-        yield "".join([found.header, *(each.line for each in found.results)]).encode(), len(found.results)
 
 
 def _answered(form: forms_pb2.AnsweredForm) -> AnsweredForm:

@@ -76,6 +76,16 @@ async def require_language(client: "Caller") -> None:
         )
 
 
+async def require_latest(client: "Caller", feature: str) -> None:
+    """Raises WorkflowError until every node runs this SDK's release. The feature is the message's subject."""
+    await require_konik(client, feature)
+    if not await _activates(client, LANGUAGE):
+        raise WorkflowError(
+            f"{feature} needs version {LANGUAGE} of the state machine, and the cluster still runs version "
+            f"{_ACTIVE[client]}. Finish the upgrade, or use the previous SDK. `konik status` shows the nodes"
+        )
+
+
 async def is_upgrading(client: "Caller") -> bool:
     """Returns whether `require_language` has to wait for an upgrade."""
     return await is_konik(client) and (await _ask(client)).active < LANGUAGE

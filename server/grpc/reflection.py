@@ -19,6 +19,7 @@ from grpc_reflection.v1alpha import reflection, reflection_pb2
 from konik.api.pb import (
     changes_pb2,
     cluster_pb2,
+    exports_pb2,
     forms_pb2,
     limits_pb2,
     overview_pb2,
@@ -39,6 +40,7 @@ WIRE_PACKAGE: Final = "littlehorse"
 ADDITIONS: Final = (
     changes_pb2.DESCRIPTOR,
     cluster_pb2.DESCRIPTOR,
+    exports_pb2.DESCRIPTOR,
     forms_pb2.DESCRIPTOR,
     limits_pb2.DESCRIPTOR,
     overview_pb2.DESCRIPTOR,

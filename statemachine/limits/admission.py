@@ -106,7 +106,7 @@ _FIELDS_BY_LIMIT: Final = {
         ThreadSpec.nodes[] Edge.sink_node_name FailureEdge.sink_node_name
         VariableAssignment.NodeOutputReference.node_name WaitForChildWfNode.child_wf_run_source_node
         VariableAssignment.json_path VariableMutation.lhs_json_path VariableMutation.NodeOutputSource.jsonpath
-        JsonIndex.field_path LHPath.Selector.key SourceText.file InputMatch.path
+        ListRunRowsRequest.inputs[] JsonIndex.field_path LHPath.Selector.key SourceText.file InputMatch.path
         LHTaskError.classes[] LHTaskException.classes[] ServerACL.name ServerACL.prefix
         RepairAction.Migrate.accept[] RepairAction.Rewind.accept[] RepairAction.Rewind.step SwitchRule.accept[]
         RepairAction.Assign.accept[]
@@ -135,7 +135,7 @@ _FIELDS_BY_LIMIT: Final = {
         SearchWorkflowEventRequest.bookmark SearchWorkflowMigrationPlanRequest.bookmark
         PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
         ListCallsRequest.bookmark ListFormsRequest.bookmark ListFormsRequest.user_id GetFormRequest.user_id
-        ListAnswersRequest.bookmark ListAnswersRequest.user_id
+        ListAnswersRequest.bookmark ListAnswersRequest.user_id ListRunRowsRequest.bookmark
         ListSchemasRequest.bookmark
         FindRunsRequest.bookmark FindRunsRequest.text
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
@@ -196,6 +196,7 @@ _FIELDS_BY_LIMIT: Final = {
     """,
     FILTER_ITEMS_MAX: """
         SearchWfRunRequest.variable_filters SearchWfRunRequest.input_filters SearchWfRunRequest.statuses
+        ListRunRowsRequest.inputs
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
         RepairAction.Assign.accept RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
         ControlWfRunsRequest.selections

@@ -17,14 +17,18 @@ from konik.api.programs.steps.forms import folded
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
-from konik.statemachine.queries import answer_lines, forms, schemas
+from konik.statemachine.queries import export_rows, forms, schemas
 from konik.statemachine.queries.calls import union
+from konik.statemachine.queries.export_rows import Part
 from konik.statemachine.queries.form_masks import FormMasks, step_of
+from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared import validations
 from konik.statemachine.queries.shared.lookups import require_version
 from konik.statemachine.queries.shared.pagination import between, fill
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, invalid
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.values.text import json_text
 
 _READ: Final = (ACL_USER_TASK, READ)
@@ -50,7 +54,13 @@ def list_answers(reader: Reader, request: ListAnswersRequest) -> AnswerList:
             return None
         _add_defaults(reader, task)
         masks.hide(task, step)
-        row = answer_lines.formatted(_described(reader, task), request.format).SerializeToString()
+        try:
+            form = _formatted(reader, task, request.format)
+        except Rejection:  # One answer with a malformed time zone must not hide the others.
+            for value in task.results.values():
+                value.ClearField("time_zone")
+            form = _formatted(reader, task, request.format)
+        row = form.SerializeToString()
         reader.loaded_bytes += len(row) + reader.work - work  # The page ends before the limit of work is reached.
         return row
 
@@ -62,9 +72,8 @@ def list_answers(reader: Reader, request: ListAnswersRequest) -> AnswerList:
     ]
     first = _rank(request.until) + 1 if request.HasField("until") else None
     wanted = between(common, first, _rank(request.since) if request.HasField("since") else None)
-    page = AnswerList(header=answer_lines.CSV_HEADER if request.format == request.CSV and not request.bookmark else "")
     scan = union(reader, groups, common)
-    return fill(reader, request, page, wanted, scan=scan, pick=pick, at_least=limits.PAGE_LOOKUPS_MIN)
+    return fill(reader, request, AnswerList(), wanted, scan=scan, pick=pick, at_least=limits.PAGE_LOOKUPS_MIN)
 
 
 def _rank(time: Timestamp) -> int:
@@ -86,13 +95,42 @@ def _add_defaults(reader: Reader, task: UserTaskRun) -> None:
             task.results[name].CopyFrom(json_text.to_value(default))
 
 
+def _formatted(reader: Reader, task: UserTaskRun, wanted: ListAnswersRequest.Format) -> AnsweredForm:
+    if wanted == ListAnswersRequest.FIELDS:
+        return _described(reader, task)
+    form = AnsweredForm(answered_time=indexes.completion(task).time)
+    if wanted == ListAnswersRequest.JSON_LINES:
+        form.line = export_rows.line(_row(reader, task))
+    else:
+        form.row.run = keys.wf_run_text(task.id.wf_run_id)
+        form.row.cells.extend(export_rows.cells(reader, _row(reader, task)))
+    return form
+
+
+def _row(reader: Reader, task: UserTaskRun) -> dict[str, Part]:
+    plan, answer, shown = schemas.types_of_form(reader, task)
+    record = Place.of_value(reader, plan, answer)
+    completion = indexes.completion(task)
+    run = keys.wf_run_text(task.id.wf_run_id)
+    return {
+        "answered": completion.time,
+        "user": task.user_id or None,
+        "caller": completion.caller or None,
+        "workflow": task.wf_spec_name,
+        "run": run,
+        "name": task.user_task_def_id.name,
+        "title": task.title,
+        "notes": task.notes,
+        "shown": export_rows.part_of(task.shown, Place.of_value(reader, plan, shown)),
+        "initial": export_rows.record_of(task.initial, record),
+        "values": export_rows.record_of(task.results, record, has_tables=True),
+        "group": task.user_group or None,
+        "created": task.scheduled_time,
+        "id": f"{run}~{task.id.user_task_guid}~{milliseconds(task.scheduled_time)}",
+    }
+
+
 def _described(reader: Reader, task: UserTaskRun) -> AnsweredForm:
-    try:
-        document = forms.as_json(reader, task)
-    except Rejection:  # One answer with a malformed time zone must not hide the others.
-        for value in task.results.values():
-            value.ClearField("time_zone")
-        document = forms.as_json(reader, task)
     completion = indexes.completion(task)
     return AnsweredForm(
         id=task.id,
@@ -105,5 +143,5 @@ def _described(reader: Reader, task: UserTaskRun) -> AnsweredForm:
         user_id=task.user_id,
         user_group=task.user_group,
         caller=completion.caller,
-        json=document,
+        json=forms.as_json(reader, task),
     )

@@ -8,8 +8,7 @@ import json
 from collections.abc import Iterable, Iterator
 
 from konik.api.pb.enums_pb2 import COMPLETED
-from konik.api.pb.ids_pb2 import ExternalEventId, NodeRunId, WfRunId
-from konik.api.pb.node_run_pb2 import Failure, NodeRun
+from konik.api.pb.ids_pb2 import ExternalEventId, WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.schemas_pb2 import (
     ConvertAnswerRequest,
@@ -35,7 +34,6 @@ from konik.statemachine.queries import forms, outcomes, schemas
 from konik.statemachine.queries.form_masks import list_secrets
 from konik.statemachine.queries.plain_json import incoming, outgoing
 from konik.statemachine.queries.plain_json.incoming import Conversion
-from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition, not_found, wrong_fields
@@ -205,23 +203,13 @@ def _finished(reader: Reader, wf_run: WfRun, thread: ThreadRun, output: Key) -> 
     plan, outcome = reader.plan(tables.wf_spec_key(reader.tenant, thread.wf_spec_id)), Outcome(status=thread.status)
 
     def as_json(value: VariableValue, key: Key) -> str:
-        described = UNKNOWN if plan is None else plan.programs.sent_types.get(key) or UNKNOWN
-        return json.dumps(outgoing.plain(value, Place.of_value(reader, plan, described)), ensure_ascii=False)
+        return json.dumps(outgoing.plain(value, outcomes.sent_place(reader, plan, key)), ensure_ascii=False)
 
     if thread.status == COMPLETED:
         outcome.json = "" if thread.output_masked else as_json(thread.output, output)
         return outcome
-    failure = visible(_failure(reader, wf_run, thread))
+    failure = visible(outcomes.failure_of(reader, wf_run, thread))
     outcome.failure_name, outcome.failure_message = failure.failure_name, failure.message
     if not is_null(failure.content) and not failure.masked:
         outcome.json = as_json(failure.content, ("failure", next(iter(failure.classes), "")))
     return outcome
-
-
-def _failure(reader: Reader, wf_run: WfRun, thread: ThreadRun) -> Failure:
-    """In a WfSpec without a module, only the failed step has it."""
-    if (holder := thread if thread.number else wf_run).HasField("failure"):
-        return holder.failure
-    id = NodeRunId(wf_run_id=wf_run.id, thread_run_number=thread.number, position=thread.current_node_position)
-    step = reader.load(tables.NODE_RUNS, tables.node_run_key(reader.tenant, id)) or NodeRun()
-    return step.failures[-1] if step.failures else Failure(failure_name="CHILD_FAILURE", message=thread.error_message)

@@ -1,10 +1,15 @@
 """Waiting for the outcome of a WfRun, or of a request to it."""
 
+from konik.api.pb.enums_pb2 import COMPLETED, HALTED, HALTING
 from konik.api.pb.external_event_pb2 import ExternalEvent
-from konik.api.pb.ids_pb2 import ExternalEventId, WfRunId
+from konik.api.pb.ids_pb2 import ExternalEventId, NodeRunId, WfRunId
+from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
+from konik.api.programs.exchanges import UNKNOWN, Key
 from konik.statemachine.context import Reader
+from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.wf_runs import get_wf_run
@@ -15,9 +20,11 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     EXTERNAL_EVENTS,
     INACTIVE_THREAD_RUNS,
+    NODE_RUNS,
     WF_RUNS,
     external_event_key,
     inactive_thread_run_part,
+    node_run_key,
 )
 
 
@@ -62,3 +69,24 @@ def require_run(reader: Reader, id: WfRunId) -> WfRun:
     if wf_run is None or not wf_run.thread_runs:
         raise not_found(f"Couldn't find WfRun {keys.wf_run_text(id)}")
     return wf_run
+
+
+def failure_of(reader: Reader, wf_run: WfRun, thread: ThreadRun) -> Failure:
+    """In a WfSpec without a module, only the failed step has it."""
+    if (holder := thread if thread.number else wf_run).HasField("failure"):
+        return holder.failure
+    id = NodeRunId(wf_run_id=wf_run.id, thread_run_number=thread.number, position=thread.current_node_position)
+    step = reader.load(NODE_RUNS, node_run_key(reader.tenant, id)) or NodeRun()
+    return step.failures[-1] if step.failures else Failure(failure_name="CHILD_FAILURE", message=thread.error_message)
+
+
+def sent_place(reader: Reader, plan: Plan | None, key: Key) -> Place:
+    """Returns the types of the result, of a reply, or of a failure's content."""
+    return Place.of_value(reader, plan, UNKNOWN if plan is None else plan.programs.sent_types.get(key) or UNKNOWN)
+
+
+def status_word(status: int, *, is_held: bool) -> str:
+    """Returns a run's status as plain JSON and exports name it."""
+    if status in TERMINAL:
+        return "completed" if status == COMPLETED else "failed"
+    return "held" if is_held else "paused" if status in (HALTING, HALTED) else "running"

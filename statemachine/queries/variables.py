@@ -37,11 +37,11 @@ _DOCUMENTS = frozenset((JSON_OBJ, JSON_ARR))
 def get_variable(reader: Reader, request: VariableId) -> Variable:
     require_natural(request.thread_run_number)
     variable = current_value(reader, get(reader, VARIABLES, variable_key(reader.tenant, request)))
-    _hide(reader, [variable])
+    hide(reader, [variable])
     return variable
 
 
-def _hide(reader: Reader, variables: Iterable[Variable]) -> None:
+def hide(reader: Reader, variables: Iterable[Variable]) -> None:
     """Masks the variables in place. An input that has readable parts keeps those, and its flag."""
     for variable in variables:
         parts = _readable_parts(reader, variable) if variable.masked and not variable.id.thread_run_number else ()
@@ -67,7 +67,7 @@ def list_variables(reader: Reader, request: ListVariablesRequest) -> VariableLis
 
     pick = None if request.as_assigned else with_current_value
     page = fill(reader, request, VariableList(), everything(prefix), pick=pick, limit_default=UNCOUNTED)
-    _hide(reader, page.results)
+    hide(reader, page.results)
     return page
 
 

@@ -15,6 +15,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb.changes_pb2 import FeedCursor
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
+from konik.api.pb.export_rows_pb2 import ListRunRowsRequest
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ScheduledWfRunId, WfRunId
 from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.api.pb.permits_pb2 import LimitId
@@ -84,6 +85,10 @@ def _by_optional_run(field: str, otherwise: Route) -> Rule:
     return lambda tenant, request: by_run(tenant, request) if request.HasField(field) else otherwise
 
 
+def _list_run_rows(tenant: str, request: ListRunRowsRequest) -> Route | None:
+    return RULES["SearchWfRun"](tenant, request.search)
+
+
 def _run_wf(tenant: str, request: RunWfRequest) -> Route | None:
     if request.HasField("parent_wf_run_id"):
         return Route(Reach.SLOT, slots.of_wf_run(tenant, request.parent_wf_run_id))
@@ -125,6 +130,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     # WfRuns and their parts.
     _run_wf: "RunWf",
     _by_optional_run("parent_wf_run_id", ALL): "SearchWfRun ListRuns",  # All descendants of a run share its home.
+    _list_run_rows: "ListRunRows",
     _by_optional_run("wf_run_id", ALL): "PreviewMigration",
     _by_optional_run("wf_run_id", DEFINITIONS): "ConvertEvent",
     _by(slots.of_wf_run): "GetWfRun AwaitWfRun",

@@ -34,6 +34,8 @@ ADDITIONS = {
     "continuous_backup_pb2",
     "courier_pb2",
     "credentials_pb2",
+    "export_rows_pb2",
+    "exports_pb2",
     "feed_pb2",
     "forks_pb2",
     "forms_pb2",

@@ -10,18 +10,18 @@ from typing import Annotated
 
 import pytest
 
+from konik.api.exports import export
+from konik.api.exports.csv_file import quoted
 from konik.api.inputs.escapes import CONTROL
 from konik.api.pb.forms_pb2 import AnswerList, ListAnswersRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import PermissionDenied, Var, ask, task, workflow
-from konik.sdk.cli.commands import answers as commands
-from konik.sdk.client import answers
+from konik.sdk.cli import exports
 from konik.statemachine import limits
 from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.machine import Machine
-from konik.statemachine.queries.answer_lines import cell
 from konik.statemachine.storage import keys, tables
 from konik.testing import Cluster
 from tests.earlier_versions import with_language
@@ -167,7 +167,7 @@ def test_earlier_answers_are_found_after_an_upgrade_and_leave_with_their_runs():
 
 
 def read(text):
-    return next(csv.reader([cell(text)]))[0]
+    return next(csv.reader([quoted(text)]))[0]
 
 
 def test_text_stays_text_in_a_spreadsheet():
@@ -177,27 +177,26 @@ def test_text_stays_text_in_a_spreadsheet():
         assert read(text) == text
     assert read('a;=1\r\n"+2\t@3\r=4') == "a;'=1\n'\"+2\t'@3\\u000d=4"
     assert not CONTROL.search(read("".join(map(chr, range(0x3000)))))
-    assert read({"a": "\ud800"}) == '{"a": "\\ud800"}'
     assert len(read("😀" * 20_000).encode("utf-16-le")) // 2 < 32_767 and "(cut" in read("a" * 32_001)
 
 
 def test_an_export_has_each_answer_once_and_reports_its_progress(office, monkeypatch, tmp_path):
     connect(monkeypatch, office)
-    monkeypatch.setattr(answers, "_EXPORTED_PER_PAGE", 2)
-    monkeypatch.setattr(commands, "LINE_EVERY_S", 0)
+    monkeypatch.setattr(export, "PAGE_ROWS", 2)
+    monkeypatch.setattr(exports, "LINE_EVERY_S", 0)
     file, listed = tmp_path / "answers", office.answers().forms
     progress = konik("form", "export", "--to", str(file)).stderr.splitlines()
     assert (progress[0], progress[-1]) == ("2 answers so far", "exported 5 answers")
     assert file.read_bytes().startswith(b"\xef\xbb\xbfanswered,")
     rows = list(csv.DictReader(io.StringIO(file.read_text("utf-8-sig"))))
     assert [each["run"] for each in rows] == ["'007", *"dcba"]
-    assert (rows[0]["title"], json.loads(rows[2]["values"])) == ('\'=1+1 "Zoë"\\u001b[2J', listed[2].values)
+    assert (rows[0]["title"], rows[2]["values.remark"]) == ('\'=1+1 "Zoë"\\u001b[2J', listed[2].values["remark"])
 
     assert "--force" in konik("form", "export", "--to", str(file), code=1).stderr
     konik("form", "export", "--format", "jsonl", "--to", str(file), "--force")
     for line, form in zip(map(json.loads, file.read_bytes().splitlines()), listed, strict=True):
         assert line | {each: datetime.fromisoformat(line[each]) for each in ("answered", "created")} == asdict(form)
-        assert list(line) == list(rows[0])
+        assert list(line) == list(dict.fromkeys(column.partition(".")[0] for column in rows[0]))
 
 
 def test_a_generated_id_is_exported_as_it_is():

@@ -145,6 +145,6 @@ def test_the_reader_reaches_every_query_that_can_hold_a_value_of_a_run():
         AwaitReply AwaitWfRun AwaitWorkflowEvent AwaitWorkflowEvents CountSteps GetCheckpoint GetExternalEvent
         GetInactiveThreadRun GetNodeRun GetTaskRun GetVariable GetWfRun GetWfSpec GetWorkflowEvent ListExternalEvents
         ListIncidentRuns ListIncidents ListNodeRuns ListRunActions ListRuns ListTaskRuns ListThreadRuns ListVariables
-        ListWorkflowEvents GetOutcome
+        ListWorkflowEvents GetOutcome ListRunRows
         """.split()
     )

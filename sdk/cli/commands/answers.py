@@ -1,33 +1,24 @@
-"""`konik form answers` and `konik form export` give an auditor the answered forms.
-
-CSV is UTF-8 with a byte order mark, and has times in UTC. Text that a spreadsheet could take for a formula, a number or
-a date gets an apostrophe. Control characters are escaped, and cells are cut at 32,000 characters. `--format jsonl` is
-exact.
-"""
+"""`konik form answers` and `konik form export` give an auditor the answered forms."""
 
 import json
-import sys
-from contextlib import nullcontext
 from dataclasses import asdict
-from enum import StrEnum
-from pathlib import Path
-from typing import Annotated, BinaryIO
+from typing import Annotated
 
 import typer
 from rich.table import Column, Table
 from rich.text import Text
 
+from konik.api.pb.exports_pb2 import ExportRequest
 from konik.api.pb.forms_pb2 import ListAnswersRequest
-from konik.sdk.admin.backup import atomic_file
+from konik.sdk.cli import exports
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.output import LINE_EVERY_S, Format, Output, print_all
-from konik.sdk.cli.previews import counted
+from konik.sdk.cli.export_options import Destination, ExportFormat, Force, To
+from konik.sdk.cli.output import Format, Output, print_all
 from konik.sdk.cli.searches import period
 from konik.sdk.cli.values import actor, as_json, moment
 from konik.sdk.client import answers
 from konik.sdk.client.answers import AnsweredForm
-from konik.sdk.client.async_client import Client
 
 Since = Annotated[str | None, typer.Option(metavar="TIME", help="Only answers from then on, such as 30d ago.")]
 Until = Annotated[str | None, typer.Option(metavar="TIME", help="Only answers before then. A date includes its day.")]
@@ -35,11 +26,6 @@ Person = Annotated[str | None, typer.Option(help="Only answers of this user or c
 Workflow = Annotated[str | None, typer.Option(help="Only answers in this workflow.")]
 
 _USER_HINT = "--user needs the whole name, as `konik form answers` shows it."
-
-
-class FileFormat(StrEnum):
-    CSV = "csv"
-    JSONL = "jsonl"
 
 
 def list_answers(
@@ -69,44 +55,18 @@ def export(
     until: Until = None,
     user: Person = None,
     workflow: Workflow = None,
-    file_format: Annotated[
-        FileFormat | None,
-        typer.Option(
-            "--format",
-            case_sensitive=False,
-            help="CSV for spreadsheets, or exact JSON lines (default: by the file's suffix, or CSV).",
-        ),
-    ] = None,
-    to: Annotated[
-        Path | None,
-        typer.Option(dir_okay=False, help="The file, which appears once it is complete (default: standard output)."),
-    ] = None,
-    force: Annotated[bool, typer.Option("--force", help="Replace the file if it exists.")] = False,
+    file_format: ExportFormat = None,
+    to: To = None,
+    force: Force = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Export answered forms as CSV or JSON lines."""
-    request = _request(since, until, user, workflow)
-    if file_format is None and to is not None and to.suffix.lower() in (".jsonl", ".ndjson", ".json"):
-        file_format = FileFormat.JSONL
-    request.format = request.JSON_LINES if file_format is FileFormat.JSONL else request.CSV
-    with nullcontext(sys.stdout.buffer) if to is None else atomic_file(to, replace=force) as file:
-        total = ask_cluster(server, certificates, lambda client: _write(client, request, file))
-    typer.echo(f"exported {counted(total, 'answer')}", err=True)
+    """Export answered forms as CSV, XLSX or JSON lines, with a column for each field."""
+    request = ExportRequest(answers=_request(since, until, user, workflow))
+    destination = Destination(file_format, to, force)
+    total = ask_cluster(server, certificates, lambda client: exports.write(client, request, destination))
     if user and not total:
         typer.echo(_USER_HINT, err=True)
-
-
-async def _write(client: Client, request: ListAnswersRequest, file: BinaryIO) -> int:
-    total, reported_at = 0, client.clock.monotonic()
-    async for piece, count in answers.exported(client, request):
-        file.write(piece)
-        file.flush()
-        total += count
-        if (now := client.clock.monotonic()) >= reported_at + LINE_EVERY_S:
-            reported_at = now
-            typer.echo(f"{counted(total, 'answer')} so far", err=True)
-    return total
 
 
 def _request(since: str | None, until: str | None, user: str | None, workflow: str | None) -> ListAnswersRequest:

@@ -4,13 +4,12 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from copy import deepcopy
 
-from konik.api.pb.overview_pb2 import RunSummary
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.sdk.cli.commands.start import request_of
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.filters import argument_values, equalities, input_values, refuse_doubled_equals
 from konik.sdk.cli.parameters import parameters_of
-from konik.sdk.cli.searches import latest
+from konik.sdk.cli.searches import Matches, latest
 from konik.sdk.cli.spec_names import current_spec, spec_name
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment.plans import stored_versions
@@ -24,23 +23,23 @@ from konik.sdk.resources.searches import search_request
 
 def filtered(
     request: SearchWfRunRequest, version: str | None, where: list[str], limit: int
-) -> Callable[[Client], Awaitable[list[RunSummary]]]:
+) -> Callable[[Client], Awaitable[Matches]]:
     """Returns a search for runs of the request's workflow. Raises UsageError for a malformed filter."""
     workflow, wanted = request.wf_spec_name, equalities(where)
 
-    async def find(client: Client) -> list[RunSummary]:
+    async def find(client: Client) -> Matches:
         request.wf_spec_name = await spec_name(client, workflow)
         if version is not None:
             (found,) = await stored_versions(client, request.wf_spec_name, version)
             request.wf_spec_major_version, request.wf_spec_revision = found.major_version, found.revision
-        return await (_latest_where(client, request, wanted, limit) if wanted else latest(client, request, limit))
+        if wanted:
+            return await _latest_where(client, request, wanted, limit)
+        return Matches(await latest(client, request, limit), request)
 
     return find
 
 
-async def _latest_where(
-    client: Client, search: SearchWfRunRequest, where: dict[str, str], limit: int
-) -> list[RunSummary]:
+async def _latest_where(client: Client, search: SearchWfRunRequest, where: dict[str, str], limit: int) -> Matches:
     """Filters by inputs for a path, and by current values for a variable's name.
 
     The two are the same for a searchable parameter that the workflow never assigns, so the index is tried first.
@@ -51,14 +50,14 @@ async def _latest_where(
         search.input_filters.extend(search_request(None, where=arguments).input_filters)
         if not (jobs := await latest(client, search, limit)):
             refuse_doubled_equals(f"{name}={text}" for name, text in where.items())
-        return jobs
+        return Matches(jobs, search)
     if (problem := unsearchable(Contract.of(spec).types, where)) is not None:
         raise UsageError(problem)
     variables = {each.var_def.name for each in spec.thread_specs[spec.entrypoint_thread_name].variable_defs}
     names = {name for name in where if name in variables or "." not in name}
     indexed = {field.path for field in spec.input_index.fields} - changed_variables(spec)
 
-    async def find(by_variable: set[str]) -> list[RunSummary]:
+    async def find(by_variable: set[str]) -> Matches:
         request = deepcopy(search)
         given = [f"{name}={where[name]}" for name in sorted(by_variable)]
         for name, value in (await request_of(client, spec.id.name, given)).variables.items():
@@ -75,7 +74,7 @@ async def _latest_where(
             refuse_doubled_equals(f"{name}={text}" for name, text in where.items())
             if problems:
                 raise UsageError(problems[0])
-        return runs
+        return Matches(runs, request)
 
     if names & indexed:
         with suppress(FailedPrecondition):  # An earlier version did not index the parameter.

@@ -11,11 +11,14 @@ from rich.text import Text
 
 from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, RUNNING, LHStatus
+from konik.api.pb.export_rows_pb2 import ListRunRowsRequest
+from konik.api.pb.exports_pb2 import ExportRequest
 from konik.api.pb.incidents_pb2 import CurrentStep
 from konik.api.pb.overview_pb2 import RunMatch, RunMatchList, RunSummary
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.cli.errors import UsageError, as_usage_error
+from konik.sdk.cli.export_options import Destination, ExportFormat, Force, To
 from konik.sdk.cli.output import (
     REFRESH_S,
     Format,
@@ -28,7 +31,7 @@ from konik.sdk.cli.output import (
     status_text,
     watch,
 )
-from konik.sdk.cli.searches import latest_of, period
+from konik.sdk.cli.searches import Matches, latest_of, period
 from konik.sdk.cli.servers import Certificates, Server, ask_api
 from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.cli.values import moment, shortened, took
@@ -40,6 +43,7 @@ from konik.sdk.resources.searches import STATES, every_page, search_request
 from konik.sdk.transport.connection import Connection
 
 PAGE = 1_000
+LISTED = 20
 ENDED = (COMPLETED, ERROR, EXCEPTION)
 _OF_SUMMARY = ("call_state", "inputs", "stage")
 
@@ -81,9 +85,18 @@ def list_runs(
     children: Annotated[
         bool, typer.Option("--children", help="Include child runs. Those of a named workflow are always included.")
     ] = False,
-    limit: Annotated[int, typer.Option(min=1, max=1000, help="The maximum number of runs.")] = 20,
+    limit: Annotated[
+        int | None, typer.Option(min=1, help=f"The maximum number of runs (default: {LISTED}, or all in an export).")
+    ] = None,
     watched: Watch = False,
     output: Output = Format.TABLE,
+    to: To = None,
+    file_format: ExportFormat = None,
+    inputs: Annotated[
+        list[str] | None,
+        typer.Option("--input", metavar="PATH", help="Export only this input, such as order.total. Can be repeated."),
+    ] = None,
+    force: Force = False,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
@@ -92,7 +105,14 @@ def list_runs(
     For example: `konik list buy --status failed --where order.customer=Ada`. The last column has the step at which each
     run waits, or the cause of its failure. A run that waits for a task shows the state of that call, such as QUEUED.
     `--status running` includes all of those, and `--state running` only the calls that have started.
+
+    `--to runs.xlsx` or `--format` exports all matching runs, with their inputs, their stage and their outcome.
     """
+    is_export = to is not None or file_format is not None
+    if is_export and (watched or output is not Format.TABLE):
+        raise UsageError("an export takes neither --watch nor --output; choose its format with --format")
+    if not is_export and (inputs or force or (limit or 0) > PAGE):
+        raise UsageError(f"--input, --force and a --limit above {PAGE} are for an export; add --to FILE or --format")
     if where and workflow is None:
         raise UsageError("--where filters by the inputs or variables of one workflow; name the workflow")
     for option, value in (("version", version), ("stage", stage)):
@@ -103,30 +123,48 @@ def list_runs(
         request = search_request(workflow, status=status, state=state, stage=stage, since=start, until=end)
     request.id_prefix, request.roots_only = (id or "").strip(), not children and workflow is None
 
+    # An export first looks for one run, so that a wrong filter is refused before any file is replaced.
+    listed = 1 if is_export else limit or LISTED
+    ask: Callable[..., Any]
+    find: Callable[[Any], Awaitable[Matches]]
     if where or version is not None:
         # These import most of the SDK, which no other search needs.
         from konik.sdk.cli.commands.run_filters import filtered
         from konik.sdk.cli.connection import ask_cluster
 
-        find = filtered(request, version, where or [], limit)
-        _print(partial(ask_cluster, server, certificates), find, output, watched)
+        ask = partial(ask_cluster, server, certificates)
+        find = filtered(request, version, where or [], listed)
     else:
-        _print(partial(ask_api, server, certificates), partial(latest_of, workflow, request, limit), output, watched)
+        ask = partial(ask_api, server, certificates)
+        find = partial(latest_of, workflow, request, listed)
+    if is_export:
+        ask(partial(_export, find, inputs or [], Destination(file_format, to, force), limit))
+    else:
+        _print(ask, find, output, watched)
+
+
+async def _export[C: Connection](
+    find: Callable[[C], Awaitable[Matches]], inputs: list[str], destination: Destination, limit: int | None, client: C
+) -> None:
+    from konik.sdk.cli import exports  # It imports most of the SDK.
+
+    runs = ListRunRowsRequest(search=(await find(client)).search, inputs=inputs)
+    await exports.write(client, ExportRequest(runs=runs), destination, limit)
 
 
 def _print[C: Connection](
-    ask: Callable[..., Any], find: Callable[[C], Awaitable[list[RunSummary]]], output: Format, watched: bool
+    ask: Callable[..., Any], find: Callable[[C], Awaitable[Matches]], output: Format, watched: bool
 ) -> None:
     async def in_full(client: C) -> list[dict[str, Any]]:
         runs = list[dict[str, Any]]()
-        for summary in await find(client):
+        for summary in (await find(client)).runs:
             with suppress(NotFound):  # It was deleted after the search.
                 added = {name: value for name, value in as_dict(summary).items() if name in _OF_SUMMARY}
                 runs.append(as_dict(await client.call("GetWfRun", summary.id, WfRun)) | added)
         return runs
 
     def table() -> Table:
-        return _table(ask(find))
+        return _table(ask(find).runs)
 
     if watched:
         watch(table)

@@ -22,7 +22,7 @@ from konik.server.http import bodies, calls, openapi
 from konik.server.http.capacity import UNLIMITED, PortCapacity
 from konik.server.http.json_messages import ENCODING
 from konik.server.http.origins import Origins
-from konik.server.http.plain import files, forms, runs, tasks
+from konik.server.http.plain import files, forms, run_lists, runs, tasks
 from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.file_store import FileStore
 from konik.server.http.plain.responses import Problem
@@ -49,6 +49,7 @@ _HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (
     (http_routes.START_JOB, runs.start),
     (http_routes.GET_WORKFLOW_RUN, runs.get_run),
     (http_routes.GET_JOB, runs.get_run),
+    (http_routes.LIST_RUNS, run_lists.list_runs),
     (http_routes.GET_RUN, runs.get_run),
     (http_routes.ABORT_RUN, runs.abort),
     (http_routes.SEND_EVENT, runs.send_event),

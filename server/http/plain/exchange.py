@@ -68,8 +68,16 @@ class HttpExchange:
             message = f"{feature} needs version {change.version} of the state machine. Finish the cluster's upgrade"
             raise Problem.of(Code.UNIMPLEMENTED, message)
 
-    async def ask(self, method: str, request: Message, seconds: float | None = None, *, stale: bool = False) -> bytes:
-        call = Call(method, self.by.tenant, self.by.principal, stale=stale)
+    async def ask(
+        self,
+        method: str,
+        request: Message,
+        seconds: float | None = None,
+        *,
+        stale: bool = False,
+        last_first: bool = False,
+    ) -> bytes:
+        call = Call(method, self.by.tenant, self.by.principal, stale=stale, last_first=last_first)
         return body_of(await observed(method, self.serving.query(call, _admitted(request), seconds)))
 
     async def require_permission(self, method: str, request: Message) -> None:

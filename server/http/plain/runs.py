@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 from starlette.responses import Response
 
-from konik.api.pb.enums_pb2 import COMPLETED, HALTED, HALTING
+from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId
@@ -30,6 +30,7 @@ from konik.server.http.plain.responses import Problem, no_content, success
 from konik.statemachine import version
 from konik.statemachine.commands.wf_runs import TRACE_PARENT
 from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
+from konik.statemachine.queries.outcomes import status_word
 from konik.statemachine.rejection import Code, RefusalTag
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.values.text import json_text
@@ -172,7 +173,7 @@ async def _outcome(exchange: HttpExchange, request: GetOutcomeRequest, location:
     outcome = Outcome.FromString(await until_disconnect(exchange.request, _awaited(exchange, request), None))
     content: dict[str, object] = {"id": _id_in(request)}
     if outcome.status not in TERMINAL:
-        status = "held" if outcome.is_held else "paused" if outcome.status in (HALTING, HALTED) else "running"
+        status = status_word(outcome.status, is_held=outcome.is_held)
         return success(content | {"status": status}, HTTPStatus.ACCEPTED, location=location)
     key = "result" if outcome.status == COMPLETED else "content"
     value = {key: json.loads(outcome.json)} if outcome.json else {}

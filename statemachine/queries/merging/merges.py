@@ -8,6 +8,7 @@ from google.protobuf.message import Message
 
 from konik.api.pb import queries_pb2 as queries
 from konik.api.pb.calls_pb2 import OpenCallList
+from konik.api.pb.export_rows_pb2 import RunRowList
 from konik.api.pb.forms_pb2 import AnswerList
 from konik.api.pb.incidents_pb2 import IncidentRunList
 from konik.api.pb.limits_pb2 import LimitKeyList, LimitList
@@ -31,6 +32,7 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
     {
         "SearchWfRun": paged(queries.WfRunIdList),
         "ListRuns": paged(RunList),
+        "ListRunRows": paged(RunRowList),
         "FindRuns": paged(RunMatchList),
         "SearchVariable": paged(queries.VariableIdList),
         "SearchTaskRun": paged(queries.TaskRunIdList),

@@ -22,6 +22,7 @@ from konik.api.pb.event_requests_pb2 import (
     PutExternalEventRequest,
     PutWorkflowEventDefRequest,
 )
+from konik.api.pb.export_rows_pb2 import ListRunRowsRequest
 from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
 from konik.api.pb.forms_pb2 import ListAnswersRequest, ListFormsRequest
 from konik.api.pb.ids_pb2 import MetricWindowId, TaskDefId, WfRunId, WfSpecId
@@ -208,6 +209,7 @@ class Shop:
         window = some(window_start=self._time(), window_end=self._time(), chance=0.25)
         for method in ("SearchWfRun", "ListRuns") * 2:
             yield method, self._search(name)
+        yield "ListRunRows", ListRunRowsRequest(search=self._search(name), as_cells=True)
         for text in "AABB":  # Half of the requests are reversed, which FindRuns refuses.
             yield "FindRuns", overview.FindRunsRequest(text=text, **some(wf_spec_name=name))
         yield "SearchVariable", queries.SearchVariableRequest(wf_spec_name=name, var_name="customer", value=value("a"))
@@ -215,7 +217,7 @@ class Shop:
         yield "SearchTaskRun", queries.SearchTaskRunRequest(task_def_name=task, **status, **times)
         yield "SearchNodeRun", queries.SearchNodeRunRequest(external_event_def={"name": "paid"}, **times)
         yield "SearchUserTaskRun", queries.SearchUserTaskRunRequest(user_group="sales", **times)
-        yield "ListAnswers", ListAnswersRequest(format="CSV")
+        yield "ListAnswers", ListAnswersRequest(format="CELLS")
         yield "ListForms", ListFormsRequest(**some(box="GROUPS", user_groups=["sales"], name="approval"))
         event = {"name": choice(("paid", "paid", "retired", "unknown"))}
         yield "SearchExternalEvent", queries.SearchExternalEventRequest(external_event_def_id=event, **times)

@@ -1,12 +1,13 @@
 """An inbox, an export of answers and the metrics of forms, over a split."""
 
+import json
+
 from konik.api.pb.forms_pb2 import AnswerList, FormList, ListAnswersRequest, ListFormsRequest
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.user_task_pb2 import AssignUserTaskRunRequest, CompleteUserTaskRunRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.statemachine import limits, version
 from konik.statemachine.queries import backlogs
-from konik.statemachine.queries.answer_lines import CSV_HEADER
 from konik.statemachine.storage import keys
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
@@ -77,15 +78,15 @@ async def test_an_export_continues_through_a_split_and_past_a_malformed_time_zon
     cluster, forms = with_forms()
     for form in forms:
         answer(cluster, form, results={"at": {"utc_timestamp": {"seconds": 1}, "time_zone": "?"}})
-    request, text = ListAnswersRequest(format="CSV", user_id="ada", wf_spec_name="wf", limit=3), ""
+    request, text = ListAnswersRequest(format="JSON_LINES", user_id="ada", wf_spec_name="wf", limit=3), ""
     while not text or request.bookmark:
         page = AnswerList.FromString((await Gateway(cluster).query("ListAnswers", request)).body)
         if not text:
             (split := Splitting(cluster.partitions)).fork()
             split.finish()
-        text += page.header + "".join(each.line for each in page.results)
+        text += "".join(each.line for each in page.results)
         request.bookmark = page.bookmark
-    assert [x.split(",")[4].strip('"') for x in text.removeprefix(CSV_HEADER).splitlines()] == RUNS[7::-1]
+    assert [json.loads(line)["run"] for line in text.splitlines()] == RUNS[7::-1]
     assert text.count("1970-01-01T00:00:01Z") == 8
 
 

@@ -64,7 +64,7 @@ class Gateway:
 
     async def query(self, call, raw, seconds):
         engine = (call.stale and self.stale) or self._engine(call, raw)
-        return engine.machine.query(call.method, call.tenant, call.principal, raw)
+        return engine.machine.query(call.method, call.tenant, call.principal, raw, last_first=call.last_first)
 
     async def command(self, call, raw, seconds):
         self.logged.append(raw)

@@ -90,6 +90,7 @@ BODIES: dict[str, Any] = {
     "getRunFile": None,
     "getShipRun": None,
     "listForms": None,
+    "listRuns": None,
     "reportWeighError": {"message": "no scale"},
     "reportWeighNoRoute": "closed",
     "reportWeighResult": 1,

@@ -68,6 +68,8 @@ def _requests(kind: type[Message], seen: dict[str, dict[bytes, Message]]) -> Ite
     if name == "GetOutcomeRequest":
         for each in seen["ExternalEventId"].values():
             yield kind(wf_run_id=each.wf_run_id, request=each.external_event_def_id, request_guid=each.guid)
+    if name == "ListRunRowsRequest":
+        yield kind(as_cells=True)
     if name == "ListCallsRequest":
         yield from (kind(state=each.number) for each in fields["state"].enum_type.values)
     if name == "ListLimitKeysRequest":

@@ -1,16 +1,16 @@
 /** Everybody's answered forms, for an auditor. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { call, fullPage } from "../../api/calls";
-import { useCommand, useLoaded, useRequested } from "../../api/hooks";
+import { useLoaded, useRequested } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { READING, useAllowed } from "../../api/permissions";
+import { Export } from "../../components/export";
 import { Empty, Trouble } from "../../components/layout";
 import { Pager, usePages } from "../../components/pager";
 import { usePeriod } from "../../components/period";
-import { counted } from "../../components/run_link";
 import { Time } from "../../components/time";
-import type { AnsweredForm, ListAnswersRequest } from "../../contract";
+import type { AnsweredForm } from "../../contract";
 import { isObject, type JsonObject, parseJson } from "../../fields/documents";
 import { labelOf } from "../../fields/schema";
 import { link, useQuery } from "../../routes";
@@ -20,14 +20,10 @@ import { Details } from "./page";
 import { actorText, formLink } from "./parts";
 
 const PAGE_ANSWERS = 25;
-const EXPORTED_AT_ONCE = 1000;
-const FILES = { CSV: "answers.csv", JSON_LINES: "answers.jsonl" };
 
 export function Answers() {
   const period = usePeriod("Answered", "at any time");
   const [{ user, workflow }, filter] = useQuery({ user: "", workflow: "" });
-  const type = (user: string) => filter({ user });
-  const choose = (workflow: string) => filter({ workflow });
   const mayReadRuns = useAllowed("ACL_WORKFLOW", READING);
   const search = { since: period.since, until: period.until, userId: user.trim(), wfSpecName: workflow };
   const pages = usePages();
@@ -43,11 +39,11 @@ export function Answers() {
             type="search"
             placeholder="a whole user name"
             value={user}
-            onInput={(event) => type(event.currentTarget.value)}
+            onInput={(event) => filter({ user: event.currentTarget.value })}
           />
         </label>
-        {mayReadRuns && <WorkflowChoice value={workflow} changed={choose} />}
-        <Export key={JSON.stringify(search)} search={search} />
+        {mayReadRuns && <WorkflowChoice value={workflow} changed={(workflow) => filter({ workflow })} />}
+        <Export list={{ answers: search }} />
       </div>
       <Trouble of={period.trouble ?? trouble} />
       {answer?.results?.length ? (
@@ -61,8 +57,8 @@ export function Answers() {
             </tr>
           </thead>
           <tbody>
-            {answer.results.map((each) => (
-              <Row key={formLink(each.id)} of={each} mayReadRun={mayReadRuns} />
+            {answer.results.map((form) => (
+              <Row key={formLink(form.id)} of={form} mayReadRun={mayReadRuns} />
             ))}
           </tbody>
         </table>
@@ -79,7 +75,7 @@ export function Answers() {
 function Row({ of: form, mayReadRun }: { of: AnsweredForm; mayReadRun: boolean }) {
   const [isOpen, open] = useState(false);
   const { initial, values } = parseJson(form.json!) as { initial?: JsonObject; values: JsonObject };
-  const scalars = Object.entries(values).filter(([, each]) => each !== null && !isObject(each) && !Array.isArray(each));
+  const scalars = Object.entries(values).filter(([, part]) => part !== null && !isObject(part) && !Array.isArray(part));
   const changed = changedFields(initial ?? {}, values);
   const run = idText(form.id?.wfRunId);
   return (
@@ -128,47 +124,5 @@ function Expansion({ of: { id, scheduledTime } }: { of: AnsweredForm }) {
         <a href={formLink(id, scheduledTime)}>The form's history and comments</a>
       </td>
     </tr>
-  );
-}
-
-/** The cluster writes the lines, so the file equals that of `konik form export`. Only a complete file is saved. */
-function Export({ search }: { search: ListAnswersRequest }) {
-  const { run, isBusy, trouble } = useCommand();
-  const [progress, report] = useState("");
-  const isStopped = useRef(false);
-  const stop = () => void (isStopped.current = true);
-  useEffect(() => stop, []);
-  const save = async (format: keyof typeof FILES) => {
-    const parts: Blob[] = [];
-    let count = 0;
-    let bookmark: string | undefined;
-    isStopped.current = false;
-    do {
-      report(`${counted(count, "answer")} so far…`);
-      const page = await call("konik.v1.Forms/ListAnswers", { ...search, format, limit: EXPORTED_AT_ONCE, bookmark });
-      if (isStopped.current) return report("");
-      const lines = page.results?.map((each) => each.line!) ?? [];
-      parts.push(new Blob([page.header ?? "", ...lines]));
-      count += lines.length;
-      bookmark = page.bookmark;
-    } while (bookmark);
-    const href = URL.createObjectURL(new Blob(parts));
-    Object.assign(document.createElement("a"), { href, download: FILES[format] }).click();
-    URL.revokeObjectURL(href);
-    report(`${counted(count, "answer")} exported.`);
-  };
-  return (
-    <div class="actions export">
-      <span role="status" class={trouble ? "trouble" : "faint"}>
-        {trouble ? `Nothing was exported: ${trouble.message}` : progress}
-      </span>
-      {isBusy && <button onClick={stop}>Stop</button>}
-      <button disabled={isBusy} onClick={() => run(() => save("CSV"))}>
-        Export CSV
-      </button>
-      <button disabled={isBusy} onClick={() => run(() => save("JSON_LINES"))}>
-        Export JSON lines
-      </button>
-    </div>
   );
 }

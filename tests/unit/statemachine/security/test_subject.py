@@ -104,6 +104,7 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "ApplyWorkflowMigrationPlan": {"id": PLAN, "wfRun_id": RUN},
     "GetWfRun": {"id": "run"},
     "SearchWfRun": {"wf_spec_name": "order"},
+    "ListRunRows": {"search": {"wf_spec_name": "order"}},
     "ListRuns": {"wf_spec_name": "order"},
     "ListSchedules": {"wf_spec_name": "order"},
     "GetNodeRun": {"wf_run_id": RUN},
