@@ -211,7 +211,7 @@ def test_who_may_do_what(page: Page, images: Path) -> None:
     answer(page, "Grant a role", {"Group": "credit"})
     answer(page, "New principal", {"Name": "ada"})
     principals = page.get_by_role("region", name="Principals").get_by_role("row")
-    expect(principals.filter(has_text="ada")).to_contain_text("read: all resources everywhere")
+    expect(principals.filter(has_text="ada")).to_contain_text("nothing")
     answer(page, "Set quota", {"Tenant": "bakery", "Commands per second": "50"})
     quota = page.get_by_role("region", name="Quotas").get_by_role("row").filter(has_text="bakery")
     expect(quota).to_contain_text("50")

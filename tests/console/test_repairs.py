@@ -235,10 +235,9 @@ def test_a_rescue_after_cleanup_asks_for_its_consent(page):
     declined.add("Zoe")
     page.goto(f"/#/runs/{begin(page, 'settle', customer={'str': 'Zoe'})}")
     dialog = ask(page, "Rescue")
-    dialog.locator("[type=submit]").click()
-    expect(dialog.get_by_role("alert")).to_contain_text("accept cleanup:close-account")
+    expect(dialog.locator("[type=submit]")).to_be_disabled()
     declined.discard("Zoe")
-    dialog.get_by_label("Consents").fill("cleanup:close-account")
+    dialog.get_by_label("cleanup:close-account").check()
     confirm(dialog)
     expect(step(page, "event renewed, running")).to_be_visible()
 
@@ -340,5 +339,5 @@ def test_a_caller_without_the_permission_to_repair_sees_that_reason(page):
     page.reload()
     for action in ("Fail", "Set a variable", "Rewind to this step"):
         assert "anonymous lacks the permission REPAIR" in refusal(page, action)
-    ask(page, "Fail")
+    page.get_by_role("button", name="Fail", exact=True).press("Enter")
     look(page, "denied")

@@ -12,7 +12,7 @@ import pytest
 from playwright.sync_api import expect
 
 from konik.sdk import Sealed, SyncClient, task
-from tests.console.browsing import answer, look, step
+from tests.console.browsing import answer, look, refusal, step
 from tests.console.clusters import working
 
 pytestmark = pytest.mark.slow
@@ -118,11 +118,7 @@ def test_a_rerun_keeps_the_options_of_the_start(page, cluster):
 
 def test_a_task_with_a_sealed_input_is_not_started_with_plain_text(page):
     page.goto("/#/workflows/task%3Acheck-pin")
-    page.get_by_role("button", name="Start", exact=True).click()
-    dialog = page.get_by_role("dialog")
-    expect(dialog.get_by_label(re.compile("^pin"))).not_to_be_editable()
-    dialog.get_by_role("button", name="Start", exact=True).click()
-    expect(dialog).to_contain_text("cannot make the Stored or Sealed values")
+    assert "cannot make the Stored or Sealed values" in refusal(page, "Start")
 
 
 def test_a_delayed_start_says_until_when_and_is_aborted(page):

@@ -6,7 +6,6 @@ import pytest
 from playwright.sync_api import expect
 
 from konik.sdk import Sealed, SyncClient, configure_values, workflow
-from tests.console.browsing import refusal
 from tests.console.clusters import working
 from tests.workflows.envelopes.clinic import KEY, Patient, echo, size
 
@@ -43,7 +42,10 @@ def opened(page, cluster, workflow, argument):
 def test_a_run_with_a_stored_input_is_not_started_again(page, cluster, workflow, argument):
     id = opened(page, cluster, workflow, argument)
 
-    assert f"konik rerun {id}" in refusal(page, "Rerun")
+    page.get_by_role("button", name="Rerun").click()
+
+    expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text(f"konik rerun {id}")
+    expect(page.get_by_role("dialog").get_by_role("button", name="Rerun")).to_be_disabled()
 
 
 def test_a_run_whose_sealed_input_can_have_no_object_is_started_again(page, cluster):

@@ -20,7 +20,8 @@ ROWS = [[cell.strip() for cell in line.split("|")[1:-1]] for line in PAGE.read_t
 ACTIONS = [row for row in ROWS if len(row) == 5 and row[0].islower()]
 CLASSES = {"client": (Client, SyncClient), "run": (Run, SyncRun), "schedule": (Schedule, SyncSchedule)}
 
-OTHER_LABELS = {"New tenant", "Set quota", "Reset", "Cancel the form", "Edit", "Grant a role", "Revoke a role"}
+OTHER_LABELS = {"New tenant", "Set quota", "Reset", "Cancel the form", "New principal", "Change"}
+OTHER_LABELS |= {"Grant a role", "Revoke a role"}
 """Buttons whose verbs are not in the table."""
 WITHOUT_DIALOG = ("Answer", "Claim", "Release", "Save", "Comment")
 
@@ -43,7 +44,7 @@ def test_the_sdk_and_the_commands_have_each_verb():
 
 
 def test_the_buttons_of_the_console_are_those_of_the_table():
-    button = re.compile(r'<(?:Action|Each|End|Rewind)\b[^>]*?\bname="(.+?)"|<button class="primary">(\w+)<')
+    button = re.compile(r'<(?:Action|Opener|Each|End|Rewind)\b[^>]*?\bname="(.+?)"|<button class="primary">(\w+)<')
     pages = "".join(path.read_text() for path in sources("console/src/pages", "tsx"))
     labels = {"".join(each) for each in button.findall(pages)}
     labels |= {each for each in WITHOUT_DIALOG if re.search(rf'"{each}"|>\s*{each}\s*<', pages)}

@@ -21,6 +21,10 @@ export function hasPythonFailure(run: WfRun): boolean {
   return !!run.failure?.classes?.length;
 }
 
+export function wasStopped(run: WfRun): boolean {
+  return !!run.failure?.classes?.some((name) => name === "Aborted" || name === "Terminated");
+}
+
 /** The thread to rescue, if the run can be rescued. */
 export function rescuedThread(run: WfRun): number | undefined {
   if (run.threadsHeld) return 0;

@@ -3,6 +3,7 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { ACLAction, ACLResource, Caller } from "../contract";
+import { isTask, TASK_PREFIX } from "./specs";
 
 export const CurrentCaller = createContext<Caller | undefined>(undefined);
 
@@ -12,6 +13,8 @@ export const IsReadOnly = createContext(false);
 export const READING: ACLAction[] = ["READ", "VIEW"];
 
 const OF_FORMS: ACLAction[] = ["ANSWER", "REASSIGN", "SUPERVISE"];
+
+const OF_CLUSTER: ACLResource[] = ["ACL_TENANT", "ACL_PRINCIPAL", "ACL_QUOTA"];
 
 /** Undefined for a caller who has not authenticated. */
 export function useLoginName(): string | undefined {
@@ -26,11 +29,14 @@ export function useAllowed(resource: ACLResource, actions: ACLAction[], about?: 
 
 function isAllowed(caller: Caller | undefined, resource: ACLResource, actions: ACLAction[], about?: string): boolean {
   if (!caller) return true;
-  return (caller.acls?.acls ?? []).some(
+  const { acls = [] } = (OF_CLUSTER.includes(resource) ? caller.clusterAcls : caller.acls) ?? {};
+  // The name of a carrier also covers its members, which are named CARRIER--FUNCTION.
+  const covers = (name: string) => about === name || !!about?.startsWith(`${name}--`);
+  return acls.some(
     ({ resources = [], allowedActions = [], name, prefix = "" }) =>
-      resources.some((each) => each === resource || each === "ACL_ALL_RESOURCES") &&
-      allowedActions.some((each) => actions.includes(each) || each === "ALL_ACTIONS") &&
-      (about === undefined || (name ? name === about : about.startsWith(prefix))),
+      (resources.includes(resource) || resources.includes("ACL_ALL_RESOURCES")) &&
+      allowedActions.some((action) => actions.includes(action) || action === "ALL_ACTIONS") &&
+      (about === undefined || (name ? covers(name) : about.startsWith(prefix))),
   );
 }
 
@@ -63,15 +69,16 @@ export function denialOf(caller: Caller | undefined, resource: ACLResource, acti
   return `${caller?.name} lacks the permission ${action} for ${subject}. An administrator can grant it.`;
 }
 
+/** For starting, scheduling and controlling runs. A job also needs the permission for its task. */
+export function useRunDenial(workflow?: string): string | undefined {
+  const ofTask = useDenial("ACL_TASK", "RUN", workflow?.slice(TASK_PREFIX.length));
+  return useDenial("ACL_WORKFLOW", "RUN", workflow) ?? (isTask(workflow) ? ofTask : undefined);
+}
+
 export function useRepairDenial(workflow = ""): string | undefined {
   return useDenial("ACL_WORKFLOW", "REPAIR", workflow);
 }
 
-/** VIEW does not count: the roles have it within a tenant, where no ACL covers these resources. */
 export function useMayReadAccess(): boolean {
-  return [
-    useAllowed("ACL_TENANT", ["READ"]),
-    useAllowed("ACL_PRINCIPAL", ["READ"]),
-    useAllowed("ACL_QUOTA", ["READ"]),
-  ].includes(true);
+  return OF_CLUSTER.map((resource) => useAllowed(resource, READING)).includes(true);
 }

@@ -28,11 +28,17 @@ export function useStartable(name?: string): Known<WfSpecIdList> {
   }, [name]);
 }
 
-/** Throws for a task that takes a `Stored` or `Sealed` value. The cluster would keep what was typed as plain text. */
-export async function requirePlainInputs(name = ""): Promise<void> {
-  if (!isTask(name)) return;
+/** Why the console cannot enter a task's inputs. The cluster would keep a `Stored` or `Sealed` one as plain text. */
+export async function obstacleToInputs(name = ""): Promise<string | undefined> {
+  if (!isTask(name)) return undefined;
   const { revisions } = await call("littlehorse.LittleHorse/GetTaskDef", { name: name.slice(TASK_PREFIX.length) });
   const { parameters, classes } = JSON.parse(revisions?.at(-1)?.signature ?? "{}");
-  if (/\["opaque","(Stored|Sealed)/.test(JSON.stringify([parameters, classes])))
-    throw Error(`The console cannot make the Stored or Sealed values of ${name}. Use the command line or the SDK.`);
+  if (!/\["opaque","(Stored|Sealed)/.test(JSON.stringify([parameters, classes]))) return undefined;
+  return `The console cannot make the Stored or Sealed values of ${name}. Use the command line or the SDK.`;
+}
+
+/** Throws instead of sending what `obstacleToInputs` refuses. */
+export async function requirePlainInputs(name?: string): Promise<void> {
+  const obstacle = await obstacleToInputs(name);
+  if (obstacle) throw Error(obstacle);
 }

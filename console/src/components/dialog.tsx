@@ -3,7 +3,9 @@
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { useCommand } from "../api/hooks";
+import { KeptKeys } from "../api/kept";
 import { IsReadOnly } from "../api/permissions";
+import { store } from "../api/session";
 import type { VariableType, VariableValue } from "../contract";
 import { Trouble } from "./layout";
 
@@ -41,6 +43,8 @@ interface DialogProps<V> {
   /** Whether the dialog asks for a reason, which the history of the runs records. */
   hasReason?: boolean;
   done?: () => void;
+  /** Like that of the button, for an obstacle that depends on what the dialog has loaded or the user has chosen. */
+  obstacle?: string;
   /** Whether the dialog still lacks something that `act` needs. */
   isIncomplete?: boolean | ((values: V) => boolean);
   children?: ComponentChildren | ((draft: Draft<V>) => ComponentChildren);
@@ -76,20 +80,24 @@ const Opening = createContext<OpenerProps & { close: () => void }>(undefined!);
 export function Opener(props: OpenerProps & { children: ComponentChildren }) {
   const { name, obstacle } = props;
   const dialog = useRef<HTMLDialogElement>(null);
-  const [opening, open] = useState<{ wasPossible: boolean }>();
+  const [opening, open] = useState<{ wasPossible: boolean; kept: Set<string> }>();
   useLayoutEffect(() => {
     if (opening) dialog.current?.showModal();
   }, [opening]);
   if (useContext(IsReadOnly)) return null;
+  const discard = () => opening?.kept.forEach((key) => store(key, undefined));
+  // An action that leaves the page removes the dialog before its `close` event.
+  const close = () => (discard(), dialog.current?.close());
   return (
     <>
       {/* With `disabled`, a keyboard or a finger could not reach the reason. */}
       <button
         type="button"
         class={obstacle ? "unavailable" : props.isDangerous ? "danger" : props.isPrimary ? "primary" : ""}
+        aria-haspopup="dialog"
         aria-disabled={!!obstacle}
         title={obstacle}
-        onClick={() => (open({ wasPossible: !obstacle }), props.opened?.())}
+        onClick={() => (open({ wasPossible: !obstacle, kept: new Set() }), props.opened?.())}
       >
         {name}
       </button>
@@ -98,10 +106,12 @@ export function Opener(props: OpenerProps & { children: ComponentChildren }) {
           ref={dialog}
           aria-label={name}
           class={props.isWide ? "wide" : ""}
-          onClose={() => (open(undefined), props.closed?.())}
+          onClose={() => (discard(), open(undefined), props.closed?.())}
         >
-          <Opening.Provider value={{ ...props, close: () => dialog.current?.close() }}>
-            {opening.wasPossible || !obstacle ? props.children : <Frame />}
+          <Opening.Provider value={{ ...props, close }}>
+            <KeptKeys.Provider value={opening.kept}>
+              {opening.wasPossible || !obstacle ? props.children : <Frame />}
+            </KeptKeys.Provider>
           </Opening.Provider>
         </dialog>
       )}
@@ -127,7 +137,7 @@ export function Dialog<V extends object>(props: DialogProps<V>) {
   const draft: Draft<V> = { values: typed, set: (some) => type((before) => ({ ...before, ...some })) };
   const isWaiting = command.isBusy || (typeof isIncomplete === "function" ? isIncomplete(values) : isIncomplete);
   return (
-    <Frame submit={isWaiting ? undefined : submit}>
+    <Frame submit={isWaiting ? undefined : submit} obstacle={props.obstacle}>
       <p>{typeof question === "string" ? question : question(values)}</p>
       {typeof children === "function" ? children(draft) : children}
       {props.hasReason && (
@@ -145,8 +155,9 @@ export function Dialog<V extends object>(props: DialogProps<V>) {
   );
 }
 
-function Frame({ submit, children }: { submit?: () => void; children?: ComponentChildren }) {
-  const { name, obstacle, isDangerous, close } = useContext(Opening);
+function Frame(props: { submit?: () => void; obstacle?: string; children?: ComponentChildren }) {
+  const { submit, children } = props;
+  const { name, obstacle = props.obstacle, isDangerous, close } = useContext(Opening);
   return (
     <form onSubmit={(event) => (event.preventDefault(), submit?.())}>
       <h2>{name}</h2>
@@ -181,6 +192,28 @@ function differences<V extends object>(before: V, after: V): Partial<V> {
   const isChanged = ([name, value]: [string, unknown]) =>
     JSON.stringify(value) !== JSON.stringify(before[name as keyof V]);
   return Object.fromEntries(Object.entries(after).filter(isChanged)) as Partial<V>;
+}
+
+/** `options` has each value with its text. The children are a hint. */
+export function Choice(props: {
+  label: string;
+  options: (string | [string, string])[];
+  value: string;
+  choose: (value: string) => void;
+  children?: ComponentChildren;
+}) {
+  return (
+    <label>
+      <span>{props.label}</span>
+      <select value={props.value} onChange={(event) => props.choose(event.currentTarget.value)}>
+        {props.options.map((option) => {
+          const [value, text] = typeof option === "string" ? [option, option] : option;
+          return <option value={value}>{text}</option>;
+        })}
+      </select>
+      {props.children && <small>{props.children}</small>}
+    </label>
+  );
 }
 
 /** ANY is for a parameter without a type. It takes JSON, and other text as a string. */

@@ -1,12 +1,27 @@
 /** Timestamps in the browser's time zone, and durations in words. */
 
-import { useEffect, useState } from "preact/hooks";
+import { createContext } from "preact";
+import { useContext, useEffect, useState } from "preact/hooks";
 import { currentOutage } from "../api/connection";
 
 const CLOCK = { hour: "2-digit", minute: "2-digit", hourCycle: "h23", timeZoneName: "short" } as const;
-const TODAY = new Intl.DateTimeFormat([], { ...CLOCK, second: "2-digit" });
-const THIS_YEAR = new Intl.DateTimeFormat([], { ...CLOCK, month: "short", day: "numeric" });
-const OTHER_YEAR = new Intl.DateTimeFormat([], { ...CLOCK, year: "numeric", month: "short", day: "numeric" });
+
+/** The zone of the timestamps inside it, in place of the browser's. */
+export const Zone = createContext<string | undefined>(undefined);
+
+function formatsIn(timeZone?: string) {
+  const format = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat([], { ...options, timeZone });
+  return {
+    day: format({ dateStyle: "medium" }),
+    year: format({ year: "numeric" }),
+    today: format({ ...CLOCK, second: "2-digit" }),
+    thisYear: format({ ...CLOCK, month: "short", day: "numeric" }),
+    otherYear: format({ ...CLOCK, year: "numeric", month: "short", day: "numeric" }),
+  };
+}
+
+/** By zone. A format is slow to make. */
+const FORMATS = new Map<string | undefined, ReturnType<typeof formatsIn>>();
 
 const UNITS = [
   { ms: 86_400_000, short: "d", long: "day" },
@@ -16,19 +31,21 @@ const UNITS = [
 ];
 
 /** A timestamp with its zone. The date is omitted if it is today's. */
-export function timeText(of: string | number): string {
+export function timeText(of: string | number, zone?: string): string {
   const time = new Date(of);
-  const now = new Date();
   if (Number.isNaN(time.getTime())) return String(of);
-  if (time.toDateString() === now.toDateString()) return TODAY.format(time);
-  return (time.getFullYear() === now.getFullYear() ? THIS_YEAR : OTHER_YEAR).format(time);
+  if (!FORMATS.has(zone)) FORMATS.set(zone, formatsIn(zone));
+  const { day, year, today, thisYear, otherYear } = FORMATS.get(zone)!;
+  if (day.format(time) === day.format()) return today.format(time);
+  return (year.format(time) === year.format() ? thisYear : otherYear).format(time);
 }
 
 export function Time({ of }: { of?: string }) {
+  const zone = useContext(Zone);
   if (!of) return <span class="faint">–</span>;
   return (
     <time dateTime={of} title={of}>
-      {timeText(of)}
+      {timeText(of, zone)}
     </time>
   );
 }

@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
+import { Choice } from "../../components/dialog";
 import type { CredentialKind } from "../../contract";
 
 export const CREDENTIALS: Record<CredentialKind, string> = {
@@ -14,19 +15,18 @@ export const CREDENTIALS: Record<CredentialKind, string> = {
 
 /** Offers the kinds that the cluster accepts. There is no kind if it authenticates nobody. */
 export function useCredential() {
-  const kinds = useLoaded(() => call("konik.v1.Cluster/Status", {}), []).answer?.credentials ?? [];
-  const [chosen, choose] = useState<CredentialKind>();
-  const credential = chosen ?? kinds[0];
+  const { answer, trouble } = useLoaded(() => call("konik.v1.Cluster/Status", {}), []);
+  const kinds = answer?.credentials ?? [];
+  const [credential = kinds[0], choose] = useState<CredentialKind>();
   const field = kinds.length > 1 && (
-    <label>
-      Authenticates with
-      <select value={credential} onChange={(event) => choose(event.currentTarget.value as CredentialKind)}>
-        {kinds.map((kind) => (
-          <option value={kind}>{CREDENTIALS[kind]}</option>
-        ))}
-      </select>
-      <small>Only for a new principal. A caller with the same name and another credential gets nothing from it.</small>
-    </label>
+    <Choice
+      label="Authenticates with"
+      options={kinds.map((kind) => [kind, CREDENTIALS[kind]])}
+      value={credential!}
+      choose={(kind) => choose(kind as CredentialKind)}
+    >
+      Only for a new principal. A caller with the same name and another credential gets nothing from it.
+    </Choice>
   );
-  return { credential, field };
+  return { credential, field, isLoading: !answer && !trouble };
 }

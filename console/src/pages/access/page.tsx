@@ -1,36 +1,30 @@
 /** The page for tenants, groups, principals and quotas. */
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import { call } from "../../api/calls";
-import { type Known, useEach, useEveryPage } from "../../api/hooks";
+import { useEach, useEveryPage } from "../../api/hooks";
+import { READING, useAllowed, useDenial, useMayReadAccess } from "../../api/permissions";
+import { requireVersion } from "../../api/upgrade";
 import { Action, Fields } from "../../components/dialog";
-import { Header, Panel, Trouble } from "../../components/layout";
+import { Empty, Header, Panel, Trouble } from "../../components/layout";
 import { Pager, usePages } from "../../components/pager";
 import { Time } from "../../components/time";
-import type { ACLAction, Principal, PrincipalIdList, Quota, ServerACL, ServerACLs } from "../../contract";
-import { CREDENTIALS, useCredential } from "./credentials";
-import { Grant, GROUP_PREFIX, Revoke, rolesIn, without } from "./roles";
+import { CREDENTIALS } from "./credentials";
+import { GROUP_PREFIX } from "./grants";
+import { ChangePrincipal, DeletePrincipal, NewPrincipal, Permissions } from "./principals";
+import { NewQuota, QuotaActions } from "./quotas";
+import { Grant, Revoke } from "./roles";
 
 const PAGE_ROWS = 50;
-const EVERYWHERE = "";
-
-const MAY: Record<string, ACLAction[]> = {
-  "see everything": ["READ"],
-  "see everything, start and end runs, do tasks": ["READ", "RUN"],
-  "see everything, start, end and repair runs, do tasks": ["READ", "RUN", "REPAIR"],
-  "see everything, start and end runs, deploy, do tasks": ["READ", "RUN", "WRITE_METADATA"],
-  "do anything": ["ALL_ACTIONS"],
-};
 
 export function Access() {
-  const principals = useEveryPage("littlehorse.LittleHorse/SearchPrincipal", {});
   return (
     <main>
       <Header title="Access" description="Tenants, the permissions of groups and principals, and quotas." />
-      <Tenants />
-      <Principals found={principals} areGroups />
-      <Principals found={principals} areGroups={false} />
-      <Quotas />
+      {!useMayReadAccess() && <Empty icon="access" title="This page needs permissions that apply everywhere." />}
+      {useAllowed("ACL_TENANT", READING) && <Tenants />}
+      {useAllowed("ACL_PRINCIPAL", READING) && <GroupsAndPrincipals />}
+      {useAllowed("ACL_QUOTA", READING) && <Quotas />}
     </main>
   );
 }
@@ -47,14 +41,13 @@ function useRows<Id, T>(label: string, ids: Id[] | undefined, get: (id: Id) => P
   return { ...rows, pager: <Pager of={pages} next={ids?.[end] ? String(end) : undefined} label={label} /> };
 }
 
-function useTenants() {
-  return useEveryPage("littlehorse.LittleHorse/SearchTenant", {});
-}
-
 function Tenants() {
-  const found = useTenants();
+  const found = useEveryPage("littlehorse.LittleHorse/SearchTenant", {});
   const tenants = useRows("Tenants", found.answer?.results, (id) => call("littlehorse.LittleHorse/GetTenant", id));
-  const [texts, change] = useState<Record<string, string>>({});
+  const create = async (id: string) => {
+    await requireVersion(8, "create a tenant here");
+    await call("littlehorse.LittleHorse/PutTenant", { id, mustBeNew: true });
+  };
   return (
     <Panel
       title="Tenants"
@@ -62,10 +55,12 @@ function Tenants() {
         <Action
           name="New tenant"
           question="A tenant has its own workflows, runs and events."
-          act={() => call("littlehorse.LittleHorse/PutTenant", { id: texts.name })}
+          obstacle={useDenial("ACL_TENANT", "WRITE_METADATA")}
+          initial={{ name: "" }}
+          act={(_, { values }) => create(values.name)}
           done={found.again}
         >
-          <Fields of={[{ name: "name", label: "Name", type: "STR", isRequired: true }]} values={texts} set={change} />
+          {(draft) => <Fields of={[{ name: "name", label: "Name", type: "STR", isRequired: true }]} {...draft} />}
         </Action>
       }
     >
@@ -93,13 +88,23 @@ function Tenants() {
   );
 }
 
-function Principals({
-  found,
-  areGroups,
-}: {
-  found: Known<PrincipalIdList> & { again: () => void };
-  areGroups: boolean;
-}) {
+function usePrincipals(isAdmin?: boolean) {
+  return useEveryPage("littlehorse.LittleHorse/SearchPrincipal", { isAdmin });
+}
+
+function GroupsAndPrincipals() {
+  const found = usePrincipals();
+  const admins = usePrincipals(true).answer?.results?.flatMap(({ id }) => (id!.startsWith(GROUP_PREFIX) ? [] : id!));
+  return (
+    <>
+      <Principals found={found} areGroups />
+      <Principals found={found} areGroups={false} admins={admins} />
+    </>
+  );
+}
+
+function Principals(props: { found: ReturnType<typeof usePrincipals>; areGroups: boolean; admins?: string[] }) {
+  const { found, areGroups } = props;
   const title = areGroups ? "Groups" : "Principals";
   const ids = found.answer?.results?.filter(({ id }) => id!.startsWith(GROUP_PREFIX) === areGroups);
   const principals = useRows(title, ids, (id) => call("littlehorse.LittleHorse/GetPrincipal", id));
@@ -131,20 +136,12 @@ function Principals({
                   {principal.id?.id?.slice(areGroups ? GROUP_PREFIX.length : 0)}
                   {principal.credential && <span class="faint"> with {CREDENTIALS[principal.credential]}</span>}
                 </td>
-                <td>{rights(principal)}</td>
+                <td>
+                  <Permissions of={principal} />
+                </td>
                 <td class="number">
-                  <Revoke of={principal} done={done} /> <Allow of={principal} done={done} />{" "}
-                  <Action
-                    name="Delete"
-                    question={
-                      areGroups
-                        ? `The members of ${principal.id?.id} lose its permissions at once.`
-                        : `Calls of ${principal.id?.id} are refused from now on.`
-                    }
-                    isDangerous
-                    act={() => call("littlehorse.LittleHorse/DeletePrincipal", { id: principal.id })}
-                    done={found.again}
-                  />
+                  <Revoke of={principal} done={done} /> <ChangePrincipal of={principal} done={done} />{" "}
+                  <DeletePrincipal of={principal} admins={props.admins} done={found.again} />
                 </td>
               </tr>
             ))}
@@ -156,119 +153,12 @@ function Principals({
   );
 }
 
-function rights(of: Principal) {
-  const tenants = Object.entries(of.perTenantAcls ?? {});
-  const all = [["everywhere", of.globalAcls] as const, ...tenants.map(([name, acls]) => [`in ${name}`, acls] as const)];
-  const given = all.filter(([, acls]) => acls?.acls?.length);
-  if (given.length === 0) return <span class="faint">nothing</span>;
-  return given.map(([where, acls]) => (
-    <div>
-      {summary(acls!.acls!)} <span class="faint">{where}</span>
-    </div>
-  ));
-}
-
-function summary(acls: ServerACL[]): string {
-  const roles = rolesIn(acls);
-  return [...roles, ...without(acls, roles).map(right)].join("; ");
-}
-
-function right(acl: ServerACL): string {
-  const words = (names: string[] = []) =>
-    names.map((name) => name.replace(/^ACL_/, "").replaceAll("_", " ").toLowerCase());
-  const about = acl.name ? ` named ${acl.name}` : acl.prefix ? ` whose names begin with ${acl.prefix}` : "";
-  return `${words(acl.allowedActions).join(", ")}: ${words(acl.resources).join(", ")}${about}`;
-}
-
-function NewPrincipal({ done }: { done: () => void }) {
-  return <Allow kind={useCredential()} done={done} />;
-}
-
-/** Creates a principal of that `kind`, or replaces the permissions of an existing one. */
-function Allow({ of, kind, done }: { of?: Principal; kind?: ReturnType<typeof useCredential>; done: () => void }) {
-  const [texts, change] = useState<Record<string, string>>({});
-  const [where, choose] = useState(EVERYWHERE);
-  const [what, allow] = useState(Object.keys(MAY)[0]!);
-  const acls: ServerACLs = { acls: [{ resources: ["ACL_ALL_RESOURCES"], allowedActions: MAY[what] }] };
-  const put = () =>
-    call("littlehorse.LittleHorse/PutPrincipal", {
-      id: of?.id?.id ?? texts.name,
-      overwrite: of !== undefined,
-      credential: kind?.credential,
-      ...(where === EVERYWHERE ? { globalAcls: acls } : { perTenantAcls: { [where]: acls } }),
-    });
-  const question = of
-    ? `This replaces the current permissions of ${of.id?.id}.`
-    : "The name must match the name in a client's certificate or token.";
-  return (
-    <Action name={of ? "Change" : "New principal"} question={question} act={put} done={done}>
-      {!of && (
-        <Fields of={[{ name: "name", label: "Name", type: "STR", isRequired: true }]} values={texts} set={change} />
-      )}
-      {kind?.field}
-      <div class="fields">
-        <label>
-          <span>Permissions</span>
-          <select value={what} onChange={(event) => allow(event.currentTarget.value)}>
-            {Object.keys(MAY).map((each) => (
-              <option>{each}</option>
-            ))}
-          </select>
-        </label>
-        <label>
-          <span>Where</span>
-          <select value={where} onChange={(event) => choose(event.currentTarget.value)}>
-            <option value={EVERYWHERE}>everywhere</option>
-            <TenantOptions />
-          </select>
-        </label>
-      </div>
-    </Action>
-  );
-}
-
-function TenantOptions() {
-  return (
-    <>
-      {useTenants().answer?.results?.map(({ id }) => (
-        <option value={id}>in {id}</option>
-      ))}
-    </>
-  );
-}
-
 function Quotas() {
   const found = useEveryPage("littlehorse.LittleHorse/SearchQuota", {});
   const quotas = useRows("Quotas", found.answer?.results, (id) => call("littlehorse.LittleHorse/GetQuota", id));
-  const [texts, change] = useState<Record<string, string>>({ tenant: "default" });
-  const put = () =>
-    call("littlehorse.LittleHorse/PutQuota", {
-      tenant: { id: texts.tenant },
-      principal: texts.principal ? { id: texts.principal } : undefined,
-      writeRequestsPerSecond: Number(texts.limit),
-    });
+  const done = () => (found.again(), quotas.again());
   return (
-    <Panel
-      title="Quotas"
-      actions={
-        <Action
-          name="Set quota"
-          question="Commands above the quota are delayed or refused."
-          act={put}
-          done={found.again}
-        >
-          <Fields
-            of={[
-              { name: "tenant", label: "Tenant", type: "STR", isRequired: true },
-              { name: "principal", label: "Principal", type: "STR", hint: "empty: the whole tenant" },
-              { name: "limit", label: "Commands per second", type: "INT", isRequired: true },
-            ]}
-            values={texts}
-            set={change}
-          />
-        </Action>
-      }
-    >
+    <Panel title="Quotas" actions={<NewQuota done={done} />}>
       <Trouble of={found.trouble ?? quotas.trouble} />
       {quotas.answer?.length === 0 && <p class="faint">No quotas are set.</p>}
       {(quotas.answer ?? []).length > 0 && (
@@ -282,19 +172,13 @@ function Quotas() {
             </tr>
           </thead>
           <tbody>
-            {quotas.answer!.map((quota: Quota) => (
-              <tr>
+            {quotas.answer!.map((quota) => (
+              <tr key={JSON.stringify(quota.id)}>
                 <td>{quota.id?.tenant?.id}</td>
                 <td>{quota.id?.principal?.id ?? <span class="faint">whole tenant</span>}</td>
                 <td class="number">{quota.writeRequestsPerSecond}</td>
                 <td class="number">
-                  <Action
-                    name="Delete"
-                    question="The limit is removed at once."
-                    isDangerous
-                    act={() => call("littlehorse.LittleHorse/DeleteQuota", { id: quota.id })}
-                    done={found.again}
-                  />
+                  <QuotaActions of={quota} done={done} />
                 </td>
               </tr>
             ))}

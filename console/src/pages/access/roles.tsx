@@ -1,122 +1,104 @@
-/** Grants and revokes roles, by the rules of `sdk/admin/roles.py`. A role is a preset of ACLs. */
+/** The dialogs that grant and revoke one role, in the current tenant. */
 
-import { useState } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
+import { useDenial } from "../../api/permissions";
 import { session } from "../../api/session";
-import { Action, Fields } from "../../components/dialog";
-import { type CredentialKind, type Principal, ROLES, type ServerACL } from "../../contract";
+import { Action, Choice, Dialog, type Draft, Fields, Opener } from "../../components/dialog";
+import { type Principal, ROLES } from "../../contract";
 import { useCredential } from "./credentials";
+import { EVERYWHERE, type Grants, GROUP_PREFIX, LEAD, NOTHING, PRESETS, scopesOf, withChanges } from "./grants";
 
-/** Starts the id of the principal that holds a group's ACLs. */
-export const GROUP_PREFIX = "/";
-
-function has(acls: ServerACL[], acl: ServerACL): boolean {
-  const text = ({ resources, allowedActions, name, prefix }: ServerACL) =>
-    JSON.stringify([resources, allowedActions, name, prefix]);
-  return acls.some((each) => text(each) === text(acl));
+export function usePrincipalDenial(id?: string): string | undefined {
+  return useDenial("ACL_PRINCIPAL", "WRITE_METADATA", id);
 }
 
-export function rolesIn(acls: ServerACL[]): string[] {
-  return Object.keys(ROLES).filter((role) => ROLES[role]!.acls.every((acl) => has(acls, acl)));
+function inTenant(principal: Principal, before: Partial<Grants>, after: Partial<Grants>) {
+  const scopes = (grants: Partial<Grants>) => new Map([[session.tenant, { ...NOTHING, ...grants }]]);
+  return withChanges(principal, scopes(before), scopes(after));
 }
 
-export function without(acls: ServerACL[], roles: string[]): ServerACL[] {
-  return acls.filter((acl) => !roles.some((role) => has(ROLES[role]!.acls, acl)));
-}
-
-/** Changes the ACLs in the current tenant, and keeps all others. `credential` binds a new principal. */
-async function update(
-  id: string,
-  changed: (acls: ServerACL[]) => ServerACL[],
-  credential?: CredentialKind,
-): Promise<void> {
-  const { tenant } = session;
-  const principal = await call("littlehorse.LittleHorse/GetPrincipal", { id }).catch((error: unknown) => {
-    if (!(error instanceof Refusal && error.code === "not_found")) throw error;
-  });
-  const { globalAcls, perTenantAcls = {} } = principal ?? {};
-  if (globalAcls?.acls && !Object.hasOwn(perTenantAcls, tenant))
-    throw Error(
-      `${id} has permissions everywhere, and a role in the tenant ${tenant} would replace them there. Change those first.`,
-    );
-  await call("littlehorse.LittleHorse/PutPrincipal", {
-    id,
-    globalAcls,
-    perTenantAcls: { ...perTenantAcls, [tenant]: { acls: changed(perTenantAcls[tenant]?.acls ?? []) } },
-    overwrite: !!principal,
-    credential: principal ? undefined : credential,
-  });
-}
-
-function useRole(roles: string[]) {
-  const [chosen, choose] = useState("");
-  const role = roles.includes(chosen) ? chosen : roles[0]!;
-  const field = (
-    <label>
-      Role
-      <select value={role} onChange={(event) => choose(event.currentTarget.value)}>
-        {roles.map((each) => (
-          <option>{each}</option>
-        ))}
-      </select>
-      <small>{ROLES[role]?.description}</small>
-    </label>
-  );
-  return { role, field };
-}
-
-export function Grant({ toGroup, done }: { toGroup: boolean; done: () => void }) {
-  const [texts, change] = useState<Record<string, string>>({});
-  const { role, field } = useRole(Object.keys(ROLES));
-  const kind = useCredential();
-  const name = texts.name?.trim() ?? "";
-  const id = toGroup && !name.startsWith(GROUP_PREFIX) ? GROUP_PREFIX + name : name;
-  const hint = toGroup ? "As in the tokens of your identity provider." : "As in its certificate or token.";
-  const userGroups = texts.groups?.split(",").flatMap((each) => each.trim() || []);
-  const added = ROLES[role]!.acls.map((acl) => (role === "lead" ? { ...acl, userGroups } : acl));
+function RoleField({ roles, values: { role }, set }: Draft<{ role: string }> & { roles: string[] }) {
   return (
-    <Action
-      name="Grant a role"
+    <Choice label="Role" options={roles} value={role} choose={(role) => set({ role })}>
+      {PRESETS[role]?.description}
+    </Choice>
+  );
+}
+
+export function Grant(props: { toGroup: boolean; done: () => void }) {
+  return (
+    <Opener name="Grant a role" obstacle={usePrincipalDenial()}>
+      <GrantDialog {...props} />
+    </Opener>
+  );
+}
+
+function GrantDialog({ toGroup, done }: { toGroup: boolean; done: () => void }) {
+  const kind = useCredential();
+  const roles = Object.keys(ROLES);
+  const initial = { name: "", role: roles[0]!, led: "" };
+  const hint = toGroup ? "As in the tokens of your identity provider." : "As in its certificate or token.";
+  const grant = async ({ name, role, led }: typeof initial) => {
+    const id = toGroup && !name.startsWith(GROUP_PREFIX) ? GROUP_PREFIX + name : name;
+    const principal = await call("littlehorse.LittleHorse/GetPrincipal", { id }).catch((error: unknown): Principal => {
+      if (error instanceof Refusal && error.code === "not_found") return { id: { id } };
+      throw error;
+    });
+    const scopes = scopesOf(principal);
+    if (scopes.has(EVERYWHERE) && !scopes.has(session.tenant))
+      throw Error(
+        `${id} has permissions everywhere, and a role in the tenant ${session.tenant} would replace them there. Use Change in its row.`,
+      );
+    const request = inTenant(principal, {}, { roles: [role], led: role === LEAD ? led.split(",") : [] });
+    const credential = request.overwrite || id.startsWith(GROUP_PREFIX) ? undefined : kind.credential;
+    await call("littlehorse.LittleHorse/PutPrincipal", { ...request, credential });
+  };
+  return (
+    <Dialog
       question={`The role is added to any other permissions in the tenant ${session.tenant}.`}
-      act={() =>
-        update(
-          id,
-          (acls) => [...without(acls, [role]), ...added],
-          id.startsWith(GROUP_PREFIX) ? undefined : kind.credential,
-        )
-      }
+      initial={initial}
+      isIncomplete={kind.isLoading}
+      act={(_, { values }) => grant(values)}
       done={done}
     >
-      <Fields
-        of={[{ name: "name", label: toGroup ? "Group" : "Principal", type: "STR", isRequired: true, hint }]}
-        values={texts}
-        set={change}
-      />
-      {!toGroup && kind.field}
-      {field}
-      {role === "lead" && (
-        <Fields
-          of={[{ name: "groups", label: "Leads the groups", type: "STR", isRequired: true, hint: "With commas." }]}
-          values={texts}
-          set={change}
-        />
+      {(draft) => (
+        <>
+          <Fields
+            of={[{ name: "name", label: toGroup ? "Group" : "Principal", type: "STR", isRequired: true, hint }]}
+            {...draft}
+          />
+          {!toGroup && kind.field}
+          <RoleField roles={roles} {...draft} />
+          {draft.values.role === LEAD && (
+            <Fields
+              of={[{ name: "led", label: "Leads the groups", type: "STR", isRequired: true, hint: "With commas." }]}
+              {...draft}
+            />
+          )}
+        </>
       )}
-    </Action>
+    </Dialog>
   );
 }
 
 export function Revoke({ of, done }: { of: Principal; done: () => void }) {
-  const roles = rolesIn(of.perTenantAcls?.[session.tenant]?.acls ?? []);
-  const { role, field } = useRole(roles);
+  const { roles } = scopesOf(of).get(session.tenant) ?? NOTHING;
+  const denial = usePrincipalDenial(of.id?.id);
   if (roles.length === 0) return null;
+  const revoke = async (role: string) => {
+    const current = await call("littlehorse.LittleHorse/GetPrincipal", of.id!);
+    await call("littlehorse.LittleHorse/PutPrincipal", inTenant(current, { roles: [role] }, {}));
+  };
   return (
     <Action
       name="Revoke a role"
       question={`${of.id?.id} loses the role in the tenant ${session.tenant} at once.`}
-      act={() => update(of.id!.id!, (acls) => without(acls, [role]))}
+      obstacle={denial}
+      initial={{ role: roles[0]! }}
+      act={(_, { values }) => revoke(values.role)}
       done={done}
     >
-      {field}
+      {(draft) => <RoleField roles={roles} {...draft} />}
     </Action>
   );
 }

@@ -1,7 +1,7 @@
 /** The dialog that sets a variable. */
 
 import { useState } from "preact/hooks";
-import { Action, type AskedType, Fields, valueOf } from "../../components/dialog";
+import { type Asked, type AskedType, Choice, Dialog, Fields, Opener, valueOf } from "../../components/dialog";
 import { askedFor } from "../../fields/inputs";
 import { editable } from "../../components/values";
 import type { Variable, VariableValue, WfSpec } from "../../contract";
@@ -33,42 +33,54 @@ function parsed(type: AskedType, text: string): VariableValue {
   return typeof value === "string" ? { str: value } : { bool: value === true };
 }
 
-/** The field starts with the value in `current`. */
-export function SetVariable({ target, spec, current = [] }: { target: Target; spec: WfSpec; current?: Variable[] }) {
-  const variables = askedFor(spec).filter(({ name }) => !isGenerated(name));
+interface Props {
+  target: Target;
+  spec: WfSpec;
+  /** The field starts with the value that these have. */
+  current?: Variable[];
+}
+
+export function SetVariable(props: Props) {
+  const variables = askedFor(props.spec).filter(({ name }) => !isGenerated(name));
+  if (variables.length === 0) return null;
+  return (
+    <Opener name="Set a variable" obstacle={props.target.obstacle}>
+      <Assignment {...props} variables={variables} />
+    </Opener>
+  );
+}
+
+function Assignment({ target, spec, variables, ...props }: Props & { variables: Asked[] }) {
+  const [current] = useState(props.current ?? []);
   const [chosen, choose] = useState<string>();
   const [typed, type] = useState<string>();
   const [isNone, setNone] = useState(false);
   const [consents, consent] = useState("");
-  const variable = variables.find(({ name }) => name === chosen) ?? variables[0];
-  if (!variable) return null;
+  const variable = variables.find(({ name }) => name === chosen) ?? variables[0]!;
   const { value = {}, masked } = current.find(({ id }) => id?.name === variable.name && !id.threadRunNumber) ?? {};
   const isQuoted = variable.type.startsWith("JSON") && value.str !== undefined;
-  const text = typed ?? (masked ? "" : isQuoted ? JSON.stringify(value.str) : editable(value));
+  const shown = masked ? "" : isQuoted ? JSON.stringify(value.str) : editable(value);
+  const text = typed ?? shown;
   const reset = () => (type(undefined), setNone(false));
   const set = async (reason: string) => {
+    if (!isNone && (typed === undefined || (shown && typed === shown))) return;
     const given = isNone ? {} : parsed(variable.type, text);
     const [unknown] = unknownFields(spec, variable.name, JSON.parse(given.jsonObj ?? given.jsonArr ?? "null"));
     if (unknown) throw Error(unknown);
     return target.apply({ assign: { variables: { [variable.name]: given }, accept: consentsIn(consents) } }, reason);
   };
   return (
-    <Action
-      name="Set a variable"
+    <Dialog
       question={`${target.name} will continue with the new value. Nothing else changes, and no step is repeated. An open form would keep showing the old value, so it needs a consent.`}
-      obstacle={target.obstacle}
-      opened={() => (reset(), consent(""))}
       hasReason
       act={set}
     >
-      <label>
-        Variable
-        <select value={variable.name} onChange={(event) => (choose(event.currentTarget.value), reset())}>
-          {variables.map(({ name }) => (
-            <option value={name}>{variableName(name, spec)}</option>
-          ))}
-        </select>
-      </label>
+      <Choice
+        label="Variable"
+        options={variables.map(({ name }) => [name, variableName(name, spec)])}
+        value={variable.name}
+        choose={(name) => (choose(name), reset())}
+      />
       {!isNone && (
         <Fields
           of={[
@@ -89,6 +101,6 @@ export function SetVariable({ target, spec, current = [] }: { target: Target; sp
       </label>
       <TypedConsents text={consents} example="stale:approval" changed={consent} />
       <Retracing of={target} />
-    </Action>
+    </Dialog>
   );
 }

@@ -2,7 +2,7 @@
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { call } from "../../api/calls";
-import { Action } from "../../components/dialog";
+import { Dialog, Opener } from "../../components/dialog";
 import { Trouble } from "../../components/layout";
 import { runsText } from "../../components/run_link";
 import type { RepairAction_Migrate, WfRunId, WfSpecId } from "../../contract";
@@ -12,7 +12,7 @@ import { type Line, merged, Report, runsIn } from "./report";
 import { Retracing, type Target } from "./target";
 
 /** What the consent "KIND:STEP" accepts. */
-const CONSENTS = new Map<string, (step: string) => string>([
+export const CONSENTS = new Map<string, (step: string) => string>([
   ["skip", (step) => `Continue without the step ${step}, which the new code would already have taken`],
   ["extra", (step) => `Ignore the past step ${step}, which the new code does not have`],
   ["arguments", (step) => `Keep the result of ${step}, although the new code passes other arguments`],
@@ -31,13 +31,12 @@ interface DryRun {
   trouble?: Error;
 }
 
-/** Judges `runs`, or all runs of the workflow. It does nothing without `migrate`. */
-function useDryRun(migrate?: RepairAction_Migrate, runs?: WfRunId[]): DryRun & { stop: () => void } {
+/** Judges `runs`, or all runs of the workflow. */
+function useDryRun(migrate: RepairAction_Migrate, runs?: WfRunId[]): DryRun & { stop: () => void } {
   const [known, tell] = useState<DryRun & { asked?: string }>({ lines: [], state: "running" });
   const stop = useRef(() => {});
   const asked = JSON.stringify(migrate);
   useEffect(() => {
-    if (!migrate) return tell({ lines: [], state: "running" });
     let [lines, isOver]: [Line[], boolean] = [[], false];
     const report = (state: DryRun["state"], trouble?: Error) => isOver || tell({ asked, lines, state, trouble });
     const judge = async () => {
@@ -61,7 +60,7 @@ function useDryRun(migrate?: RepairAction_Migrate, runs?: WfRunId[]): DryRun & {
   return { ...(known.asked === asked ? known : { lines: [], state: "running" }), stop: () => stop.current() };
 }
 
-export function Migrate(props: {
+interface Props {
   target: Target;
   to: WfSpecId;
   /** The runs that the dry run judges. Without them, it judges all of the workflow. */
@@ -73,13 +72,23 @@ export function Migrate(props: {
   /** Whether runs that have ended with ERROR move too. Without it, the user chooses. */
   failed?: boolean;
   isPrimary?: boolean;
-}) {
-  const { target, to, isSingle } = props;
-  const [isOpen, open] = useState(false);
+}
+
+export function Migrate(props: Props) {
+  return (
+    <Opener name="Migrate" obstacle={props.target.obstacle} isPrimary={props.isPrimary} isWide={!props.isSingle}>
+      <MigrationDialog {...props} />
+    </Opener>
+  );
+}
+
+function MigrationDialog(props: Props) {
+  const { target, isSingle } = props;
+  const [to] = useState(props.to);
   const [accept, consent] = useState<string[]>([]);
   const [withFailed, include] = useState(false);
   const migrate = { wfSpecId: to, accept, failed: props.failed ?? withFailed, ifCurrent: true };
-  const { lines, state, trouble, stop } = useDryRun(isOpen && !target.obstacle ? migrate : undefined, props.runs);
+  const { lines, state, trouble, stop } = useDryRun(migrate, props.runs);
   // The choices stay in place while the dry run is repeated.
   const offered = useRef(new Set<string>()).current;
   for (const { verdict } of lines)
@@ -87,17 +96,11 @@ export function Migrate(props: {
   const [judged, moving] = [runsIn(lines), runsIn(lines.filter((line) => line.verdict?.moves))];
   const isWhole = state === "finished" && !props.isSample;
   return (
-    <Action
-      name="Migrate"
+    <Dialog
       question={`${target.name} will move to version ${versionOf(to)} if the new code would have taken the same steps. Below is the dry run, which has changed nothing.`}
-      obstacle={target.obstacle}
-      opened={() => (offered.clear(), consent([]), open(true))}
-      closed={() => open(false)}
       hasReason
       act={(reason) => target.apply({ migrate }, reason)}
       isIncomplete={isWhole ? moving === 0 : judged === 0}
-      isPrimary={props.isPrimary}
-      isWide={!isSingle}
     >
       {props.failed === undefined && (
         <label class="check">
@@ -125,6 +128,6 @@ export function Migrate(props: {
       <Consents offered={offered} texts={CONSENTS} accept={accept} changed={consent} />
       <Trouble of={trouble} />
       <Retracing of={target} />
-    </Action>
+    </Dialog>
   );
 }

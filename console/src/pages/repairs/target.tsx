@@ -1,6 +1,7 @@
 /** What a repair acts on: one run, or all runs of an incident. */
 
 import { useState } from "preact/hooks";
+import { wasStopped } from "../../api/control";
 import { useRepairDenial } from "../../api/permissions";
 import { repair } from "../../api/repairs";
 import type { RepairAction, RepairWfRunRequest, WfRun, WfSpec } from "../../contract";
@@ -30,7 +31,8 @@ export function useRunTarget(run: WfRun, spec: WfSpec): Target {
   const apply = (action: RepairAction, reason: string) =>
     repairOrThrow({ wfRunId: run.id, action, reason }, count).finally(() => count(undefined));
   const progress = steps === undefined ? undefined : `${steps.toLocaleString()} steps retraced`;
-  return { name: "The run", obstacle: spec.module ? denial : NOT_PYTHON, apply, progress };
+  const stopped = wasStopped(run) ? "The run was aborted or terminated, and no repair continues it." : undefined;
+  return { name: "The run", obstacle: spec.module ? (denial ?? stopped) : NOT_PYTHON, apply, progress };
 }
 
 export function Retracing({ of: { progress } }: { of: Target }) {

@@ -1,79 +1,41 @@
 /** The buttons that change a run. */
 
-import { useState } from "preact/hooks";
-import { call } from "../../api/calls";
-import { abort, obstacleToRescue, pause, remove, rescue, resume, terminate } from "../../api/control";
+import { abort, obstacleToRescue, pause, remove, rescue, resume, terminate, wasStopped } from "../../api/control";
 import { useEveryPage } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { useDenial, useRunDenial } from "../../api/permissions";
 import { hasCode } from "../../api/specs";
 import { Action } from "../../components/dialog";
-import { Trouble } from "../../components/layout";
 import { hasFailed, mood } from "../../components/status";
 import type { WfRun, WfSpec } from "../../contract";
-import { useContent } from "../../fields/events";
 import { link } from "../../routes";
-import { consentsIn, TypedConsents } from "../repairs/consents";
-import { Migrate } from "../repairs/migration";
+import { Consents } from "../repairs/consents";
+import { CONSENTS, Migrate } from "../repairs/migration";
 import { Retracing, useRunTarget } from "../repairs/target";
 import { newestFirst, versionOf } from "../workflows/versions";
 import { Rerun } from "./rerun";
-
-/** Lets an operator send the event that the run waits for. */
-function Interrupt({ run, spec }: { run: WfRun; spec: WfSpec }) {
-  const threads = Object.values(spec.threadSpecs ?? {});
-  const awaited = threads.flatMap((thread) => [
-    ...Object.values(thread.nodes ?? {}).map((node) => node.externalEvent?.externalEventDefId?.name),
-    ...(thread.interruptDefs ?? []).map((each) => each.externalEventDefId?.name),
-  ]);
-  const names = [...new Set(awaited.filter((name) => name !== undefined))];
-  const [name, choose] = useState(names[0] ?? "");
-  const [isOpen, open] = useState(false);
-  const { fields, isLoading, trouble, submit } = useContent(isOpen ? name : undefined, spec.id);
-  if (names.length === 0) return null;
-  const send = () =>
-    submit((content) =>
-      call("littlehorse.LittleHorse/PutExternalEvent", {
-        wfRunId: run.id,
-        externalEventDefId: { name },
-        content,
-        needsReceiver: true,
-      }),
-    );
-  return (
-    <Action
-      name="Interrupt"
-      question="Sends an event to this run only."
-      opened={() => open(true)}
-      closed={() => open(false)}
-      isIncomplete={isLoading}
-      act={send}
-    >
-      <label>
-        Event
-        <select value={name} onChange={(event) => choose(event.currentTarget.value)}>
-          {names.map((each) => (
-            <option>{each}</option>
-          ))}
-        </select>
-      </label>
-      <Trouble of={trouble} />
-      {fields}
-    </Action>
-  );
-}
+import { useRetrial } from "./retrial";
+import { Interrupt } from "./sending";
 
 export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
   const id = run.id!;
   const state = mood(run.status ?? "STARTING");
   const isOpen = state === "busy" || state === "still";
-  const mayHaveCleanedUp =
-    !!spec && hasCode(spec) && run.status === "ERROR" && !run.rescuable && !run.compensations?.length;
+  const denial = useRunDenial(run.wfSpecId?.name);
+  const needsRetrial =
+    !!spec &&
+    hasCode(spec) &&
+    run.status === "ERROR" &&
+    !run.rescuable &&
+    !run.compensations?.length &&
+    !wasStopped(run);
   return (
     <>
       {state === "busy" && spec && <Interrupt run={run} spec={spec} />}
       {state === "busy" && (
         <Action
           name="Pause"
+          obstacle={denial}
           question={`No further step starts until the run is resumed. ${spec?.module ? "Its child workflows pause too." : "Open forms are cancelled, which fails the run when it resumes."}`}
           hasReason
           act={(reason) => pause(id, reason)}
@@ -83,30 +45,29 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
         <Action
           isPrimary
           name="Resume"
+          obstacle={denial}
           question="The run continues where it was paused."
           hasReason
           act={(reason) => resume(id, reason)}
         />
       )}
-      {hasFailed(run.status) && !mayHaveCleanedUp && (
+      {hasFailed(run.status) && !needsRetrial && (
         <Action
           name="Rescue"
           isPrimary
           question="The failed step is repeated, and the run continues. Fix the cause first."
-          obstacle={obstacleToRescue(run)}
+          obstacle={denial ?? obstacleToRescue(run)}
           hasReason
           act={(reason) => rescue(id, reason)}
         />
       )}
-      {mayHaveCleanedUp && <RescueAfterCleanup run={run} spec={spec} />}
+      {needsRetrial && <RescueByRetrial run={run} spec={spec} />}
       {(isOpen || run.status === "ERROR") && spec && hasCode(spec) && <MigrateRun run={run} spec={spec} />}
       {!isOpen && spec && <Rerun run={run} spec={spec} />}
       {isOpen && spec && (
         <Action
           name="Abort"
-          obstacle={
-            spec.module ? undefined : "Only a run of a @workflow function can be aborted. Terminate it instead."
-          }
+          obstacle={spec.module ? denial : "Only a run of a @workflow function can be aborted. Terminate it instead."}
           question="Aborted is raised in the run and its child workflows. Running tasks are told to stop, and finally blocks and compensations run."
           isDangerous
           hasReason
@@ -116,6 +77,7 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
       {isOpen && (
         <Action
           name="Terminate"
+          obstacle={denial}
           question="The run and the child workflows that it waits for end at once. No finally block and no compensation runs."
           isDangerous
           hasReason
@@ -124,7 +86,8 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
       )}
       <Action
         name="Delete"
-        question={`${idText(id)} is deleted with its history and its awaited children. This cannot be undone.`}
+        question={deletionText(run, isOpen, !!spec?.module)}
+        obstacle={useDenial("ACL_WORKFLOW", "WRITE_METADATA", run.wfSpecId?.name)}
         isDangerous
         act={() => remove(id)}
         done={() => (location.hash = link("runs"))}
@@ -133,26 +96,47 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
   );
 }
 
-/** A move to the run's own version continues it. Without consents, the cluster's refusal names those that it needs. */
-function RescueAfterCleanup({ run, spec }: { run: WfRun; spec: WfSpec }) {
+function deletionText(run: WfRun, isOpen: boolean, ownsChildren: boolean): string {
+  return [
+    `${idText(run.id)} is deleted with its history${ownsChildren ? " and the children that it awaits" : ""}.`,
+    isOpen &&
+      ownsChildren &&
+      "It has not finished, and no finally block and no compensation runs. Abort it to run them.",
+    isOpen && !ownsChildren && "It has not finished, and no failure handler runs.",
+    isOpen &&
+      (ownsChildren
+        ? "A child keeps running if it is not awaited, or has a retention of its own."
+        : "Its child workflows keep running."),
+    run.compensationsUnresolved && "Its failed compensations can no longer be rescued.",
+    "This cannot be undone.",
+  ]
+    .filter(Boolean)
+    .join(" ");
+}
+
+/** For a run that has failed in its own code, or has run finally blocks since. */
+function RescueByRetrial({ run, spec }: { run: WfRun; spec: WfSpec }) {
   const target = useRunTarget(run, spec);
-  const [consents, consent] = useState("");
-  const accept = consentsIn(consents);
+  const { obstacle, consents, isLoading } = useRetrial(run);
   return (
     <Action
       name="Rescue"
       isPrimary
-      question="If only finally blocks have run since a step failed, that step is repeated, and they run again later. Otherwise deploy a fix and migrate the run, or rewind it."
-      opened={() => consent("")}
+      question="The run continues from its failure. Any finally block that has run since runs again later."
+      obstacle={obstacle ?? target.obstacle}
+      initial={{ accept: [] as string[] }}
+      isIncomplete={({ accept }) => isLoading || accept.length < consents.size}
       hasReason
-      act={(reason) =>
-        accept.length
-          ? target.apply({ migrate: { wfSpecId: run.wfSpecId, accept, failed: true } }, reason)
-          : call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId: run.id, reason })
+      act={(reason, { values }) =>
+        target.apply({ migrate: { wfSpecId: run.wfSpecId, failed: true, ...values } }, reason)
       }
     >
-      <TypedConsents text={consents} example="cleanup:release" changed={consent} />
-      <Retracing of={target} />
+      {({ values, set }) => (
+        <>
+          <Consents offered={consents} texts={CONSENTS} accept={values.accept} changed={(accept) => set({ accept })} />
+          <Retracing of={target} />
+        </>
+      )}
     </Action>
   );
 }

@@ -1,7 +1,7 @@
 /** The failure that a run holds, and what an operator can decide. */
 
 import { call } from "../../api/calls";
-import { useRepairDenial } from "../../api/permissions";
+import { useRepairDenial, useRunDenial } from "../../api/permissions";
 import { Action } from "../../components/dialog";
 import { Icon } from "../../components/icons";
 import { Deadline } from "../../components/time";
@@ -9,6 +9,7 @@ import type { WfRun, WfSpec } from "../../contract";
 import { described } from "../../graph/labels";
 import { Raised } from "./failure";
 import { type History, isHeld, itemOf, nodeOf, threadNumberOf } from "./history";
+import { useRetrial } from "./retrial";
 
 const OWN_CODE =
   "The workflow's own code has raised the error, so there is no step. Deploy a fix and migrate the run, or rewind it.";
@@ -19,6 +20,8 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
   const step = history.steps.find(isHeld);
   const [node, failure] = [step && nodeOf(spec, step), step?.failures?.at(-1)];
   const isCode = !!step?.entrypoint;
+  const runDenial = useRunDenial(run.wfSpecId?.name);
+  const retrial = useRetrial(isCode && count === 1 ? run : undefined);
   const where = [node && !isCode ? described(node) : "the workflow's code", step && itemOf(step, spec, history)];
   const rescue = (threadRunNumber: number, skipCurrentNode: boolean) => (reason: string) =>
     call("littlehorse.LittleHorse/RescueThreadRun", { wfRunId, threadRunNumber, skipCurrentNode, reason });
@@ -39,17 +42,19 @@ export function Held({ run, spec, history }: { run: WfRun; spec: WfSpec; history
             name="Rescue"
             question={
               isCode
-                ? "The code since the last step runs again. That helps only after you have set a variable."
+                ? "The code since the last step runs again, with the variables that you have set."
                 : `${count > 1 ? "Each held step" : "The step"} is repeated as the same call, and the run continues. Fix the cause first.`
             }
             hasReason
+            obstacle={runDenial ?? retrial.obstacle}
+            isIncomplete={retrial.isLoading}
             act={rescue(0, false)}
             isPrimary
           />
           <Action
             name="Skip the step"
             question="The run continues as if the step had returned None."
-            obstacle={isCode ? OWN_CODE : undefined}
+            obstacle={runDenial ?? (isCode ? OWN_CODE : undefined)}
             hasReason
             act={rescue(step ? threadNumberOf(step) : 0, true)}
           />

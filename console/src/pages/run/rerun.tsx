@@ -1,12 +1,12 @@
 /** Starts another run with the inputs of one that has finished. */
 
-import { useState } from "preact/hooks";
 import { call, everyPage } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
+import { useRunDenial } from "../../api/permissions";
 import { variablesAt } from "../../api/repairs";
 import { hasCode, isTask, requirePlainInputs, TASK_OPTIONS } from "../../api/specs";
-import { Action } from "../../components/dialog";
+import { Dialog, Opener } from "../../components/dialog";
 import { Trouble } from "../../components/layout";
 import type { VariableValue, WfRun, WfSpec } from "../../contract";
 import type { Values } from "../../fields/documents";
@@ -71,13 +71,19 @@ function hasObject(spec: WfSpec, name: string, value: VariableValue): boolean {
 }
 
 export function Rerun({ run, spec }: { run: WfRun; spec: WfSpec }) {
-  const [isOpen, open] = useState(false);
+  return (
+    <Opener name="Rerun" obstacle={useRunDenial(run.wfSpecId?.name)}>
+      <RerunDialog run={run} spec={spec} />
+    </Opener>
+  );
+}
+
+function RerunDialog({ run, spec }: { run: WfRun; spec: WfSpec }) {
   const wfSpecName = run.wfSpecId?.name;
   const { answer, trouble } = useLoaded(async () => {
-    if (!isOpen) return undefined;
     const latest = await call("littlehorse.LittleHorse/GetLatestWfSpec", { name: wfSpecName });
     return Promise.all([latest, variablesOf(latest), inputsOf(run, spec)]);
-  }, [isOpen]);
+  }, []);
   const [latest, all = [], earlier] = answer ?? [];
   const kept = new Map<string, VariableValue>();
   const inputs = all
@@ -110,12 +116,9 @@ export function Rerun({ run, spec }: { run: WfRun; spec: WfSpec }) {
     location.hash = link("runs", idText((await call("littlehorse.LittleHorse/RunWf", request)).id));
   };
   return (
-    <Action
-      name="Rerun"
+    <Dialog
       question={`A new run of ${wfSpecName} starts${latest ? ` in version ${versionOf(latest.id)}` : ""}, and repeats every step. This run stays as it is.`}
       act={() => editor.submit(start)}
-      opened={() => open(true)}
-      closed={() => (open(false), editor.reset())}
       obstacle={
         shared &&
         `The input ${shared} can have a Stored value, which is removed with this run, and the console cannot copy it. Run this instead: konik rerun ${idText(run.id)}`
@@ -127,6 +130,6 @@ export function Rerun({ run, spec }: { run: WfRun; spec: WfSpec }) {
       )}
       {editor.fields}
       <Trouble of={trouble} />
-    </Action>
+    </Dialog>
   );
 }

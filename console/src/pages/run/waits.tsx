@@ -15,6 +15,7 @@ import { assigneeOf, formLink } from "../forms/parts";
 import { type History, isOpen, itemOf, nodeOf, numberOf, taskOf, threadNumberOf } from "./history";
 import { awaitsPermit, PermitWait } from "./permits";
 import { attemptsOf, currentAttempt, errorOf, isRetrying } from "./retries";
+import { SendAwaited } from "./sending";
 
 /** The open steps of the threads in the picture. A group is left out while one of its branches says more. */
 export function openSteps(history: History): NodeRun[] {
@@ -52,12 +53,16 @@ export function Waits({ run, spec, history }: { run: WfRun; spec: WfSpec; histor
         const [node, task] = [nodeOf(spec, step) ?? {}, taskOf(step, history)];
         const where = [itemOf(step, spec, history), node.places?.[0]].filter(Boolean).join(", ");
         return (
-          <div key={threadNumberOf(step)} class={`callout ${isRetrying(task) ? "still" : "busy"}`}>
+          <div
+            key={`${threadNumberOf(step)}.${step.id?.position}`}
+            class={`callout ${isRetrying(task) ? "still" : "busy"}`}
+          >
             <Icon name={isRetrying(task) ? "retry" : KIND_ICONS[what(node).kind]} />
             <div>
               <Wait step={step} node={node} task={task} />
             </div>
             <span class="faint">{where}</span>
+            {node.externalEvent && <SendAwaited step={step} name={node.externalEvent.externalEventDefId!.name!} />}
           </div>
         );
       })}
@@ -75,6 +80,9 @@ export function endOf(step: NodeRun, node: Node): string | undefined {
 
 function Wait({ step, node, task }: { step: NodeRun; node: Node; task?: TaskRun }) {
   const end = endOf(step, node);
+  const formId = step.userTask?.userTaskRunId;
+  const form = useLoaded(async () => formId && call("littlehorse.LittleHorse/GetUserTaskRun", formId), [step]).answer;
+  const due = form?.dueTime && !(end && Date.parse(end) === Date.parse(form.dueTime)) ? form.dueTime : undefined;
   if (awaitsPermit(step, task)) return <PermitWait step={step} task={task} end={end} />;
   if (node.task) return <TaskWait name={task?.taskDefId?.name ?? what(node).name} task={task} end={end} />;
   const computed = node.externalEvent?.timeoutSeconds;
@@ -82,7 +90,12 @@ function Wait({ step, node, task }: { step: NodeRun; node: Node; task?: TaskRun 
   return (
     <p>
       <b>{subject(step, node)}</b>
-      {step.userTask?.userTaskRunId && <Assignee step={step} />}
+      {form && <>, from {assigneeOf(form)}</>}
+      {due && (
+        <>
+          , due at <Deadline of={due} />
+        </>
+      )}
       {end ? (
         <>
           {end === step.sleep?.maturationTime ? ", until" : ". Times out at"} <Deadline of={end} />.
@@ -91,6 +104,8 @@ function Wait({ step, node, task }: { step: NodeRun; node: Node; task?: TaskRun 
         `. Times out after ${expression(computed)} seconds.`
       ) : hasTimer ? (
         `. It is cancelled after ${delayOfCancellation(node)}.`
+      ) : due ? (
+        "."
       ) : (
         ", with no time limit."
       )}
@@ -129,15 +144,6 @@ function subject(step: NodeRun, node: Node): ComponentChildren {
       </>
     );
   return node.startMultipleThreads ? "Waits for its branches" : `Waits ${name || "to continue"}`;
-}
-
-function Assignee({ step }: { step: NodeRun }) {
-  const { answer } = useLoaded(
-    () => call("littlehorse.LittleHorse/GetUserTaskRun", step.userTask!.userTaskRunId!),
-    [step],
-  );
-  if (!answer) return null;
-  return <>, from {assigneeOf(answer)}</>;
 }
 
 function TaskWait({ name, task, end }: { name: string; task?: TaskRun; end?: string }) {

@@ -1,34 +1,30 @@
 /** The list of schedules. */
 
-import { useState } from "preact/hooks";
 import { useFollowed } from "../../api/hooks";
 import { Empty, Header, Panel, Trouble } from "../../components/layout";
+import { Pager, usePages } from "../../components/pager";
+import { Zone } from "../../components/time";
 import type { UpcomingRun } from "../../contract";
 import { link } from "../../routes";
 import { Delete, PauseOrResume } from "./actions";
-import { NewSchedule } from "./creation";
-import { Cron, latestRun, Next, Outcome, skipped } from "./parts";
+import { EditSchedule, NewSchedule } from "./editor";
+import { Cron, latestRun, Next, Outcome, skipped, zoneOf } from "./parts";
+import { shownZone } from "./zones";
 
 const PAGE = 100;
 
 /** All schedules as a page, or those of one workflow as a panel. */
 export function Schedules({ workflow }: { workflow?: string }) {
-  const [bookmarks, turn] = useState<string[]>([]);
-  const request = { wfSpecName: workflow, limit: PAGE, bookmark: bookmarks.at(-1) };
+  const pages = usePages("schedules");
+  const request = { wfSpecName: workflow, limit: PAGE, bookmark: pages.bookmark };
   const found = useFollowed("konik.v1.Overview/ListSchedules", request);
   const rows = found.answer?.results ?? [];
-  const next = found.answer?.bookmark;
-  const pages = (next || bookmarks.length > 0) && (
-    <nav class="pages" aria-label="Pages of schedules">
-      {bookmarks.length > 0 && <button onClick={() => turn(bookmarks.slice(0, -1))}>Previous</button>}
-      {next && <button onClick={() => turn([...bookmarks, next])}>Next</button>}
-    </nav>
-  );
+  const pager = <Pager of={pages} next={found.answer?.bookmark} label="Schedules" />;
   if (workflow) {
-    return rows.length === 0 && !pages ? null : (
+    return rows.length === 0 && pages.number === 1 ? null : (
       <Panel title="Schedules">
         <Table rows={rows} />
-        {pages}
+        {pager}
       </Panel>
     );
   }
@@ -44,7 +40,7 @@ export function Schedules({ workflow }: { workflow?: string }) {
         </Empty>
       )}
       {rows.length > 0 && <Table rows={rows} />}
-      {pages}
+      {pager}
     </main>
   );
 }
@@ -81,7 +77,9 @@ function Table({ rows }: { rows: UpcomingRun[] }) {
                 <Cron of={schedule} />
               </td>
               <td class="nowrap">
-                <Next isPaused={state.paused} time={nextStart} />
+                <Zone.Provider value={shownZone(zoneOf(schedule))}>
+                  <Next isPaused={state.paused} time={nextStart} />
+                </Zone.Provider>
               </td>
               <td>{latest ? <Outcome of={latest} /> : <span class="faint">–</span>}</td>
               <td class="number">{Number(state.started ?? 0).toLocaleString()}</td>
@@ -92,6 +90,7 @@ function Table({ rows }: { rows: UpcomingRun[] }) {
               </td>
               <td>
                 <div class="actions">
+                  <EditSchedule of={schedule} />
                   <PauseOrResume of={schedule} />
                   <Delete of={schedule} />
                 </div>

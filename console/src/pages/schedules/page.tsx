@@ -4,13 +4,15 @@ import { useFollowed } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { TASK_OPTIONS } from "../../api/specs";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
-import { Deadline, Time, words } from "../../components/time";
+import { Deadline, Time, Zone } from "../../components/time";
 import { Value } from "../../components/values";
 import type { Firing, Firing_Cause, Firing_Outcome, ScheduledWfRun } from "../../contract";
 import { link } from "../../routes";
 import { Backfill, CancelBackfill, Delete, PauseOrResume, Trigger } from "./actions";
 import { FailedRuns } from "./failed_runs";
-import { calendarOf, intervalOf, latestRun, Outcome, OVERLAPS, zoneOf } from "./parts";
+import { EditSchedule } from "./editor";
+import { calendarOf, catchUpOf, catchUpText, intervalOf, latestRun, Outcome, OVERLAPS, zoneOf } from "./parts";
+import { shownZone } from "./zones";
 
 const CAUSES: Record<Firing_Cause, string> = { CRON: "Schedule", TRIGGER: "Manual", BACKFILL: "Backfill" };
 
@@ -19,8 +21,6 @@ const REASONS: Partial<Record<Firing_Outcome, string>> = {
   SKIPPED_MISSED: "Missed during an outage",
   SKIPPED_PAUSED: "The schedule was paused",
 };
-
-const CENTURY_S = 100 * 365 * 86_400;
 
 export function Schedule({ id }: { id: string }) {
   const found = useFollowed("littlehorse.LittleHorse/GetScheduledWfRun", { id });
@@ -32,6 +32,7 @@ export function Schedule({ id }: { id: string }) {
         {schedule && (
           <>
             <Trigger of={schedule} />
+            <EditSchedule of={schedule} />
             <PauseOrResume of={schedule} />
             <Backfill of={schedule} />
             <Delete of={schedule} done={() => (location.hash = link("schedules"))} />
@@ -39,7 +40,11 @@ export function Schedule({ id }: { id: string }) {
         )}
       </Header>
       <Trouble of={found.trouble} />
-      {schedule && <Details of={schedule} />}
+      {schedule && (
+        <Zone.Provider value={shownZone(zoneOf(schedule))}>
+          <Details of={schedule} />
+        </Zone.Provider>
+      )}
     </main>
   );
 }
@@ -81,9 +86,9 @@ function Details({ of: schedule }: { of: ScheduledWfRun }) {
             ))}
           </Fact>
         )}
-        {options?.calendar && <Fact name="Calendar">{calendarOf(options.calendar)}</Fact>}
+        {options?.calendar && <Fact name="Calendar">{calendarOf(options.calendar, shownZone(zoneOf(schedule)))}</Fact>}
         <Fact name="On overlap">{OVERLAPS[options?.overlap ?? "OVERLAP_ALLOW"]}</Fact>
-        <Fact name="After an outage">{catchUp(schedule)}</Fact>
+        <Fact name="After an outage">{catchUpText(catchUpOf(schedule))}</Fact>
       </Facts>
       <Facts areTiles>
         {tile("Started", state.started)}
@@ -109,13 +114,6 @@ function Details({ of: schedule }: { of: ScheduledWfRun }) {
       <InputValues of={schedule} />
     </>
   );
-}
-
-function catchUp({ options }: ScheduledWfRun): string {
-  if (options && options.catchUpSeconds === undefined) return "Start the latest missed time";
-  const seconds = Number(options?.catchUpSeconds ?? Infinity);
-  if (seconds >= CENTURY_S) return "Start every missed time";
-  return seconds === 0 ? "Start no missed time" : `Start times missed by up to ${words(seconds * 1000)}`;
 }
 
 function Firings({ of }: { of: Firing[] }) {

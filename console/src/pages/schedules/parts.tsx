@@ -1,8 +1,13 @@
-/** What the list and the page of a schedule both show. */
+/** What the list, the page and the dialogs of a schedule share. */
 
+import type { ComponentChildren } from "preact";
 import { Status } from "../../components/status";
 import { Relative, Time, words } from "../../components/time";
 import type { Firing, Overlap, ScheduleCalendar, ScheduledWfRun, ScheduleState } from "../../contract";
+import { shownZone, timeOf, wallTime } from "./zones";
+
+const CENTURY_S = 100 * 365 * 86_400;
+export const DAY_MS = 86_400_000;
 
 export const OVERLAPS: Record<Overlap, string> = {
   OVERLAP_ALLOW: "Start another run",
@@ -20,9 +25,27 @@ export function intervalOf({ intervalSeconds, options }: ScheduledWfRun): string
   return intervalSeconds && `every ${words(Number(intervalSeconds) * 1000, 4)}${zone}`;
 }
 
-export function calendarOf({ startMs, endMs, phaseSeconds, jitterSeconds, skippedDays }: ScheduleCalendar): string {
-  const time = (ms: string) => `${new Date(Number(ms)).toISOString().slice(0, 16).replace("T", " ")} UTC`;
-  const dates = (skippedDays ?? []).map((day) => new Date(day * 86_400_000).toISOString().slice(0, 10));
+/** A schedule without options starts every missed time. Empty: only the latest. */
+export function catchUpOf({ options }: ScheduledWfRun): string {
+  return options ? (options.catchUpSeconds ?? "") : String(CENTURY_S);
+}
+
+export function catchUpText(seconds: string): string {
+  if (!seconds) return "Start the latest missed time";
+  if (Number(seconds) >= CENTURY_S) return "Start every missed time";
+  return seconds === "0" ? "Start no missed time" : `Start times missed by up to ${words(Number(seconds) * 1000)}`;
+}
+
+export const CATCH_UPS = ["", "0", "3600", "86400", String(CENTURY_S)];
+
+export function dateOf(day: number): string {
+  return new Date(day * DAY_MS).toISOString().slice(0, 10);
+}
+
+export function calendarOf(calendar: ScheduleCalendar, zone: string): string {
+  const { startMs, endMs, phaseSeconds, jitterSeconds, skippedDays = [] } = calendar;
+  const time = (ms: string) => `${wallTime(Number(ms), zone).replace("T", " ")} ${zone}`;
+  const dates = skippedDays.map(dateOf);
   const parts = [
     startMs && `from ${time(startMs)}`,
     endMs && `until ${time(endMs)}`,
@@ -75,4 +98,32 @@ export function Outcome({ of }: { of: Firing }) {
   if (of.outcome === "FAILED_TO_START") return <Status of={of.outcome} />;
   if (of.status === "EXCEPTION") return <span class="status expected">business error or aborted</span>;
   return of.status === "HALTED" ? <span class="status neutral">deleted</span> : <Status of={of.status} />;
+}
+
+/** Edits a time, in milliseconds or empty, as the zone's clock shows it. The children are a hint. */
+export function TimeField(props: {
+  label: string;
+  zone: string;
+  ms: string;
+  set: (ms: string) => void;
+  isRequired?: boolean;
+  children?: ComponentChildren;
+}) {
+  const zone = shownZone(props.zone);
+  return (
+    <label>
+      <span>
+        {props.label} <span class="faint">in {zone}</span>
+      </span>
+      <input
+        type="datetime-local"
+        min="1970-01-02T00:00"
+        max="9999-12-31T23:59"
+        required={props.isRequired}
+        value={props.ms && wallTime(Number(props.ms), zone)}
+        onInput={({ currentTarget: { value } }) => props.set(value && String(timeOf(value, zone)))}
+      />
+      {props.children && <small>{props.children}</small>}
+    </label>
+  );
 }

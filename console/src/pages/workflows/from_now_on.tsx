@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
-import { Action } from "../../components/dialog";
+import { Dialog, Opener } from "../../components/dialog";
 import { Trouble } from "../../components/layout";
 import { runsText } from "../../components/run_link";
 import type { BulkJob, SwitchRule, VersionSwitch, VersionSwitch_Loop, WfSpecId } from "../../contract";
@@ -39,34 +39,37 @@ function findingsOf({ verdict, loops = [] }: VersionSwitch) {
   return [verdict, ...loops.map((loop) => loop.verdict)].flatMap((each) => each?.findings ?? []);
 }
 
-export function FromNowOn(props: {
+interface Props {
   to: WfSpecId;
   rule?: SwitchRule;
-  obstacle?: string;
   started: (job: BulkJob) => void;
-}) {
-  const { to: wfSpecId, rule, obstacle } = props;
-  const [isOpen, open] = useState(false);
-  const [accept, consent] = useState<string[]>([]);
-  const asked = JSON.stringify({ wfSpecId, accept });
-  const { answer, trouble } = useLoaded(
-    async () => (isOpen && !obstacle ? { asked, ...(await preview({ wfSpecId, accept })) } : undefined),
-    [isOpen, asked],
+}
+
+export function FromNowOn(props: Props & { obstacle?: string }) {
+  return (
+    <Opener name="Migrate from now on" obstacle={props.obstacle} isWide>
+      <SwitchDialog {...props} />
+    </Opener>
   );
+}
+
+function SwitchDialog(props: Props) {
+  const { rule } = props;
+  const [wfSpecId] = useState(props.to);
+  const [accept, consent] = useState(
+    rule && versionOf(rule.wfSpecId) === versionOf(wfSpecId) ? (rule.accept ?? []) : [],
+  );
+  const asked = JSON.stringify(accept);
+  const { answer, trouble } = useLoaded(async () => ({ asked, ...(await preview({ wfSpecId, accept })) }), [asked]);
   const switches = answer?.switches ?? [];
   const act = async (reason: string) => {
     await call("konik.v1.Runs/PutSwitchRule", { wfSpecId, accept, reason });
     const migrate = { wfSpecId, accept, ifCurrent: true, fromNowOn: true };
     props.started(await call("konik.v1.Runs/MigrateWfRuns", { migrate, reason }));
   };
-  const accepted = rule && versionOf(rule.wfSpecId) === versionOf(wfSpecId) ? (rule.accept ?? []) : [];
   return (
-    <Action
-      name="Migrate from now on"
+    <Dialog
       question={`Each live run will take version ${versionOf(wfSpecId)} at the next round of its loop, and its past stays as it is. Below is the dry run, which has changed nothing.`}
-      obstacle={obstacle}
-      opened={() => (consent(accepted), open(true))}
-      closed={() => open(false)}
       hasReason
       act={act}
       isIncomplete={
@@ -74,7 +77,6 @@ export function FromNowOn(props: {
         switches.some((each) => each.refusals?.length) ||
         !switches.some((each) => each.verdict?.moves)
       }
-      isWide
     >
       {!answer && !trouble && <progress aria-label="Dry run" />}
       {answer && switches.length === 0 && <p role="status">No live run has other code.</p>}
@@ -88,7 +90,7 @@ export function FromNowOn(props: {
         changed={consent}
       />
       <Trouble of={trouble} />
-    </Action>
+    </Dialog>
   );
 }
 

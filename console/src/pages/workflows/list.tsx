@@ -1,23 +1,27 @@
 /** The list of workflows. */
 
-import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { useStartable } from "../../api/specs";
 import { Empty, Header, Trouble } from "../../components/layout";
 import { Time } from "../../components/time";
 import type { WfSpecId } from "../../contract";
-import { link } from "../../routes";
+import { link, useQuery } from "../../routes";
 import { newestFirst, versionOf } from "./versions";
 
 /** Up to this number of rows, each reads its WfSpec. */
 const DETAILED_MAX = 50;
 
+/** The function `send_report` is registered as `send-report`. */
+function folded(name: string): string {
+  return name.toLowerCase().replace(/[\s_-]/g, "");
+}
+
 export function Workflows() {
   const found = useStartable();
-  const [part, narrow] = useState("");
+  const [{ name: part }, filter] = useQuery({ name: "" });
   const all = [...Map.groupBy(found.answer?.results ?? [], (id) => id.name!)];
-  const shown = all.filter(([name]) => name.includes(part.trim().toLowerCase()));
+  const shown = all.filter(([name]) => folded(name).includes(folded(part)));
   return (
     <main>
       <Header title="Workflows" description="A name with the prefix task: is a task, which can also start by itself.">
@@ -25,7 +29,8 @@ export function Workflows() {
           type="search"
           aria-label="Filter by name"
           placeholder="Filter by name"
-          onInput={(event) => narrow(event.currentTarget.value)}
+          value={part}
+          onInput={(event) => filter({ name: event.currentTarget.value })}
         />
       </Header>
       <Trouble of={found.trouble} />

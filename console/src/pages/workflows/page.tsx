@@ -1,26 +1,21 @@
-/** The page of one workflow: its picture, its versions, its tasks, and a form to start it. */
+/** The page of one workflow: its picture, its versions and its tasks. */
 
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useRef } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useEveryPage, useLoaded } from "../../api/hooks";
-import { idText } from "../../api/ids";
-import { useKept } from "../../api/kept";
 import { useAllowed } from "../../api/permissions";
-import { isTask, requirePlainInputs } from "../../api/specs";
-import { Action } from "../../components/dialog";
+import { isTask } from "../../api/specs";
 import { Empty, Header, Trouble } from "../../components/layout";
-import { secondsOf, Time } from "../../components/time";
-import type { WfSpec, WfSpecId } from "../../contract";
-import type { Values } from "../../fields/documents";
-import { FileRoutes, filesAt } from "../../fields/files";
-import { useInputs } from "../../fields/inputs";
-import { link } from "../../routes";
+import { Time } from "../../components/time";
+import type { WfSpecId } from "../../contract";
+import { filtered, link, useQuery } from "../../routes";
 import { Runs } from "../runs/list";
 import { Schedules } from "../schedules";
 import { Curl } from "./curl";
 import { Diagram } from "./diagram";
 import { Differences } from "./differences";
 import { LiveVersions } from "./live_versions";
+import { Start } from "./start";
 import { Tasks } from "./tasks";
 import { Times } from "./times";
 import { newestFirst, versionOf } from "./versions";
@@ -29,18 +24,19 @@ export function Workflow({ name, showsTimes }: { name: string; showsTimes: boole
   const showsCurl = useAllowed("ACL_WORKFLOW", ["READ", "RUN"], name);
   const versions = useEveryPage("littlehorse.LittleHorse/SearchWfSpec", { name });
   const ids = (versions.answer?.results ?? []).toSorted(newestFirst);
-  const [chosen, choose] = useState(0);
-  const [other, compare] = useState<number>();
-  const id = ids[chosen];
-  const spec = useLoaded(
-    async () => (id ? call("littlehorse.LittleHorse/GetWfSpec", id) : undefined),
-    [JSON.stringify(id)],
-  );
-  const before = useLoaded(
-    async () => (other === undefined ? undefined : call("littlehorse.LittleHorse/GetWfSpec", ids[other]!)),
-    [other],
-  );
-  const option = (each: WfSpecId, index: number) => <option value={index}>{versionOf(each)}</option>;
+  const [query, change] = useQuery<{ shown: string; compared: string }>({ shown: "", compared: "" });
+  // A deploy must not change the version under the eyes of somebody who is about to start it.
+  const newest = useRef<WfSpecId>(undefined);
+  newest.current ??= ids[0];
+  const version = query.shown || versionOf(newest.current);
+  const id = ids.find((id) => versionOf(id) === version);
+  const spec = useSpec(id);
+  const before = useSpec(ids.find((id) => versionOf(id) === query.compared));
+  const options = ids.map(versionOf).map((version) => <option key={version}>{version}</option>);
+  const tab = (...path: string[]) => {
+    const chosen = Object.entries(query).filter(([, value]) => value);
+    return chosen.length > 0 ? filtered(link(...path), Object.fromEntries(chosen)) : link(...path);
+  };
   if (versions.answer && ids.length === 0)
     return (
       <main>
@@ -62,39 +58,33 @@ export function Workflow({ name, showsTimes }: { name: string; showsTimes: boole
       >
         <label>
           Version
-          <select value={chosen} onChange={(event) => choose(Number(event.currentTarget.value))}>
-            {ids.map(option)}
+          <select value={version} onChange={(event) => change({ shown: event.currentTarget.value })}>
+            {options}
           </select>
         </label>
         {ids.length > 1 && (
           <label>
             Compare with
-            <select
-              value={other ?? ""}
-              onChange={({ currentTarget: { value } }) => compare(value ? Number(value) : undefined)}
-            >
+            <select value={query.compared} onChange={(event) => change({ compared: event.currentTarget.value })}>
               <option value="">–</option>
-              {ids.map(option)}
+              {options}
             </select>
           </label>
         )}
-        {spec.answer && <Start spec={spec.answer} />}
+        {spec.answer && versionOf(spec.answer.id) === version && <Start spec={spec.answer} />}
       </Header>
       <Trouble of={versions.trouble ?? spec.trouble} />
+      {versions.answer && !id && <Empty icon="search" title={`${name} has no version ${version}.`} />}
       {ids.length > 1 && spec.answer && !isTask(name) && (
-        <LiveVersions
-          ids={ids}
-          hasModule={!!spec.answer.module}
-          choose={(id) => choose(ids.findIndex((each) => versionOf(each) === versionOf(id)))}
-        />
+        <LiveVersions ids={ids} hasModule={!!spec.answer.module} choose={(id) => change({ shown: versionOf(id) })} />
       )}
       {spec.answer && before.answer && <Differences before={before.answer} after={spec.answer} />}
       {!isTask(name) && (
         <nav class="tabs" aria-label="Figures">
-          <a href={link("workflows", name)} aria-current={showsTimes ? undefined : "page"}>
+          <a href={tab("workflows", name)} aria-current={showsTimes ? undefined : "page"}>
             Right now
           </a>
-          <a href={link("workflows", name, "times")} aria-current={showsTimes ? "page" : undefined}>
+          <a href={tab("workflows", name, "times")} aria-current={showsTimes ? "page" : undefined}>
             Step times
           </a>
         </nav>
@@ -111,53 +101,6 @@ export function Workflow({ name, showsTimes }: { name: string; showsTimes: boole
   );
 }
 
-async function delayMsOf(text: string): Promise<string | undefined> {
-  if (!text.trim()) return undefined;
-  const seconds = secondsOf(text);
-  if (seconds === undefined) throw Error(`The delay ${text} is not a duration. Write 30s, 10m, 1h30m or 2d.`);
-  // An older state machine would drop the delay, and begin at once.
-  if (((await call("konik.v1.Overview/GetMachineVersion", {})).active ?? 0) < 4)
-    throw Error("Finish the upgrade of the cluster before you delay a start.");
-  return String(seconds * 1000);
-}
-
-function Start({ spec }: { spec: WfSpec }) {
-  const inputs = useInputs(spec);
-  const [delay, postpone] = useState("");
-  // A file is uploaded for the id of its run, so the id is kept as long as the inputs are.
-  const [kept, keep] = useKept<string>(`start/${spec.id?.name}`);
-  const runId = useMemo(() => kept ?? crypto.randomUUID().replaceAll("-", ""), [kept]);
-  const hasFiles = inputs.hasFiles && !isTask(spec.id?.name);
-  useEffect(() => void (hasFiles && keep(runId)), [hasFiles, runId]);
-  const start = async (variables: Values) => {
-    const { name, majorVersion, revision } = spec.id!;
-    await requirePlainInputs(name);
-    const request = { wfSpecName: name, majorVersion, revision, variables, delayMs: await delayMsOf(delay) };
-    const run = await call("littlehorse.LittleHorse/RunWf", { ...request, id: hasFiles ? runId : undefined });
-    keep();
-    location.hash = link("runs", idText(run.id));
-  };
-  return (
-    <Action
-      isPrimary
-      name="Start"
-      question={`A run of ${spec.id?.name} starts with these values.`}
-      isIncomplete={inputs.isLoading}
-      act={() => inputs.submit(start)}
-      done={inputs.reset}
-    >
-      <Trouble of={inputs.trouble} />
-      <FileRoutes.Provider value={{ upload: hasFiles ? filesAt("workflows", spec.id!.name!, runId) : undefined }}>
-        {inputs.fields}
-      </FileRoutes.Provider>
-      <label>
-        Delay
-        <input
-          value={delay}
-          placeholder="none, or such as 1h30m"
-          onInput={(event) => postpone(event.currentTarget.value)}
-        />
-      </label>
-    </Action>
-  );
+function useSpec(id?: WfSpecId) {
+  return useLoaded(async () => id && call("littlehorse.LittleHorse/GetWfSpec", id), [JSON.stringify(id)]);
 }
