@@ -62,9 +62,9 @@ export function Empty(props: { icon: IconName; title: string; children?: Compone
   );
 }
 
-/** An outage has one notice for the whole page. */
+/** An outage has one notice for the whole page, and an editor shows the errors of its fields itself. */
 export function Trouble({ of }: { of?: Error }) {
-  return of && !(of instanceof Outage) ? (
+  return of?.message && !(of instanceof Outage) ? (
     <p class="notice bad" role="alert">
       {of.message}
     </p>

@@ -8,8 +8,8 @@ import { type Draft, draftOf, EMPTIED, type Errors, isMandatory, partOf, pointer
 import { fileOf, FileView, Uploader } from "./files";
 import { boundsText, isNumeric, reading } from "./scalars";
 import { type Field, type Kind, labelOf, type Part } from "./schema";
-import { Heading, isSame, Shown, Totals } from "./shown";
-import { columnsOf } from "./tables";
+import { Heading, Shown, Totals } from "./shown";
+import { cellOf, columnsOf, isSame, pairRows } from "./tables";
 
 interface Props {
   label: string;
@@ -31,6 +31,7 @@ interface Props {
 
 const INPUT_TYPES: Partial<Record<Kind, string>> = { date: "date", time: "time", "date-time": "datetime-local" };
 const JSON_EXAMPLES: Record<string, string> = { object: '{"id": 1}', array: "[1, 2]" };
+const CELL_CHARACTERS_MAX = 40;
 const DURATION_HINT = "A duration, such as 1h30m or 2d.";
 const HINTS: Partial<Record<Kind, string>> = {
   "date-time": `In your time zone, ${new Intl.DateTimeFormat().resolvedOptions().timeZone}.`,
@@ -50,7 +51,7 @@ export function Control(props: Props) {
 }
 
 /** The texts below a control, and the attributes that tie them to it. */
-function useNotes({ field, hint, isCell }: Props, error?: string) {
+function useNotes({ field, hint, isCell, path }: Props, error?: string) {
   const id = useId();
   const { description, contentEncoding } = field.schema;
   const bounds = boundsText(field);
@@ -66,7 +67,7 @@ function useNotes({ field, hint, isCell }: Props, error?: string) {
       )}
     </div>
   );
-  return { notes, attributes: { id, "aria-describedby": `${id}-notes`, "data-wrong": error && "" } };
+  return { notes, attributes: { id, "aria-describedby": `${id}-notes`, "data-path": path, "data-wrong": error && "" } };
 }
 
 function Labelled(props: { of: Props; id: string; children: ComponentChildren }) {
@@ -127,9 +128,14 @@ function Files(props: Props) {
 function Rows(props: Props & { columns: Part[]; remover?: (index: number) => ComponentChildren }) {
   const { draft, path, errors, changed, columns, remover, proposed } = props;
   const items = draft.items ?? [];
+  const rows = items.map((item) =>
+    Object.fromEntries(columns.map((column) => [column.name, valueOf(column.field, partOf(item, column)) ?? null])),
+  );
+  const earlier = Array.isArray(proposed) ? proposed : [];
+  const origins = new Map(pairRows(columns, earlier, rows).map(({ before = -1, after }) => [after, earlier[before]]));
   const cell = (item: Draft, index: number, column: Part) => {
-    const [before, value] = [Array.isArray(proposed) && proposed[index], valueOf(column.field, partOf(item, column))];
-    const isChanged = isObject(before) && !isSame(column.field, value ?? null, own(before, column.name) ?? null);
+    const before = origins.get(index);
+    const isChanged = isObject(before) && !isSame(column.field, cellOf(rows[index], column), cellOf(before, column));
     return (
       <td class={`${isNumeric(column.field) ? "number" : ""} ${isChanged ? "changed" : ""}`}>
         <Control
@@ -171,8 +177,9 @@ function Single(props: Props) {
   const { notes, attributes } = useNotes(props, error);
   const isJson = draft.json !== undefined;
   const text = draft.json ?? draft.text ?? "";
+  const isProse = kind === "text" && schema.format !== "password";
   // A single line would drop the line breaks of a proposal. The control must not change while the user types.
-  const isLong = useRef(!!schema["x-multiline"]);
+  const isLong = useRef(!!schema["x-multiline"] || (props.isCell && isProse && text.length > CELL_CHARACTERS_MAX));
   isLong.current ||= kind === "text" && text.includes("\n");
   const type = kind === "text" && schema.format === "password" ? "password" : INPUT_TYPES[kind];
   const common = {
@@ -206,7 +213,7 @@ function Single(props: Props) {
           ))}
         </select>
       ) : isLong.current ? (
-        <textarea {...common} class="prose" rows={4} />
+        <textarea {...common} class="prose" rows={props.isCell ? 2 : 4} />
       ) : (
         <input
           {...common}

@@ -4,10 +4,11 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Refusal } from "../api/calls";
 import { useKept } from "../api/kept";
 import type { Asked, AskedType } from "../components/dialog";
+import { Trouble } from "../components/layout";
 import { Control } from "./controls";
 import { documentOf, encode, type Json, jsonText, own, type Values } from "./documents";
 import { type Draft, draftOf, type Errors, pointer, Reader } from "./drafts";
-import { Field, type Part, type Schema } from "./schema";
+import { Field, labelOf, type Part, type Schema } from "./schema";
 
 export interface Variable extends Part {
   /** The type in which the value is sent. */
@@ -43,6 +44,21 @@ type Edits = Record<string, Draft>;
 type Send = (values: Values) => Promise<unknown>;
 
 const NO_EDITS: Edits = {};
+const INT_MAX = 2n ** 63n - 1n;
+
+/** What to write into a control whose text the browser cannot read, and therefore reports as empty. */
+const INCOMPLETE: Record<string, string> = {
+  date: "Write a date that exists, with its day, month and year.",
+  time: "Write the whole time, with its hour and minute.",
+  "datetime-local": "Write a date that exists, and its time with hour and minute.",
+};
+
+/** The edits of the editors that `keepsSecrets`, by their keys. */
+export const editsInMemory = new Map<string, Edits>();
+
+function exceeds64Bits(text: string): boolean {
+  return /^-?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) !== BigInt(text);
+}
 
 interface Options {
   /** The first values. One that the user leaves alone is sent exactly as it is, with its tags. */
@@ -52,17 +68,25 @@ interface Options {
   /** Otherwise a default that the user leaves alone is not sent, so that a schedule follows a later version's. */
   sendsDefaults?: boolean;
   offersJson?: boolean;
+  /** Whether masked edits also outlast the editor, until the page is reloaded. */
+  keepsSecrets?: boolean;
 }
 
 /** The edits are kept under `key` until `reset`. Masked ones stay in memory. */
 export function useEditor(key: string, variables: Variable[], options: Options) {
-  const { given, trustsGiven, sendsDefaults, offersJson } = options;
-  const [edits = NO_EDITS, keep] = useKept<Edits>(key, (all) => {
+  const { given, trustsGiven, sendsDefaults, offersJson, keepsSecrets } = options;
+  const [stored = NO_EDITS, store] = useKept<Edits>(key, (all) => {
     const unmasked = variables.filter(
       ({ name, field, isMasked }) => own(all, name) && !isMasked && !field.has("x-masked"),
     );
     return Object.fromEntries(unmasked.map(({ name }) => [name, all[name]!]));
   });
+  const edits = editsInMemory.get(key) ?? stored;
+  const keep = (next?: Edits) => {
+    if (next && keepsSecrets) editsInMemory.set(key, next);
+    else editsInMemory.delete(key);
+    store(next);
+  };
   const [marked, mark] = useState({ key, errors: new Map() as Errors, takesFocus: false });
   const errors: Errors = marked.key === key ? marked.errors : new Map();
   const show = (errors: Errors, takesFocus = true) => mark({ key, errors, takesFocus });
@@ -78,14 +102,18 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
 
   const refuse = (errors: Errors): never => {
     show(errors);
-    const lines = [...errors].map(([path, text]) => {
-      const [, first, ...rest] = path.split("/");
-      const label = variables.find(({ name }) => pointer("", name) === `/${first}`)?.label ?? first;
-      return label
-        ? `${[label, ...rest.map((each) => (/^\d+$/.test(each) ? Number(each) + 1 : each))].join(" › ")}: ${text}`
-        : text;
-    });
-    throw Error(lines.join("\n"));
+    throw Error(); // It has no message, because the summary below the fields shrinks with each correction.
+  };
+  const summary = [...errors].map(([path, text]) => {
+    const [, first, ...rest] = path.split("/");
+    const label = variables.find(({ name }) => pointer("", name) === `/${first}`)?.label ?? first;
+    const steps = rest.map((step) => (/^\d+$/.test(step) ? Number(step) + 1 : labelOf(step)));
+    return label ? `${[label, ...steps].join(" › ")}: ${text}` : text;
+  });
+  const onInvalid = (event: Event) => {
+    event.preventDefault(); // The browser's own message names neither the field nor what to write.
+    const inputs = [...element.current!.querySelectorAll<HTMLInputElement>("input:invalid")];
+    show(new Map(inputs.map((input) => [input.dataset.path!, INCOMPLETE[input.type] ?? input.validationMessage])));
   };
 
   const sendWith = async (reader: Reader, send: Send, entered = edits) => {
@@ -94,6 +122,8 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
       if (trustsGiven && own(given, name) && !own(entered, name)) return [[name, given![name]]];
       const document = reader.read(field, draftFor(variable, entered), pointer("", name), isRequired);
       if (document === undefined) return [];
+      if (type === "INT" && exceeds64Bits(String(document)))
+        reader.errors.set(pointer("", name), `Write a whole number from ${-INT_MAX - 1n} to ${INT_MAX}.`);
       if (own(entered, name)) return [[name, encode(type, document)]];
       const value = own(given, name);
       if (!value && !isRequired && !sendsDefaults) return [];
@@ -119,7 +149,8 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
       switchFailed={offersJson ? show : undefined}
       changed={(draft, path) => {
         keep({ ...edits, [variable.name]: draft });
-        show(new Map([...errors].filter(([at]) => !`${at}/`.startsWith(`${path}/`))), false);
+        const isAffected = (at: string) => `${at}/`.startsWith(`${path}/`) || path.startsWith(`${at}/`);
+        show(new Map([...errors].filter(([at]) => !isAffected(at))), false);
       }}
     />
   );
@@ -128,7 +159,7 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
     /** A new object after each change. */
     edits,
     fields: (
-      <div class="editor parts" ref={element}>
+      <div class="editor parts" ref={element} onInvalidCapture={onInvalid}>
         {variables.filter((each) => !each.isInternal && !each.isChosenLast).map(control)}
         {internal.length > 0 && (
           <details>
@@ -136,9 +167,10 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
             <div class="parts">{internal.map(control)}</div>
           </details>
         )}
+        {summary.length > 0 && <Trouble of={Error(summary.join("\n"))} />}
       </div>
     ),
-    /** Marks the fields that are wrong, or that the cluster refuses, and then throws their summary. */
+    /** Marks the fields that are wrong, or that the cluster refuses, and then throws. */
     submit: (send: Send, chosen: Edits = {}) => sendWith(new Reader(false), send, { ...edits, ...chosen }),
     /** Like `submit`, for values that may be incomplete. */
     save: (send: Send) => sendWith(new Reader(true), send),

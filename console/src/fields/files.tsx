@@ -2,7 +2,9 @@
 
 import { createContext } from "preact";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
+import { overNetwork, untilOutage } from "../api/connection";
 import { authenticated } from "../api/session";
+import { keepUpload, keptUpload } from "../api/uploads";
 import { isObject, type Json, type JsonObject, parseJson } from "./documents";
 
 /** The routes for the files of a page. The node decides who may use them. */
@@ -36,38 +38,42 @@ async function problemOf(response: Response): Promise<Error> {
   return Error(detail ?? `the node answers ${response.status}`);
 }
 
-/** This page's uploads, by their ids. The node serves one only when a draft or an answer has it. */
-const uploads = new Map<string, Blob>();
 const INLINE = /^(image\/(png|jpeg|webp|gif)|application\/pdf)$/;
 
-async function contentOf(route: string, id: string, signal: AbortSignal): Promise<Blob> {
-  const response = await authenticated((headers) => fetch(`${route}/${encodeURIComponent(id)}`, { headers, signal }));
+async function contentOf(route: string | undefined, id: string, signal: AbortSignal): Promise<Blob | undefined> {
+  const uploaded = await keptUpload(id);
+  if (uploaded || !route) return uploaded;
+  const options = { signal: AbortSignal.any([signal, untilOutage()]) };
+  const send = (headers: Record<string, string>) =>
+    fetch(`${route}/${encodeURIComponent(id)}`, { ...options, headers });
+  const response = await overNetwork(() => authenticated(send));
   if (!response.ok) throw await problemOf(response);
-  return response.blob();
+  return overNetwork(() => response.blob());
 }
 
 /** The node gives a type only to the few formats that cannot run a script. Anything else can only be saved. */
 export function FileView({ of: file }: { of: StoredFile }) {
   const route = useContext(FileRoutes).fetch;
-  const isAvailable = !!route || uploads.has(file.id);
+  const [tries, retry] = useState(0);
   const [isWanted, want] = useState(false);
   const [isLarge, enlarge] = useState(false);
   const [{ url, type = "", trouble }, tell] = useState<{ url?: string; type?: string; trouble?: Error }>({});
   const isLoaded = isWanted || /^image\/|^application\/pdf/.test(file.mediaType);
   const link = useRef<HTMLAnchorElement>(null);
   useEffect(() => {
-    if (!isAvailable || !isLoaded) return;
+    if (!isLoaded) return;
     const loading = new AbortController();
     const { signal } = loading;
-    Promise.resolve(uploads.get(file.id) ?? contentOf(route!, file.id, signal))
+    contentOf(route, file.id, signal)
       .then((blob) => {
+        if (!blob || signal.aborted) return;
         const url = URL.createObjectURL(blob);
         signal.addEventListener("abort", () => URL.revokeObjectURL(url));
         tell({ url, type: blob.type });
       })
       .catch((trouble: Error) => signal.aborted || tell({ trouble }));
     return () => loading.abort();
-  }, [route, file.id, isLoaded]);
+  }, [route, file.id, isLoaded, tries]);
   useEffect(() => void (isWanted && link.current?.click()), [url]);
   const isPdf = type === "application/pdf" && navigator.pdfViewerEnabled;
   return (
@@ -83,14 +89,22 @@ export function FileView({ of: file }: { of: StoredFile }) {
           <a ref={link} href={url} download={file.name}>
             {fileText(file)}
           </a>
-        ) : isAvailable && !isLoaded ? (
+        ) : route && !isLoaded ? (
           <button type="button" class="small" onClick={() => want(true)}>
             Download {fileText(file)}
           </button>
         ) : (
           fileText(file)
         )}
-        {trouble && <small class="trouble"> It cannot be loaded: {trouble.message}</small>}
+        {trouble && (
+          <small class="trouble">
+            {" "}
+            It cannot be loaded: {trouble.message}{" "}
+            <button type="button" class="small" onClick={() => (tell({}), retry(tries + 1))}>
+              Try again
+            </button>
+          </small>
+        )}
       </figcaption>
     </figure>
   );
@@ -106,13 +120,15 @@ async function upload(route: string, file: File, progress: (share: number) => vo
       request.upload.onprogress = ({ loaded, total }) => progress(loaded / total);
       request.onload = () => resolve(new Response(request.responseText, { status: request.status }));
       request.onerror = () => reject(Error("the connection was lost, or the file is too large"));
+      request.onabort = () => reject(Error("the node does not answer"));
+      untilOutage().addEventListener("abort", () => request.abort());
       request.send(file);
     });
   const response = await authenticated(send);
   if (!response.ok) throw await problemOf(response);
   const value = parseJson(await response.text());
   const { id, mediaType } = fileOf(value)!;
-  uploads.set(id, file.slice(0, file.size, INLINE.test(mediaType) ? mediaType : "application/octet-stream"));
+  await keepUpload(id, file.slice(0, file.size, INLINE.test(mediaType) ? mediaType : "application/octet-stream"));
   return value;
 }
 
@@ -126,6 +142,7 @@ export function Uploader(props: { attributes: object; isMultiple: boolean; uploa
   if (!route) return <small>No file can be uploaded here. Use the SDK or the JSON routes.</small>;
   const start = async (input: HTMLInputElement) => {
     const failed: string[] = [];
+    complain([]);
     input.setCustomValidity("Wait until the upload has finished.");
     for (const file of [...input.files!]) {
       progress(0);

@@ -13,6 +13,23 @@ export function isNumeric({ kind }: Field): boolean {
   return kind === "integer" || kind === "number" || kind === "decimal";
 }
 
+/** A number with a larger exponent keeps it, because nobody could count its zeros. */
+const EXPONENT_MAX = 100;
+
+/** The same number without an exponent. Python writes a Decimal as `2.0E+2` or `1E-7` after some divisions. */
+export function withoutExponent(text: string): string {
+  const [, sign, whole, fraction = "", exponent] = /^(-?)(\d+)(?:\.(\d*))?e([+-]?\d+)$/i.exec(text) ?? [];
+  if (!whole || Math.abs(Number(exponent)) > EXPONENT_MAX) return text;
+  const places = fraction.length - Number(exponent);
+  return sign + withPlaces(BigInt(whole + fraction) * 10n ** BigInt(Math.max(0, -places)), Math.max(0, places));
+}
+
+/** Writes a count of hundredths, for example, as a number with two places. */
+export function withPlaces(units: bigint, places: number): string {
+  const digits = String(units < 0 ? -units : units).padStart(places + 1, "0");
+  return `${units < 0 ? "-" : ""}${places ? `${digits.slice(0, -places)}.${digits.slice(-places)}` : digits}`;
+}
+
 /** The value as its control holds it. Undefined if the control cannot show it. */
 export function textOf(field: Field, value: Json): string | undefined {
   const string = typeof value === "string" ? value : undefined;
@@ -34,7 +51,7 @@ export function textOf(field: Field, value: Json): string | undefined {
     case "number":
       return number?.replace(".", POINT);
     case "decimal":
-      return (number ?? string)?.replace(".", POINT);
+      return (number ?? string) && withoutExponent(String(value)).replace(".", POINT);
     case "seconds":
       return number && durationText(number);
     case "date":
@@ -65,13 +82,23 @@ export function valueIn(field: Field, text: string): Json {
       return new LosslessNumber(secondsIn(typed));
     case "duration":
       return /^-?P/.test(typed) ? typed : secondsIn(typed).replace(/^(-?)(.+)/, "$1PT$2S");
+    case "date":
+      return withFullYear(typed);
     case "time":
       return typed.padEnd("00:00:00".length, ":00");
     case "date-time":
-      return timestampIn(typed);
+      return timestampIn(withFullYear(typed));
     default:
+      if (field.schema.contentEncoding === "base64" && !/^[\w+/-]*={0,2}$/.test(text))
+        throw Error("Write the bytes in Base64, as in aGk= for the text hi.");
       return text;
   }
+}
+
+/** A browser takes `03/01/27` for the year 27. Only the user knows the century. */
+function withFullYear(typed: string): string {
+  if (!/^[1-9]\d{3}-/.test(typed)) throw Error(`Write the year with four digits, as in ${new Date().getFullYear()}.`);
+  return typed;
 }
 
 /** Without a `type`, text that does not look like JSON is a string. */
@@ -142,7 +169,7 @@ function localText(time: Date): string | undefined {
 function timestampIn(typed: string): string {
   const time = new Date(typed);
   if (!localText(time)?.startsWith(typed.slice(0, "2000-01-01T00:00".length)))
-    throw Error("This time does not exist in your time zone.");
+    throw Error("This time does not exist in your time zone, whose clocks skip it. Choose an earlier or a later one.");
   const minutes = -time.getTimezoneOffset();
   const offset = new Date(Math.abs(minutes) * 60_000).toJSON().slice(11, 16);
   return `${typed.padEnd("2000-01-01T00:00:00".length, ":00")}${minutes < 0 ? "-" : "+"}${offset}`;
@@ -164,7 +191,7 @@ function boundsOf(field: Field) {
   const unit = kind === "text" ? "character" : kind === "list" ? "item" : kind === "seconds" ? "second" : "";
   if (schema.contentEncoding || (!unit && !isNumeric(field) && kind !== "date")) return [];
   return RULES.flatMap(([keywords, allowed, ofNumbers, ofDates]) => {
-    const bound = keywords.map((each) => schema[each]?.toString()).find(Boolean);
+    const bound = keywords.map((keyword) => withoutExponent(String(schema[keyword] ?? ""))).find(Boolean);
     const words = [kind === "date" ? ofDates : ofNumbers, bound, unit && (bound === "1" ? unit : `${unit}s`)];
     return bound ? [{ bound, allowed, text: words.join(" ").trim() }] : [];
   });

@@ -1,14 +1,13 @@
 /** A typed value, for a person to read. No number is rounded, and no field is left out. */
 
-import { compareNumber, isNumber } from "lossless-json";
 import { Linked } from "../components/linked";
 import { envelopeOf } from "../components/values";
-import { areEqual, isObject, type Json, type JsonObject, jsonText, own, withoutZoneName } from "./documents";
+import { isObject, type Json, type JsonObject, jsonText, own, withoutZoneName } from "./documents";
 import { memberOf } from "./drafts";
 import { fileOf, FileView } from "./files";
-import { isNumeric, POINT, textOf } from "./scalars";
+import { isNumeric, POINT, textOf, withoutExponent } from "./scalars";
 import { Field, type Part } from "./schema";
-import { columnsOf, totalOf } from "./tables";
+import { cellOf, type Column, columnsOf, isSame, pairRows, type RowPair, totalOf } from "./tables";
 
 export const MASK = "*****";
 const UNTYPED = new Field({});
@@ -17,10 +16,10 @@ const DAY = new Intl.DateTimeFormat([], { dateStyle: "medium", timeZone: "UTC" }
 
 /** `proposed` is the value that an answer has replaced. A table marks the cells that differ from it. */
 export function Shown({ field, value, proposed }: { field: Field; value: Json; proposed?: Json }) {
-  if (value === MASK || field.schema["x-masked"] || envelopeOf(value))
-    return <span class="masked">{envelopeOf(value) ?? "masked"}</span>;
   if (value === null || value === "" || (typeof value === "object" && Object.keys(value).length === 0))
     return <span class="faint">–</span>;
+  if (value === MASK || field.schema["x-masked"] || envelopeOf(value))
+    return <span class="masked">{envelopeOf(value) ?? "masked"}</span>;
   const [file, columns] = [fileOf(value), columnsOf(field)];
   if (file) return <FileView key={file.id} of={file} />;
   if (columns && Array.isArray(value) && value.every(isObject))
@@ -43,7 +42,7 @@ export function Shown({ field, value, proposed }: { field: Field; value: Json; p
     case "choice":
       return <>{field.choices().find((each) => jsonText(each.value) === jsonText(value))!.label}</>;
     case "decimal":
-      return <Amount of={text} />;
+      return <Amount of={withoutExponent(text)} />;
     case "date":
       return <time dateTime={text}>{DAY.format(new Date(text))}</time>;
     case "date-time":
@@ -83,55 +82,42 @@ export function ShownParts({ of: parts, value, others }: { of: Part[]; value: Js
   );
 }
 
-/** Rows are compared with the proposed ones by their position. */
 function ShownTable({ columns, rows, proposed }: { columns: Part[]; rows: JsonObject[]; proposed?: Json[] }) {
-  const cellsOf = (row: JsonObject) => entriesOf(columns, row).filter((each) => each.field.kind !== "constant");
-  const extra = [...new Set(rows.flatMap((row) => Object.keys(row)))].filter((key) => !key.startsWith("$"));
-  const all = [
-    ...columns,
-    ...extra.flatMap((name) =>
-      columns.some((each) => each.name === name) ? [] : { name, label: name, field: UNTYPED },
-    ),
-  ];
-  const valueOf = (row: Json | undefined, name: string) =>
-    isObject(row) ? (cellsOf(row).find((each) => each.name === name)?.value ?? null) : undefined;
-  const row = (value: Json, before?: Json, note?: string) => (
-    <tr class={note && "changed"}>
-      {all.map(({ name, label, field }, index) => {
-        const [now, old] = [valueOf(value, name) ?? null, valueOf(before, name)];
-        const isChanged = old !== undefined && !isSame(field, now, old);
-        return (
-          <td data-label={label} class={`${isNumeric(field) ? "number" : ""} ${isChanged ? "changed" : ""}`}>
-            {isChanged && (
-              <del>
-                <Shown field={field} value={old} />
-              </del>
-            )}{" "}
-            <Shown field={field} value={now} /> {note && index === 0 && <span class="detail changed">{note}</span>}
-          </td>
-        );
-      })}
-    </tr>
-  );
+  const names = [...new Set(rows.flatMap((row) => Object.keys(row)))];
+  const extra = names.filter((name) => !name.startsWith("$") && !columns.some((column) => column.name === name));
+  const all = [...columns, ...extra.map((name) => ({ name, label: name, field: UNTYPED }))];
+  const row = ({ before, after }: RowPair) => {
+    const note = proposed && (before === undefined ? "added" : after === undefined ? "removed" : undefined);
+    const earlier = proposed?.[before ?? -1];
+    const value = after === undefined ? earlier : rows[after];
+    return (
+      <tr class={note && "changed"}>
+        {all.map((column, index) => {
+          const { label, field } = column;
+          const isChanged = earlier !== undefined && !isSame(field, cellOf(value, column), cellOf(earlier, column));
+          return (
+            <td data-label={label} class={`${isNumeric(field) ? "number" : ""} ${isChanged ? "changed" : ""}`}>
+              {isChanged && (
+                <del>
+                  <Shown field={field} value={cellOf(earlier, column)} />
+                </del>
+              )}{" "}
+              <Shown field={field} value={cellOf(value, column)} />{" "}
+              {note && index === 0 && <span class="detail changed">{note}</span>}
+            </td>
+          );
+        })}
+      </tr>
+    );
+  };
   return (
     <table class="records">
       <Heading of={all} />
-      <tbody>
-        {rows.map((each, index) => row(each, proposed?.[index], proposed && !proposed[index] ? "added" : undefined))}
-        {proposed?.slice(rows.length).map((each) => row(each, undefined, "removed"))}
-      </tbody>
-      <Totals of={all} values={({ name }) => rows.map((each) => valueOf(each, name))} />
+      <tbody>{pairRows(all, proposed ?? [], rows).map(row)}</tbody>
+      <Totals of={all} values={(column) => rows.map((value) => cellOf(value, column))} />
     </table>
   );
 }
-
-/** The amounts 12.5 and 12.50 are the same. */
-export function isSame(field: Field, one: Json, other: Json): boolean {
-  const [first, second] = [String(one), String(other)];
-  return isNumeric(field) && isNumber(first) && isNumber(second) ? !compareNumber(first, second) : areEqual(one, other);
-}
-
-type Column = Pick<Part, "name" | "label" | "field">;
 
 export function Heading({ of: columns, hasActions }: { of: Column[]; hasActions?: boolean }) {
   return (

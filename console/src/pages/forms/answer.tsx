@@ -1,20 +1,22 @@
 /** The fields of a form, to fill in or to read. */
 
 import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
 import type { Command } from "../../api/hooks";
 import { useKept } from "../../api/kept";
+import { useAllowed, useDenial } from "../../api/permissions";
+import { Opener } from "../../components/dialog";
 import { Panel, Trouble } from "../../components/layout";
 import { Linked } from "../../components/linked";
 import type { Form, UserTaskRun } from "../../contract";
 import { areEqual, documentOf, type JsonObject, jsonText, own, type Values } from "../../fields/documents";
 import type { Draft } from "../../fields/drafts";
-import { useEditor, type Variable, variableOf } from "../../fields/editor";
+import { editsInMemory, useEditor, type Variable, variableOf } from "../../fields/editor";
 import { labelOf, parseSchema } from "../../fields/schema";
 import { entriesOf, MASK, Shown, ShownParts } from "../../fields/shown";
 import { columnsOf } from "../../fields/tables";
-import { formLink, requireUser } from "./parts";
+import { formLink, requireUser, titleOf } from "./parts";
 
 function fieldsOf({ schema, fields = [], userTaskRun }: Form): { description?: string; variables: Variable[] } {
   const root = parseSchema(schema);
@@ -40,6 +42,11 @@ function draftOf({ initial, results }: UserTaskRun): Values {
   return { ...initial, ...results };
 }
 
+/** It stays the same when a repair opens the form again. */
+export function firstLink({ id, scheduledTime, first }: UserTaskRun): string {
+  return first ? formLink({ ...id, userTaskGuid: first.guid }, first.scheduledTime) : formLink(id, scheduledTime);
+}
+
 interface Props {
   form: Form;
   user: string;
@@ -55,7 +62,7 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
   const { description, variables } = useMemo(() => fieldsOf(form), [form.schema]);
   // A colleague's later draft must not change a field that the user has already read.
   const [given, give] = useState(draftOf(task));
-  const [replaced, replace] = useState<string[]>([]);
+  const [replaced, replace] = useState(Object.keys(editsInMemory.get(key) ?? {}));
   const secrets = variables.filter(({ name }) => task.secretFields?.includes(name) && own(given, name)?.str === MASK);
   const masks = Object.fromEntries(
     secrets.flatMap(({ name }) => (replaced.includes(name) ? [] : [[name, given[name]!]])),
@@ -66,15 +73,29 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
     {
       given: Object.fromEntries(Object.entries(given).filter(([at]) => !secrets.some(({ name }) => name === at))),
       sendsDefaults: true,
+      keepsSecrets: true,
     },
   );
   const [saved, remember] = useState<object>();
 
   // The number of saves that the fields are based on. It is kept as long as the edits are.
   const saves = savesOf(task);
-  const [known = saves.length, acknowledge] = useKept<number>(`${formLink(task.id, task.scheduledTime)}/saves`);
+  const [known = saves.length, acknowledge] = useKept<number>(`${firstLink(task)}/saves`);
   useLayoutEffect(() => acknowledge(Object.keys(editor.edits).length > 0 ? known : saves.length), []);
-  const isOutdated = saves.length > known && !command.isBusy;
+  // A save whose response was lost can still appear. It is then no colleague's newer draft.
+  const isUnconfirmed = useRef(false);
+  const isOwn = isUnconfirmed.current && saves.slice(known).every((save) => save.userId === user);
+  useLayoutEffect(() => {
+    if (!isOwn || saves.length <= known || command.isBusy) return;
+    acknowledge(saves.length);
+    isUnconfirmed.current = false;
+  }, [isOwn, saves.length, command.isBusy]);
+  const isOutdated = saves.length > known && !command.isBusy && !isOwn;
+
+  const wording = JSON.stringify([task.title, task.notes]);
+  const [seen = wording, see] = useKept<string>(`${firstLink(task)}/wording`);
+  useLayoutEffect(() => see(seen), []);
+  const isReworded = seen !== wording;
   const load = () => {
     give(draftOf(task));
     replace([]);
@@ -84,7 +105,9 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
 
   const request = (results: Values) => ({ userTaskRunId: task.id, userId: requireUser(user), results });
   const store = async (results: Values, policy?: "IGNORE_CLAIM") => {
+    isUnconfirmed.current = true;
     const stored = await call("littlehorse.LittleHorse/SaveUserTaskRunProgress", { ...request(results), policy });
+    isUnconfirmed.current = false;
     acknowledge(savesOf(stored).length);
   };
   const save = async (results: Values) => {
@@ -92,6 +115,7 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
     const emptied = Object.fromEntries(Object.keys(task.initial ?? {}).map((name) => [name, {}]));
     await store({ ...emptied, ...masks, ...results });
     remember(editor.edits);
+    see(wording);
   };
   const complete = async (results: Values) => {
     // The cluster fills the gaps of an answer from the saved draft, which would bring an emptied field back.
@@ -147,6 +171,12 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
           </p>
         ))}
       <Trouble of={command.trouble} />
+      {isReworded && (
+        <p class="notice still" role="status">
+          <b>The title or the notes of this form have changed.</b> It is now “{titleOf(task)}”. Your draft is kept. Read
+          the form again before you answer.
+        </p>
+      )}
       {isOutdated && (
         <p class="notice still" role="alert">
           {saves.at(-1)!.userId} has saved a newer draft.{" "}
@@ -179,6 +209,19 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
         </span>
       </footer>
     </form>
+  );
+}
+
+/** The disabled button of an open form that the user cannot answer. */
+export function NoAnswer({ form: { userTaskRun: task = {}, refusal } }: { form: Form }) {
+  const name = task.userTaskDefId?.name;
+  const denial = useDenial("ACL_USER_TASK", "ANSWER", name);
+  const mayAnswerAny = useAllowed("ACL_USER_TASK", ["RUN"], name);
+  const obstacle = (!mayAnswerAny && denial) || refusal || `This form is assigned to ${task.userId}.`;
+  return (
+    <Opener name="Answer" obstacle={obstacle}>
+      {null}
+    </Opener>
   );
 }
 

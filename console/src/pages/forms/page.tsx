@@ -17,7 +17,7 @@ import { FileRoutes } from "../../fields/files";
 import { parseSchema } from "../../fields/schema";
 import { Shown } from "../../fields/shown";
 import { link } from "../../routes";
-import { AnswerForm, Results, Unsent } from "./answer";
+import { AnswerForm, firstLink, NoAnswer, Results, Unsent } from "./answer";
 import { Assign, assign, useMayAssign } from "./assignment";
 import { History } from "./history";
 import {
@@ -143,6 +143,7 @@ export function FormPage({ id }: { id: GetFormRequest }) {
             ) : (
               <Results form={form} />
             )}
+            {isOpen(task) && !isEditable && <NoAnswer form={form} />}
             {!isEditable && !answering.isBusy && <Unsent link={kept!} />}
           </div>
           <History {...{ task, user, comment, write, sendComment }} failed={form.failedEvents} mayComment={mayAnswer} />
@@ -157,7 +158,7 @@ function linkTo(task?: UserTaskRun): string | undefined {
 }
 
 function keptName({ userTaskRun: task = {}, isSeat }: Form): string {
-  return isSeat ? `${idText(task.id?.wfRunId)}/${task.distinct}` : formLink(task.id, task.scheduledTime);
+  return isSeat ? `${idText(task.id?.wfRunId)}/${(task.first ?? task).distinct}` : firstLink(task);
 }
 
 function Absent({ id, reason, refusal }: { id: GetFormRequest; reason?: Error; refusal?: Error }) {
