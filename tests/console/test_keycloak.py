@@ -313,6 +313,9 @@ def test_a_login_lasts_as_long_as_the_providers_session_and_a_logout_ends_that(v
     log_in(page, "chris")
     for label, text in typed.items():
         expect(field(page, label)).to_have_value(text)
+    field(page, "Amount").fill("7500")
+    button(page, "Save").click()
+    expect(page.get_by_text("The draft is saved.")).to_be_visible()
 
     other_tab = page.context.new_page()
     other_tab.goto(page.url)

@@ -25,6 +25,11 @@ def test_a_person_logs_in_and_leaves(tmp_path: Path, browser: Browser) -> None:
         plain = f"http://{ports.cluster.http[ports.cluster.nodes[0].name]}/littlehorse.LittleHorse"
         assert page.request.post(f"{plain}/PutPrincipal", data={"id": USER, "globalAcls": allowed}).ok
         page.goto("/#/cluster")
+        assert page.request.get("/nodes").json() == {"isServing": True}, "the nodes' names need a login"
+        for token, message in (("wrong", "The cluster has refused the token"), ("cut…", "Token has characters")):
+            page.get_by_label("Token").fill(token)
+            page.get_by_role("button", name="Use token").click()
+            expect(page.get_by_role("alert").filter(has_text=message)).to_contain_text("Paste a current access token")
         page.get_by_role("button", name="Log in").click()
         for field, text in (("username", USER), ("password", PASSWORD)):
             page.locator(f"#{field}").fill(text)
