@@ -11,6 +11,7 @@ import sys
 
 from tests.explorer import (
     bounds,
+    bulk_jobs,
     campaigns,
     clusters,
     delays,
@@ -24,6 +25,7 @@ from tests.explorer import (
 
 CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
 CLUSTERS |= {each.__name__: each for each in (failure_holds.Holding, delays.Delaying, delays.DelayingInTwoPartitions)}
+CLUSTERS["InBulk"] = bulk_jobs.InBulk
 
 
 def _arguments():

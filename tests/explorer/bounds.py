@@ -3,6 +3,7 @@
 LARGE takes hours, and is for `make explore`.
 """
 
+from tests.explorer.bulk_jobs import InBulk
 from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
 from tests.explorer.clusters import SmallBatches, TwoPartitions
 from tests.explorer.delays import Delaying, DelayingInTwoPartitions
@@ -35,6 +36,7 @@ QUICK = (
     Sampled(range(30, 32), TwoPartitions, walks=4),
     Sampled(range(40, 42), SmallBatches, walks=4),
     Sampled(range(50, 52), Holding, walks=4),
+    Sampled(range(110, 112), InBulk, walks=4),
     Repaired(Sampled(range(50, 52), walks=4)),
     Limited(Sampled(range(60, 62), walks=4)),
     Varied(Sampled(range(70, 72), walks=4)),
@@ -65,6 +67,7 @@ FRESH = (
     Sampled(_seeds(200, 250), TwoPartitions),
     Sampled(_seeds(250, 300), SmallBatches),
     Sampled(_seeds(300, 360), Holding),
+    Sampled(_seeds(360, 380), InBulk),
     Repaired(_share(Exhaustive(size=1, depth=3), one_in=4)),
     Repaired(_share(Exhaustive(size=2, depth=2, only_basic=True), one_in=5)),
     Repaired(Sampled(_seeds(400, 480))),

@@ -22,6 +22,9 @@ SCRIPTS = {
     "second abort in a pause": "Script([Task()], [Start(), Abort(), Pause(), Abort(), Succeed(0)])",
     "second abort in finally": "Script([Finally([Wait()], [Form()])], [Start(), Abort(), Pause(), Answer(0), Abort()])",
     "second abort in except": "Script([Reraise([Wait()], [Task()])], [Start(), Abort(), Abort()])",
+    "second abort by a bulk job": (
+        "Script([Finally([Wait()], [Sleep()])], [Start(), Abort(), Pause(), Abort(), Time()], InBulk)"
+    ),
     "timeout and except": "Script([Timeout([Reraise([Wait()], [Task()])])], [Start(), Time()])",
     "deadline and handler": "Script([OnInterrupt('waits'), Deadline([Wait()])], [Start(), Interrupt('waits'), Time()])",
     "reminder": "Script([Form()], [StopWorker(), Start(), Time(), Terminate(), StartWorker()])",

@@ -16,7 +16,6 @@ from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import deletion, run_actions, termination, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import cut
-from konik.statemachine.runs.incidents import resolution
 from konik.statemachine.runs.jobs import progress, queue, rescues, selections
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
 from konik.statemachine.storage.tables import BULK_JOBS, bulk_job_key
@@ -98,7 +97,7 @@ def _act(run: Run, order: RunControl) -> None:
             engine.rescue(run, None, skip=False)
         case BulkControl.ABORT:
             run_actions.record(run, RunAction.ABORTED, order.origin)
-            resolution.abort(run, order.origin.reason)
+            engine.abort(run, order.origin.reason)
         case BulkControl.TERMINATE:
             run_actions.record(run, RunAction.TERMINATED, order.origin)
             termination.terminate(run, TerminateWfRunRequest(reason=order.origin.reason))

@@ -11,8 +11,11 @@ from konik.api.pb.bulk_job_pb2 import (
     BULK_JOB_COMPLETED,
     BulkDeleteWfRun,
     BulkJob,
+    ControlWfRunsRequest,
     CreateBulkJobRequest,
     GetBulkJobRequest,
+    RunSelection,
+    StartedBulkJobs,
 )
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import BulkJobId, ScheduledWfRunId
@@ -20,8 +23,10 @@ from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
 from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest
 from konik.api.pb.schedules_pb2 import ScheduleState
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
+from konik.statemachine.runs.jobs.selections import instance_of
 from konik.statemachine.storage.tables import SCHEDULE_STATES, WF_RUNS, schedule_state_key
 from konik.statemachine.topology import slots
 from tests.sim.counts import stored
@@ -116,13 +121,68 @@ class Cleaner:
             cluster.call("RunWf", run, self.begin, OTHER)
 
     def is_done(self) -> bool:
-        home = self._cluster.owner(slots.of_bulk_jobs(OTHER)).machine
-        found = (query(home, "GetBulkJob", GetBulkJobRequest(id=id), OTHER) for id in self._jobs)
-        return not self._is_busy and all(
-            each.code is Code.OK and BulkJob.FromString(each.body).status == BULK_JOB_COMPLETED for each in found
-        )
+        return not self._is_busy and all(job.status == BULK_JOB_COMPLETED for job in _jobs(self._cluster, self._jobs))
 
     def check(self) -> None:
-        left = {run.id.id for group in self._cluster.groups for run in stored(group.machine.view, OTHER, WF_RUNS)}
-        if missed := left & self._must_be_deleted:
+        if missed := _stored_runs(self._cluster) & self._must_be_deleted:
             raise Violation(f"no bulk job has deleted {sorted(missed)}")
+
+
+class Selector:
+    """Starts runs like `Cleaner`, and now and then a bulk job that deletes a list of them, which leaves one out."""
+
+    def __init__(self, cluster: "Partitioned") -> None:
+        self._cluster = cluster
+        self._unlisted: list[WfRun] = []
+        self._spared: set[str] = set()
+        self._listed: set[str] = set()
+        self._jobs: list[BulkJobId] = []
+        self._is_busy = False
+
+    def begin(self) -> None:
+        cluster = self._cluster
+        self._is_busy = cluster.is_faulty
+        if not self._is_busy:
+            return
+        if len(self._unlisted) > 1 and cluster.world.chance(0.5) and len(self._jobs) < BULK_JOBS_MAX:
+            spared, *listed = self._unlisted
+            self._unlisted = []
+            self._spared.add(spared.id.id)
+            self._listed.update(run.id.id for run in listed)
+            cluster.counts["bulk jobs on listed runs"] += 1
+            runs = [RunSelection.Run(id=run.id, instance=instance_of(run)) for run in listed]
+            request = ControlWfRunsRequest(action="DELETE", selections=[RunSelection(wf_spec_name=AT_ONCE, runs=runs)])
+            cluster.call("ControlWfRuns", request, self._on_job, OTHER)
+        else:
+            id = f"listed-{len(self._listed) + len(self._spared) + len(self._unlisted)}"
+            run = RunWfRequest(id=id, wf_spec_name=AT_ONCE, variables={"n": {"int": 0}})
+            cluster.call("RunWf", run, self._on_run, OTHER)
+
+    def _on_run(self, result: Result) -> None:
+        self._unlisted.append(WfRun.FromString(result.body))
+        self.begin()
+
+    def _on_job(self, result: Result) -> None:
+        self._jobs.append(StartedBulkJobs.FromString(result.body).jobs[0].id)
+        self.begin()
+
+    def is_done(self) -> bool:
+        return not self._is_busy and all(job.status == BULK_JOB_COMPLETED for job in _jobs(self._cluster, self._jobs))
+
+    def check(self) -> None:
+        left = _stored_runs(self._cluster)
+        if wrong := (left & self._listed) | (self._spared - left):
+            raise Violation(f"a bulk job has missed a listed run, or deleted another: {sorted(wrong)}")
+        if sum(job.bulk_control.succeeded for job in _jobs(self._cluster, self._jobs)) != len(self._listed):
+            raise Violation("the bulk jobs have not counted each listed run once")
+
+
+def _jobs(cluster: "Partitioned", ids: list[BulkJobId]) -> list[BulkJob]:
+    """A job that is not stored yet counts as running."""
+    home = cluster.owner(slots.of_bulk_jobs(OTHER)).machine
+    found = (query(home, "GetBulkJob", GetBulkJobRequest(id=id), OTHER) for id in ids)
+    return [BulkJob.FromString(result.body) if result.code is Code.OK else BulkJob() for result in found]
+
+
+def _stored_runs(cluster: "Partitioned") -> set[str]:
+    return {run.id.id for group in cluster.groups for run in stored(group.machine.view, OTHER, WF_RUNS)}

@@ -110,7 +110,7 @@ class Partitioned:
             clients.QueueUser(self, 0.4),
             clients.Registrar(self, draw((0.1, 1.0))),
             background.Backfiller(self, 2.0),
-            background.Cleaner(self),
+            background.Selector(self) if self.seed % 2 else background.Cleaner(self),
             clients.Terminator(self, 0.5),
             clients.Searcher(self, 0.5),
         )
