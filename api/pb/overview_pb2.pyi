@@ -118,16 +118,18 @@ class RunMatch(_message.Message):
     def __init__(self, run: _Optional[_Union[RunSummary, _Mapping]] = ..., source: _Optional[_Union[RunMatch.Source, str]] = ..., field: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
 
 class RunMatchList(_message.Message):
-    __slots__ = ("results", "bookmark", "incomplete", "unsearched")
+    __slots__ = ("results", "bookmark", "incomplete", "unsearched", "reasons")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     UNSEARCHED_FIELD_NUMBER: _ClassVar[int]
+    REASONS_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[RunMatch]
     bookmark: bytes
     incomplete: bool
     unsearched: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, results: _Optional[_Iterable[_Union[RunMatch, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., incomplete: bool = ..., unsearched: _Optional[_Iterable[str]] = ...) -> None: ...
+    reasons: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, results: _Optional[_Iterable[_Union[RunMatch, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., incomplete: bool = ..., unsearched: _Optional[_Iterable[str]] = ..., reasons: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListSchedulesRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "wf_spec_name")

@@ -2521,6 +2521,7 @@ export interface RunMatchList {
   bookmark?: string;
   incomplete?: boolean;
   unsearched?: string[];
+  reasons?: string[];
 }
 
 export interface RunRowList {

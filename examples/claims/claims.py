@@ -21,7 +21,6 @@ from konik.sdk import (
     Masked,
     Multiline,
     Total,
-    Words,
     ask,
     first,
     reassign,
@@ -192,7 +191,7 @@ def await_withdrawal(number: str) -> Settlement:
     raise Withdrawn(withdrawn.wait(number))
 
 
-@workflow(searchable=["claim.number", Words("claim.claimant")])
+@workflow(searchable=["claim.number", "claim.claimant"])
 def settle(claim: Claim) -> Settlement:
     try:
         settlement = first(lambda: decide(claim), lambda: await_withdrawal(claim.number))

@@ -487,9 +487,9 @@ class Client(Connection):
         return (Run(self, id, returns, typed) async for id in matching_ids(self, request))
 
     async def find(self, text: str, *, workflow: Runnable[Any] | str | None = None, limit: int = 20) -> FoundRuns:
-        """Finds runs and jobs by the start of an id, a searchable input or a searchable variable.
+        """Finds runs and jobs by the start of an id, or by words of searchable inputs or variables, in any order.
 
-        Letter case, accents and white space are ignored. Equal values come first, and the latest run of each.
+        Letter case, accents and punctuation are ignored. Equal values come first, and the latest run of each.
         """
         return await find_runs(self, text, "" if workflow is None else standalone.name_of(workflow), limit)
 

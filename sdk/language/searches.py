@@ -2,7 +2,10 @@
 
 
 class Words(str):
-    """A path whose text `find` also finds by its later words: `searchable=[Words("claim.name")]`."""
+    """A path whose first six words are indexed however long its text is: `searchable=[Words("claim.summary")]`.
+
+    `find` needs no option for the words of a text of up to 64 characters.
+    """
 
     __slots__ = ()
 

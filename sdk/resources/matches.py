@@ -1,4 +1,4 @@
-"""Finds the runs of all workflows and jobs by the start of a value or an id."""
+"""Finds the runs of all workflows and jobs by the words of a value, or the start of an id."""
 
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -31,6 +31,7 @@ class FoundRun:
     field: str
     """Such as `order.customer`. Empty for the id."""
     value: str
+    """The whole value, up to 1,000 characters."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,9 +42,11 @@ class FoundRuns:
     has_more: bool
     """More than `limit` runs match."""
     is_incomplete: bool
-    """The cluster has skipped candidates. Give more text, or a workflow."""
+    """The cluster has skipped candidates, for the `reasons`."""
     unsearched: tuple[str, ...] = field(default=(), compare=False)
     """Up to 20 inputs that are not searchable, such as `bill: invoice_number`."""
+    reasons: tuple[str, ...] = field(default=(), compare=False)
+    """Sentences that say why the result is incomplete."""
 
 
 async def best_matches(client: "Caller", text: str, wf_spec: str, limit: int) -> RunMatchList:
@@ -52,20 +55,22 @@ async def best_matches(client: "Caller", text: str, wf_spec: str, limit: int) ->
         raise ValueError(f"limit must be at least 1, but is {limit}")
     request = FindRunsRequest(text=text, wf_spec_name=wf_spec, limit=min(limit + 1, _PAGE_MATCHES))
     best, is_incomplete, unsearched = dict[str, RunMatch](), False, dict[str, None]()
+    reasons = dict[str, None]()
     async for page in pages(client, "FindRuns", request, RunMatchList):
         is_incomplete |= page.incomplete
         unsearched |= dict.fromkeys(page.unsearched)
+        reasons |= dict.fromkeys(page.reasons)
         for each in page.results:
             best.setdefault(wf_run_id_text(each.run.id), each)
         if len(best) > limit:
             break
-    return RunMatchList(results=best.values(), incomplete=is_incomplete, unsearched=unsearched)
+    return RunMatchList(results=best.values(), incomplete=is_incomplete, unsearched=unsearched, reasons=reasons)
 
 
 async def find_runs(client: "Caller", text: str, wf_spec: str, limit: int) -> FoundRuns:
     found = await best_matches(client, text, wf_spec, limit)
     runs = [_found(each) for each in found.results[:limit]]
-    return FoundRuns(runs, len(found.results) > limit, found.incomplete, tuple(found.unsearched))
+    return FoundRuns(runs, len(found.results) > limit, found.incomplete, tuple(found.unsearched), tuple(found.reasons))
 
 
 def _found(match: RunMatch) -> FoundRun:

@@ -7,7 +7,7 @@ The entries depend only on the object, and for a Variable also on its declaratio
 maintains them. To add an index, add a prefix function here, and a row to `INDEXED` or a group to an existing row.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import product
@@ -28,7 +28,7 @@ from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.steps.forms import folded
-from konik.statemachine.indexing import samples
+from konik.statemachine.indexing import samples, word_entries
 from konik.statemachine.indexing.index_keys import ANY, bounded_text, letter, optional, under, version
 from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.compiled import Plan
@@ -86,6 +86,11 @@ _WF_SPEC_BY_FINGERPRINT: Final = b"\x30"
 _WF_SPEC_WITH_MODULE: Final = b"\x31"
 RANKED_FORMS: Final = b"\x61"
 ANSWERS: Final = b"\x62"
+INPUT_WORDS: Final = b"\x81"
+VARIABLE_WORDS: Final = b"\x82"
+CHILD_IDS: Final = b"\x83"
+
+_BY_VALUE: Final = frozenset({_WF_RUN_BY_INPUT, _VARIABLE, _WF_RUN_BY_PARENT, INPUT_WORDS, VARIABLE_WORDS, CHILD_IDS})
 
 LAST_RANK: Final = 2**63
 """The rank of an open form without a due time."""
@@ -133,7 +138,7 @@ class Indexed[M: Message]:
 
 def is_ordered_by_value(key: bytes) -> bool:
     """Whether the key is an index entry whose place depends on a user's value, and not on its time."""
-    return key.startswith(keys.INDEX) and letter(key) in (_WF_RUN_BY_INPUT, _VARIABLE, _WF_RUN_BY_PARENT)
+    return key.startswith(keys.INDEX) and letter(key) in _BY_VALUE
 
 
 # Each of these functions returns the key prefix that a search scans. An argument of None matches any value.
@@ -157,6 +162,11 @@ def all_wf_runs(tenant: str, status: int | None = None) -> bytes:
     return keys.INDEX + keys.text(tenant) + _WF_RUN + optional(status)
 
 
+def all_children(tenant: str) -> bytes:
+    """The common prefix of `wf_runs_of_parent`."""
+    return keys.INDEX + keys.text(tenant) + _WF_RUN_BY_PARENT
+
+
 def wf_runs_of_parent(tenant: str, parent: WfRunId) -> bytes:
     return under(tenant, _WF_RUN_BY_PARENT, keys.wf_run_text(parent))
 
@@ -174,6 +184,20 @@ def wf_runs_with_input(tenant: str, wf_spec: str, path: str, text: str) -> bytes
 @keys.cached(CACHED_GROUPS)
 def _wf_runs_with_path(tenant: str, wf_spec: str, path: str) -> bytes:
     return under(tenant, _WF_RUN_BY_INPUT, wf_spec) + bounded_text(path)
+
+
+def all_words(tenant: str, index: bytes) -> bytes:
+    """The common prefix of `with_words`."""
+    return keys.INDEX + keys.text(tenant) + index
+
+
+def with_words(tenant: str, index: bytes, wf_spec: str, entries: Sequence[str]) -> list[bytes]:
+    """Objects with each of these entries in INPUT_WORDS, VARIABLE_WORDS or CHILD_IDS, whatever their field."""
+    prefix = _words_of_wf_spec(tenant, index, wf_spec)
+    return [prefix + bounded_text(entry, keys.rare_text) for entry in entries]
+
+
+_words_of_wf_spec: Final = keys.cached(CACHED_GROUPS)(under)
 
 
 def task_runs(tenant: str, task_def: str, status: int | None = None) -> bytes:
@@ -327,11 +351,18 @@ def _wf_run_facts(context: IndexedContext, wf_run: WfRun) -> Facts:
     parent = keys.wf_run_text(id.parent_wf_run_id) if id.HasField("parent_wf_run_id") else None
     origin = _version_of(wf_run.switched_from) if wf_run.HasField("switched_from") else None
     spec = _version_of(wf_run.wf_spec_id)
-    return spec, parent, origin, samples.top_level(spec[0], keys.wf_run_text(id)), wf_run.status
+    child = None if parent is None else id.id
+    return child, spec, parent, origin, samples.top_level(spec[0], keys.wf_run_text(id)), wf_run.status
+
+
+def _wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
+    """A child is also found by its own id, which its parent shows. The table of runs has it after the parent's."""
+    shared = _shared_wf_run_groups(tenant, facts[1:])
+    return shared if facts[0] is None else (*shared, *with_words(tenant, CHILD_IDS, facts[1][0], facts[:1]))
 
 
 @lru_cache(maxsize=CACHED_GROUPS)
-def _wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
+def _shared_wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
     (name, *version), parent, origin, level, status = facts
     known = [(None, None)] if is_task_name(name) else [(None, None), (version[0], None), version]
     groups = [wf_runs(tenant, name, major, revision, end) for major, revision in known for end in (None, status)]
@@ -341,6 +372,14 @@ def _wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
     if parent is not None:
         groups.append(under(tenant, _WF_RUN_BY_PARENT, parent))
     return tuple(groups)
+
+
+def input_groups(tenant: str, wf_spec: str, inputs: Sequence[tuple[str, str]], has_words: bool = True) -> list[bytes]:
+    """Returns the groups of a WfRun with these paths and texts."""
+    groups = [wf_runs_with_input(tenant, wf_spec, path, text) for path, text in inputs]
+    if has_words and (entries := word_entries.of([text for _, text in inputs])):
+        groups += with_words(tenant, INPUT_WORDS, wf_spec, entries)
+    return groups
 
 
 FRESH: Final = -1
@@ -401,7 +440,8 @@ def _variable_work(context: IndexedContext, variable: Variable) -> int:
 
 def _variable_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
     (wf_spec, major, revision), texts = facts
-    return tuple(variables(tenant, wf_spec, name, text, major, revision) for name, text in texts)
+    words = with_words(tenant, VARIABLE_WORDS, wf_spec, word_entries.of([text for _, text in texts]))
+    return *(variables(tenant, wf_spec, name, text, major, revision) for name, text in texts), *words
 
 
 def _variable_text(variable: Variable) -> str:
@@ -526,8 +566,8 @@ INDEXED: Final[dict[Table[Any], Indexed[Any]]] = {
         status=attrgetter("status"),
     ),
     RUN_INPUTS: Indexed(
-        facts=lambda context, run: (run.wf_spec_name, run.inputs[:]),  # A list is faster to iterate.
-        groups=lambda tenant, facts: tuple([wf_runs_with_input(tenant, facts[0], x.path, x.text) for x in facts[1]]),
+        facts=lambda context, run: (run.wf_spec_name, [(entry.path, entry.text) for entry in run.inputs[:]]),
+        groups=lambda tenant, facts: tuple(input_groups(tenant, *facts)),
         created=attrgetter("start_time"),
         id_text=lambda run: keys.wf_run_text(run.id),
     ),

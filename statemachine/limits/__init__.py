@@ -620,7 +620,10 @@ CHANGE_SHOWN_BYTES_MAX = 20_000
 
 UNSEARCHED_LISTED_MAX = 20
 WORDS_INDEXED_MAX = 6
-"""The words of a text by which a search finds it, if the workflow asks for that."""
+"""The first words of a text that `Words` indexes, however long the text is."""
+
+WORD_ENTRIES_MAX = 32
+"""Entries in the index of words for the inputs of one WfRun, or for one Variable."""
 
 FORMS_COUNTED_MAX = 500
 """Forms that an inbox counts in one box. It reads the unclaimed ones of groups, and else only their index entries."""
@@ -672,6 +675,18 @@ FIND_SEEKS_MAX = 20_000
 
 FIND_SEEKS_PER_RUN = 10
 """What reading a WfRun by its id counts as."""
+
+FIND_ENTRIES_MAX = 40_000
+"""Adjacent index entries that one page reads to find words in another order than the stored one."""
+
+FIND_WORDS_MAX = 8
+"""The longest typed words whose entries are read. The others are checked in the candidates."""
+
+FIND_LONG_TEXTS_MAX = 200
+"""The latest objects that a search reads because not all of their words are indexed."""
+
+FOUND_CHARACTERS_MAX = 1_000
+"""Characters of the value in a match."""
 
 PAGE_ENTRIES_MIN = 500
 """Index entries that a page reads even if it is overdue. They are adjacent on disk."""

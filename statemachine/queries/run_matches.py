@@ -1,15 +1,20 @@
 """FindRuns, which searches the ids, indexed inputs and searchable variables of all WfSpecs at once.
 
-It merges a skip scan of the table of runs with one of each indexed field. Its cost therefore depends on the number of
-fields and on the size of the page. A match has the same sort key in every partition: its rank, its value unless that
-equals the text, its time and id in reverse order, and a digest of its field.
+It merges a skip scan of the table of runs with one of each indexed field, and of each WfSpec's later words. Its cost
+therefore depends on the number of fields and on the size of the page. A match has the same sort key in every partition:
+its rank, its value unless that equals the text, its time and id in reverse order, and a digest of its field.
+
+Words in another order come last, newest first. Their candidates are the entries of the rarest typed word, and the
+latest objects whose words are not all indexed.
 
 Beyond about 2,000 fields with matches, or 1,500 matching ids that the caller may not read, the answer is incomplete.
 Values that share their first 45 bytes are read one by one, after the exact spelling.
 """
 
 import heapq
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cached_property
 from hashlib import blake2b
 from itertools import chain, islice
 from typing import Final, NamedTuple
@@ -21,28 +26,50 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
-from konik.statemachine.indexing import indexes
+from konik.statemachine.indexing import indexes, word_entries
 from konik.statemachine.indexing.index_keys import bounded_text, version
 from konik.statemachine.limits.names import TASK_OPTIONS, is_task_name
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.queries.overview import summary
+from konik.statemachine.queries.shared import indexed_texts
+from konik.statemachine.queries.shared.indexed_texts import IndexedText
 from konik.statemachine.queries.shared.lookups import require_version
+from konik.statemachine.queries.shared.overlaps import Overlaps
 from konik.statemachine.queries.shared.pagination import Pair, ShareReader, everything, fill, limit_of
-from konik.statemachine.queries.shared.skip_scans import AFTER, is_whole, matching
-from konik.statemachine.queries.shared.typed_text import folded
+from konik.statemachine.queries.shared.skip_scans import AFTER, is_whole, matching, spellings
+from konik.statemachine.queries.shared.typed_text import TypedText, folded
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs.indexed_inputs import shortened
 from konik.statemachine.security import carriers
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import RUN_INPUTS, VARIABLES, WF_RUNS, variable_key, wf_run_key
+from konik.statemachine.storage.tables import WF_RUNS, wf_run_key
 from konik.statemachine.values.text import input_texts
 from konik.statemachine.values.text.render import index_text
+from konik.statemachine.version import index_backfill
 
-_EQUAL_ID, _EQUAL_VALUE, _LONGER_VALUE, _LONGER_ID = b"1", b"2", b"3", b"4"
+_EQUAL_ID: Final = b"1"
+_EQUAL_VALUE: Final = b"2"
+_LONGER_VALUE: Final = b"3"
+_LONGER_CHILD_ID: Final = b"4"
+_LONGER_ID: Final = b"5"
+_ANY_ORDER: Final = b"6"
+
+_WORDS: Final = {
+    RunMatch.INPUT: indexes.INPUT_WORDS,
+    RunMatch.VARIABLE: indexes.VARIABLE_WORDS,
+    RunMatch.ID: indexes.CHILD_IDS,
+}
 _READ: Final = (ACL_WORKFLOW, READ)
 _REVERSED: Final = bytes(reversed(range(256)))
 _TIME_BYTES, _VERSION_BYTES = len(keys.long(0)), len(version(0, 0))
+
+_TOO_MANY: Final = "There were too many candidates. Give more text, or choose a workflow."
+_LONG_TEXTS: Final = "Long texts of older runs were searched only by their start."
+_UPGRADING: Final = "Later words and the ids of children are still being indexed after an upgrade."
+
+_Match = tuple[bytes, RunMatch | None]
+"""A sort key, with None for a candidate that does not match."""
 
 
 @query("FindRuns", FindRunsRequest, (ACL_WORKFLOW, READ), traits=Traits(filters_names=True))
@@ -58,6 +85,8 @@ def find_runs(reader: Reader, request: FindRunsRequest) -> RunMatchList:
             require_version(reader, request.wf_spec_name, None, None)
     request.limit = min(limit_of(request), limits.RUNS_LISTED_MAX)
     search = _Search(reader, request)
+    if not search.is_indexed():
+        search.skip(_UPGRADING)
     if not request.bookmark:
         search.page.unsearched.extend(islice(_unsearched(reader, request), limits.UNSEARCHED_LISTED_MAX))
     return fill(reader, request, search.page, everything(search.prefix), scan=search.scan, pick=lambda row: row or None)
@@ -85,11 +114,20 @@ def _unindexed(plan: Plan) -> list[str]:
 
 
 class _IndexedField(NamedTuple):
-    """An input or a variable of one WfSpec. `prefix` is that of its index entries, and ends in `name`."""
+    """An input or a variable of one WfSpec. `prefix` is that of its index entries, and ends in `wf_spec` and `name`.
+
+    Without a name, it stands for the later words of all inputs or variables, or for the own ids of children.
+    """
 
     source: RunMatch.Source
     prefix: bytes
+    wf_spec: bytes
     name: bytes
+
+    @property
+    def has_versions(self) -> bool:
+        """Whether a version follows the value in its keys."""
+        return self.source == RunMatch.VARIABLE and bool(self.name)
 
 
 class _Entry(NamedTuple):
@@ -98,6 +136,14 @@ class _Entry(NamedTuple):
     sort_key: bytes
     field: _IndexedField
     part: bytes
+    id: bytes
+
+
+class _Candidate(NamedTuple):
+    """The inputs of a run, or a variable, which may have the typed words in any order."""
+
+    sort_key: bytes
+    source: RunMatch.Source
     id: bytes
 
 
@@ -110,27 +156,44 @@ class _Search:
 
     def __init__(self, reader: Reader, request: FindRunsRequest) -> None:
         self._reader, self._wf_spec = reader, request.wf_spec_name
-        self._text, self._wanted = request.text.strip(), folded(request.text)
+        self._text = request.text.strip()
+        self._typed = TypedText(request.text)
+        self._wanted = self._typed.phrase
         self._reads_all = not self._wf_spec and reader.allows((ACL_WORKFLOW, READ), "")
         self._seeks, self._sought, self._found = 0, b"", (b"", b"")
         self.page = RunMatchList()
         self.prefix = b"?" + _digest(self._text.encode())
         self._start = request.bookmark[len(self.prefix) :]
 
+    def is_indexed(self) -> bool:
+        """Whether the backfills have finished. That of variables takes longest, and most tenants have none."""
+        reader = self._reader
+        variables = indexes.all_variables(reader.tenant)
+        unfinished = {index for index in _WORDS.values() if not index_backfill.is_complete(reader, index)}
+        if unfinished == {indexes.VARIABLE_WORDS}:
+            return reader.first(variables, keys.after(variables)) is None
+        return not unfinished
+
+    def skip(self, reason: str) -> None:
+        """Marks the page as incomplete."""
+        self.page.incomplete = True
+        if reason not in self.page.reasons:
+            self.page.reasons.append(reason)
+
     def scan(self, start: bytes, stop: bytes) -> Iterator[Pair]:
         """Yields each serialised RunMatch with its sort key. It is empty for a candidate that does not match."""
         key = None
         try:
-            for key, match in chain(self._ids(_EQUAL_ID), self._values(), self._ids(_LONGER_ID)):
+            for key, match in chain(self._ids(_EQUAL_ID), self._values(), self._ids(_LONGER_ID), self._any_order()):
                 yield self.prefix + key, b"" if match is None else match.SerializeToString()
         except _Exhausted:
             if key is None:
-                self.page.incomplete = True
+                self.skip(_TOO_MANY)
             else:
                 page = self._reader.share if isinstance(self._reader, ShareReader) else self.page
                 page.bookmark = self.prefix + key + b"\0"
 
-    def _ids(self, rank: bytes) -> Iterator[tuple[bytes, RunMatch | None]]:
+    def _ids(self, rank: bytes) -> Iterator[_Match]:
         table = keys.WF_RUN + keys.text(self._reader.tenant)
         for part in self._parts(table, rank, keys.rare_text(self._text)):
             if rank + part < self._start:
@@ -138,36 +201,85 @@ class _Search:
             self._spend(limits.FIND_SEEKS_PER_RUN)
             wf_run = self._reader.load(WF_RUNS, table + part + keys.PART_WF_RUN)  # An id can have only events.
             if wf_run is not None and self._covers(wf_run.wf_spec_id.name):
-                yield rank + part, self._match(wf_run, RunMatch.ID, "", keys.wf_run_text(wf_run.id))
+                yield rank + part, self._id_match(wf_run, keys.wf_run_text(wf_run.id))
 
-    def _values(self) -> Iterator[tuple[bytes, RunMatch | None]]:
+    def _values(self) -> Iterator[_Match]:
         scans, verbatim = [], _indexed(self._text)
-        for field in self._fields() if self._start < _LONGER_ID else ():
+        for field in self._fields if self._start < _LONGER_ID else ():
             if self._seeks > limits.FIND_SEEKS_MAX * 3 // 4:  # The rest is left for reading the matches.
-                self.page.incomplete = True
+                self.skip(_TOO_MANY)
                 break
             entries = self._entries(field, verbatim)
             if first := next(entries, None):
                 scans.append(chain([first], entries))
         for entry in heapq.merge(*scans):
-            wf_run, match = self._run_of(entry.field.source, entry.id), None
-            if wf_run is not None and self._covers(wf_run.wf_spec_id.name):
-                value = self._text if entry.part == verbatim else self._value_of(entry)
-                field_name = keys.shown(entry.field.name).replace("_$", "").partition(input_texts.WORD)[0]
-                match = self._match(wf_run, entry.field.source, field_name.removeprefix("%"), value)
-            yield entry.sort_key, match
+            wf_run = self._covered_run(entry.field.source, entry.id)
+            yield entry.sort_key, None if wf_run is None else self._entry_match(wf_run, entry)
 
-    def _fields(self) -> Iterator[_IndexedField]:
-        """Yields the fields that have index entries, including those of old and deleted versions."""
-        for source, of_tenant in ((RunMatch.INPUT, indexes.all_inputs), (RunMatch.VARIABLE, indexes.all_variables)):
-            index, start, covered = of_tenant(self._reader.tenant), b"", b""
-            while (found := self._seek(index, start)) is not None:
-                wf_spec, name = (each + b"\0" for each in found[0][len(index) :].split(b"\0", 2)[:2])
-                if self._reads_all or wf_spec == covered or self._covers(self._name_of(wf_spec, source, found[1])):
-                    yield _IndexedField(source, index + wf_spec + name, name)
-                    start, covered = wf_spec + name + AFTER, wf_spec
-                else:
-                    start = wf_spec + AFTER
+    def _any_order(self) -> Iterator[_Match]:
+        for candidate in sorted({*self._with_all_words(), *self._with_more_words()}):
+            if candidate.sort_key >= self._start:
+                self._spend(limits.FIND_SEEKS_PER_RUN)
+                wf_run = self._covered_run(candidate.source, candidate.id)
+                yield candidate.sort_key, None if wf_run is None else self._candidate_match(wf_run, candidate)
+
+    def _with_all_words(self) -> Iterator[_Candidate]:
+        if self._typed.words == [self._wanted]:
+            return
+        groups = defaultdict[tuple[int, bytes], list[_IndexedField]](list)
+        for field in self._fields:
+            if field.source != RunMatch.ID:
+                groups[field.source, field.wf_spec].append(field)
+        words = sorted(self._typed.words, key=len, reverse=True)[: limits.FIND_WORDS_MAX]
+        overlaps = Overlaps(limits.FIND_ENTRIES_MAX)
+        for fields in groups.values():
+            for suffix, id in overlaps.candidates([self._with_word(fields, word) for word in words]):
+                yield _candidate(fields[0].source, suffix, id)
+        if not overlaps.is_complete:
+            self.skip(_TOO_MANY)
+
+    def _with_word(self, fields: Sequence[_IndexedField], word: str) -> Iterator[Pair]:
+        """Yields the end of the key, which all entries of an object share, and the id."""
+        for field in fields:
+            offset = len(field.prefix)
+            skipped = _VERSION_BYTES if field.has_versions else 0
+            for spelling in spellings(self._seek, field.prefix, word):
+                for key, id in self._reader.scan(field.prefix + spelling, field.prefix + spelling + AFTER):
+                    yield key[keys.end_of_text(key, offset) + skipped :], id
+
+    def _with_more_words(self) -> list[_Candidate]:
+        def newest_first(field: _IndexedField) -> Iterator[_Candidate]:
+            group = field.prefix + keys.text(word_entries.MORE_WORDS)
+            return (_candidate(field.source, suffix, id) for suffix, id in self._back(group, group + AFTER))
+
+        fields = [field for field in self._fields if not field.name and field.source != RunMatch.ID]
+        latest = list(islice(heapq.merge(*map(newest_first, fields)), limits.FIND_LONG_TEXTS_MAX + 1))
+        if len(latest) > limits.FIND_LONG_TEXTS_MAX:
+            self.skip(_LONG_TEXTS)
+        return latest[: limits.FIND_LONG_TEXTS_MAX]
+
+    @cached_property
+    def _fields(self) -> list[_IndexedField]:
+        """The fields that have index entries, including those of old and deleted versions."""
+        tenant = self._reader.tenant
+        named = {RunMatch.INPUT: indexes.all_inputs(tenant), RunMatch.VARIABLE: indexes.all_variables(tenant)}
+        kinds = [self._fields_in(index, source, is_named=True) for source, index in named.items()]
+        kinds += [self._fields_in(indexes.all_words(tenant, index), source) for source, index in _WORDS.items()]
+        fields = list(islice(chain(*kinds), limits.FIND_SEEKS_MAX // 4 + 1))
+        if len(fields) > limits.FIND_SEEKS_MAX // 4:
+            self.skip(_TOO_MANY)
+        return fields
+
+    def _fields_in(self, index: bytes, source: RunMatch.Source, *, is_named: bool = False) -> Iterator[_IndexedField]:
+        start = covered = b""
+        while (found := self._seek(index, start)) is not None:
+            wf_spec, name = (text + b"\0" for text in found[0][len(index) :].split(b"\0", 2)[:2])
+            name = name if is_named else b""
+            if self._reads_all or wf_spec == covered or self._covers(self._name_of(wf_spec, source, found[1])):
+                yield _IndexedField(source, index + wf_spec + name, wf_spec, name)
+                start, covered = wf_spec + name + AFTER, wf_spec
+            else:
+                start = wf_spec + AFTER
 
     def _entries(self, field: _IndexedField, verbatim: bytes) -> Iterator[_Entry]:
         """Yields a field's candidates in the order of their sort keys."""
@@ -175,8 +287,9 @@ class _Search:
             return
         equal = self._parts(field.prefix, _EQUAL_VALUE, verbatim, first)
         yield from heapq.merge(*(self._of_value(field, part, _EQUAL_VALUE) for part in equal))
-        for part in self._parts(field.prefix, _LONGER_VALUE, verbatim, first):
-            yield from self._of_value(field, part, _LONGER_VALUE + part)
+        rank = _LONGER_CHILD_ID if field.source == RunMatch.ID else _LONGER_VALUE
+        for part in self._parts(field.prefix, rank, verbatim, first):
+            yield from self._of_value(field, part, rank + part)
 
     def _parts(self, prefix: bytes, rank: bytes, verbatim: bytes, first: bytes = b"") -> Iterator[bytes]:
         """Yields the strings of a rank, in order. A long one counts as equal only if it is `verbatim`, the text."""
@@ -194,7 +307,7 @@ class _Search:
     def _of_value(self, field: _IndexedField, part: bytes, head: bytes) -> Iterator[_Entry]:
         """Returns the entries of one value, newest first. Their sort keys start with `head`."""
         prefix = field.prefix + part
-        if field.source == RunMatch.INPUT:
+        if not field.has_versions:
             return self._of_group(field, part, head, prefix)
         versions, start = [], b""
         while (found := self._seek(prefix, start)) is not None:
@@ -208,34 +321,65 @@ class _Search:
         if self._start.startswith(head):
             last = self._start[len(head) :].translate(_REVERSED)
             stop = group + last[:_TIME_BYTES] + _string_in(last[_TIME_BYTES:]) + b"\1"
+        for suffix, id in self._back(group, stop):
+            if (sort_key := head + suffix.translate(_REVERSED) + digest) >= self._start:
+                yield _Entry(sort_key, field, part, id)
+
+    def _back(self, group: bytes, stop: bytes) -> Iterator[Pair]:
+        """Yields the group's entries before `stop` in reverse order, without the group's prefix."""
         # Each entry is a scan of its own, because the merge would otherwise keep thousands of cursors open.
         while (found := next(self._reader.scan_back(group, stop), None)) is not None:
             self._spend(1)
             stop, id = found
-            if (sort_key := head + stop[len(group) :].translate(_REVERSED) + digest) >= self._start:
-                yield _Entry(sort_key, field, part, id)
+            yield stop[len(group) :], id
 
-    def _value_of(self, entry: _Entry) -> str:
-        """Returns the value behind a key. Of a long input that the run has reassigned, only the start is left."""
-        if is_whole(entry.part):
-            return keys.shown(entry.part)
-        reader, recorded = self._reader, []
-        if entry.field.source == RunMatch.VARIABLE:
-            id = VariableId.FromString(entry.id)
+    def _entry_match(self, wf_run: WfRun, entry: _Entry) -> RunMatch | None:
+        source = entry.field.source
+        name = keys.shown(entry.field.name)
+        if source == RunMatch.ID:
+            return self._id_match(wf_run, wf_run.id.id)
+        if name and input_texts.WORD not in name and is_whole(entry.part):
+            return self._match(wf_run, source, name, keys.shown(entry.part))
+        texts = self._texts(wf_run, source, entry.id)
+        if name:
+            texts = [text for text in texts if bounded_text(text.name) == entry.field.name]
+            texts = [text for text in texts if bounded_text(text.text, keys.rare_text) == entry.part]
         else:
-            name = input_texts.variable_of(keys.shown(entry.field.name))
-            id = VariableId(wf_run_id=WfRunId.FromString(entry.id), name=name)
-            if stored := reader.load(RUN_INPUTS, keys.wf_run(reader.tenant, id.wf_run_id) + keys.PART_INPUTS):
-                recorded = [x.text for x in stored.inputs if bounded_text(x.text, keys.rare_text) == entry.part]
-        variable = reader.load(VARIABLES, variable_key(reader.tenant, id))
-        strings = () if variable is None or variable.masked else input_texts.strings(variable.value)
-        current = (each for each in strings if _indexed(each) == entry.part)
-        return next(chain(current, recorded), keys.shown(entry.part))
+            texts.sort(key=lambda text: folded(text.value).startswith(self._wanted))  # That has its own entry.
+        is_verbatim = bool(name) and entry.part == _indexed(self._text)
+        found = next((text for text in texts if is_verbatim or self._typed.is_phrase_in(text.value)), None)
+        return None if found is None else self._match(wf_run, source, found.name, found.value)
 
-    def _match(self, wf_run: WfRun, source: RunMatch.Source, field: str, value: str) -> RunMatch | None:
-        if not folded(value).startswith(self._wanted):
+    def _candidate_match(self, wf_run: WfRun, candidate: _Candidate) -> RunMatch | None:
+        """Returns the value with the most typed words, unless an earlier rank has listed the object."""
+        texts = self._texts(wf_run, candidate.source, candidate.id)
+        indexed = [text.text for text in texts]
+        starts = [*(text.value for text in texts), *indexed, *word_entries.of(indexed)]
+        if any(folded(start).startswith(self._wanted) for start in starts):
             return None
-        return RunMatch(run=summary(self._reader, wf_run), source=source, field=field, value=shortened(value))
+        if not self._typed.matches(text.value for text in texts):
+            if any(text.whole is None for text in texts):
+                self.skip(_LONG_TEXTS)
+            return None
+        best = max(texts, key=lambda text: (self._typed.is_phrase_in(text.value), self._typed.count_in(text.value)))
+        return self._match(wf_run, candidate.source, best.name, best.value)
+
+    def _id_match(self, wf_run: WfRun, id: str) -> RunMatch | None:
+        return self._match(wf_run, RunMatch.ID, "", id) if folded(id).startswith(self._wanted) else None
+
+    def _match(self, wf_run: WfRun, source: RunMatch.Source, name: str, value: str) -> RunMatch:
+        field = name.replace("_$", "").partition(input_texts.WORD)[0].removeprefix("%")
+        value = shortened(value, limits.FOUND_CHARACTERS_MAX)
+        return RunMatch(run=summary(self._reader, wf_run), source=source, field=field, value=value)
+
+    def _texts(self, wf_run: WfRun, source: RunMatch.Source, raw: bytes) -> list[IndexedText]:
+        if source == RunMatch.VARIABLE:
+            return indexed_texts.of_variable(self._reader, VariableId.FromString(raw))
+        return indexed_texts.of_inputs(self._reader, wf_run)
+
+    def _covered_run(self, source: RunMatch.Source, raw: bytes) -> WfRun | None:
+        wf_run = self._run_of(source, raw)
+        return wf_run if wf_run is not None and self._covers(wf_run.wf_spec_id.name) else None
 
     def _run_of(self, source: RunMatch.Source, raw: bytes) -> WfRun | None:
         """Returns the run of an index entry, or None if it is being deleted."""
@@ -264,6 +408,10 @@ class _Search:
         self._seeks += seeks
         if self._seeks > limits.FIND_SEEKS_MAX or self._reader.loaded_bytes > limits.PAGE_BYTES_MAX:
             raise _Exhausted
+
+
+def _candidate(source: RunMatch.Source, suffix: bytes, id: bytes) -> _Candidate:
+    return _Candidate(_ANY_ORDER + suffix.translate(_REVERSED) + bytes([source]), source, id)
 
 
 def _indexed(value: str) -> bytes:

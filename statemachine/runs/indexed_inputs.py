@@ -108,6 +108,6 @@ def identifying(reader: Reader, wf_run: WfRun) -> list[IdentifyingInput]:
     return [IdentifyingInput(path=path, text=shortened(texts[path])) for path in paths[:INPUTS_SUMMARISED_MAX]]
 
 
-def shortened(text: str) -> str:
+def shortened(text: str, characters_max: int = INDEX_TEXT_CHARACTERS_MAX) -> str:
     """Cuts a long string for display. That also removes the digest from a string of the index."""
-    return text if len(text) <= INDEX_TEXT_CHARACTERS_MAX else text[: INDEX_TEXT_CHARACTERS_MAX - 1] + "…"
+    return text if len(text) <= characters_max else text[: characters_max - 1] + "…"

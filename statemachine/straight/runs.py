@@ -1,5 +1,6 @@
 """Ends a job, and deletes a completed run. `runs/wf_runs.py` and `runs/deletion.py` are the specification."""
 
+from collections.abc import Sequence
 from itertools import islice
 
 from konik.api.pb.enums_pb2 import COMPLETED, RUNNING, TASK_SUCCESS, WORKFLOW_METRIC
@@ -34,10 +35,12 @@ class Runs:
             raise Declined("option of the workflow")
         tenant, spec = context.tenant, (plan.name, plan.spec.id.major_version, plan.spec.id.revision)
         self._spec = spec
+        self._has_words = version.INDEXED_WORDS.is_active(context.txn)
         self.subject = tenant, WORKFLOW_METRIC, *spec
         self.node_runs = counts.node_runs(tenant, *spec)
         groups = indexes.INDEXED[WF_RUNS].groups
-        self.running, self.completed = (groups(tenant, (spec, None, None, 0, each)) for each in (RUNNING, COMPLETED))
+        self.running = groups(tenant, (None, spec, None, None, 0, RUNNING))
+        self.completed = groups(tenant, (None, spec, None, None, 0, COMPLETED))
         self.moves = [(old, new) for old, new in zip(self.running, self.completed, strict=True) if old != new]
         self.retention = retention_rules.choose(context, plan.name, plan.retention)
         self.is_retention_declared = self.retention == plan.retention
@@ -53,6 +56,10 @@ class Runs:
         level = samples.top_level(self._spec[0], id)
         is_sampled = level and version.SAMPLED_RUNS.is_active(context.txn)
         return samples.groups(context.tenant, level, *self._spec) if is_sampled else []
+
+    def with_inputs(self, context: Context, inputs: Sequence[tuple[str, str]]) -> list[bytes]:
+        """Returns the run's key prefixes for the paths and texts of its inputs."""
+        return indexes.input_groups(context.tenant, self._spec[0], inputs, self._has_words)
 
 
 def end_job(call: FirstAttempt, wf_run: WfRun, output: VariableValue) -> None:
@@ -135,8 +142,8 @@ def on_retention_expired(context: Context, timer: Timer) -> None:
             deleted += key, any_status + own, succeeded + own
         elif part == keys.PART_INPUTS:
             deleted.append(key)
-            for each in RunInputs.FromString(raw).inputs[:]:
-                deleted.append(indexes.wf_runs_with_input(tenant, plan.name, each.path, each.text) + suffix)
+            inputs = [(entry.path, entry.text) for entry in RunInputs.FromString(raw).inputs[:]]
+            deleted += [group + suffix for group in runs.with_inputs(context, inputs)]
         else:
             deletion.remove_part(context, part, key, raw)
     txn.write(dict.fromkeys(deleted))

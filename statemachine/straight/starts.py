@@ -18,7 +18,7 @@ from konik.statemachine.commands import wf_runs
 from konik.statemachine.context import Context, Written
 from konik.statemachine.engines.python.live.sessions import checks
 from konik.statemachine.engines.python.live.steps import standalone
-from konik.statemachine.indexing import index_entries, indexes
+from konik.statemachine.indexing import index_entries
 from konik.statemachine.limits.names import TASK_OPTIONS
 from konik.statemachine.plan.standalone import options_in, with_options
 from konik.statemachine.runs import ids, starts, variables
@@ -153,7 +153,7 @@ class RunTemplate:
             record = RunInputs(id=id, wf_spec_name=plan.name, start_time=now)
             for path, text in texts:
                 record.inputs.add(path=path, text=text)
-                groups.append(indexes.wf_runs_with_input(context.tenant, plan.name, path, text))
+            groups += runs.with_inputs(context, texts)
             writes[prefix + keys.PART_INPUTS] = record.SerializeToString()
         suffix, entry = keys.long(context.now_ms) + keys.rare_text(name), id.SerializeToString()
         for group in groups:

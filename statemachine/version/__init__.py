@@ -584,6 +584,8 @@ BULK_CONTROL: Final = Change(8)
 """A bulk job can act on listed runs, and a bulk rescue counts the runs that fail again."""
 PACKED_STATE: Final = Change(8)
 """A replica stores its state in compressed blocks. No entry's result changes, but earlier releases cannot read them."""
+INDEXED_WORDS: Final = Change(8)
+"""The later words of indexed inputs and variables are indexed, and so is the own id of a child."""
 RECORDED_OUTAGES: Final = Change(8)
 """An entry can state when an outage has ended, and no lease ends within a full period after that."""
 DISOWNED_ATTEMPTS: Final = Change(8)

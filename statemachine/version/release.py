@@ -9,7 +9,16 @@ from konik.api.programs.steps.fields import SINCE
 from konik.statemachine import version
 from konik.statemachine.indexing import indexes, samples
 from konik.statemachine.registry import METHODS, Method
-from konik.statemachine.storage.tables import USER_TASK_RUNS, WF_RUNS, Table, user_task_run_key, wf_run_key
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.tables import (
+    RUN_INPUTS,
+    USER_TASK_RUNS,
+    VARIABLES,
+    WF_RUNS,
+    Table,
+    user_task_run_key,
+    wf_run_key,
+)
 from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.version import FIRST, KNOWN, Change, active
 
@@ -271,12 +280,17 @@ _FORMS: Final = Listing(
     indexes.named_user_task_runs, lambda tenant, id: user_task_run_key(tenant, UserTaskRunId.FromString(id))
 )
 _RUNS: Final = Listing(indexes.all_wf_runs, lambda tenant, id: wf_run_key(tenant, WfRunId.FromString(id)))
+_CHILDREN: Final = _RUNS._replace(prefix=indexes.all_children)
+_INPUTS: Final = _RUNS._replace(key=lambda tenant, id: keys.wf_run(tenant, WfRunId.FromString(id)) + keys.PART_INPUTS)
 
 INDEXES: Final[Mapping[bytes, NewIndex]] = MappingProxyType(
     {
         indexes.RANKED_FORMS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS),
         samples.LETTER: NewIndex(version.SAMPLED_RUNS, WF_RUNS, _RUNS),
         indexes.ANSWERS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS),
+        indexes.INPUT_WORDS: NewIndex(version.INDEXED_WORDS, RUN_INPUTS, _INPUTS),
+        indexes.VARIABLE_WORDS: NewIndex(version.INDEXED_WORDS, VARIABLES, keys.WF_RUN),
+        indexes.CHILD_IDS: NewIndex(version.INDEXED_WORDS, WF_RUNS, _CHILDREN),
     }
 )
 """The new indexes, by the byte that identifies each in keys. As with `FIELDS`, never remove one."""

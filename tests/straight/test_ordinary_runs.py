@@ -4,9 +4,11 @@ import pytest
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.sdk import Workflow
+from konik.statemachine.indexing import indexes
 from konik.statemachine.machine import Machine
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.wf_runs import WAKE_THREAD
+from konik.statemachine.storage import keys
 from konik.statemachine.straight import starts
 from tests.samples import sample
 from tests.straight import programs
@@ -49,6 +51,20 @@ def test_with_each_kind_of_worker(name, is_shared, is_waiting, general_contexts)
     site.expire()
     assert_straight(site)
     assert not any(each.plans is site.engine.machine._transactions.plans for each in general_contexts)
+
+
+@pytest.mark.parametrize("text", ["Anna Berger-Lindner", "A Long Text. " * 6], ids=["name", "long"])
+@pytest.mark.parametrize("program", BASIC)
+def test_with_words_to_index(program, text):
+    site = Site(programs.ORDINARY[program])
+    site.text = text
+    site.register()
+    site.start()
+    site.finish()
+    site.expire()
+    assert_straight(site)
+    words = indexes.all_words("default", indexes.INPUT_WORDS)
+    assert site.engine.view.first(words, keys.after(words)) is None
 
 
 CLUSTERS = "tenant", "principal", "tracing", "partitions", "change_feed"

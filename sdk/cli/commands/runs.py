@@ -191,8 +191,7 @@ def find_runs(
         print_all(Format.JSON if as_json else output, map(as_dict, matches), lambda: _matches(matches))
     elif not found.incomplete:
         typer.echo(
-            "No id, searchable input or searchable variable starts with this text. "
-            "Later words do not match, and * is no wildcard.\n"
+            "No id starts with this text, and no searchable input or variable has words that start like these.\n"
             "By default, inputs are a workflow's first 8 strings or ids, and a job's first 2 str or int arguments. "
             'Choose others for new runs with @workflow(searchable=["order.number"]), or try `konik list JOB --where`.',
             err=True,
@@ -202,7 +201,7 @@ def find_runs(
     if len(found.results) > limit:
         typer.echo("More runs match. Give more text, or raise --limit.", err=True)
     if found.incomplete:
-        typer.echo("Some runs were not searched. Give more text, or --workflow.", err=True)
+        typer.echo(" ".join(["Some runs were not searched.", *found.reasons]), err=True)
 
 
 def _matches(matches: list[RunMatch]) -> Table:

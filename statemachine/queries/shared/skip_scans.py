@@ -49,6 +49,17 @@ def matching(seek: Seek, prefix: bytes, wanted: str, start: bytes = b"", *, equa
             start = part + AFTER
 
 
+def spellings(seek: Seek, prefix: bytes, wanted: str) -> Iterator[bytes]:
+    """Yields the shortest starts that cover the strings of `matching`. It needs no seek for each of those strings."""
+    start = b""
+    while (part := next(matching(seek, prefix, wanted, start), None)) is not None:
+        kept = part[:-1][:KEPT_BYTES].decode(errors="ignore")
+        ends = (end for end in range(1, len(kept)) if len(folded(kept[:end])) >= len(wanted))
+        spelling = kept[: next(ends, len(kept))].encode() if len(folded(kept)) >= len(wanted) else part
+        yield spelling
+        start = spelling + AFTER
+
+
 def _next_spelling(found: str, wanted: str) -> bytes:
     """Returns a lower bound of the matches after `found`, which contradicts `wanted`."""
     following = AFTER

@@ -5,7 +5,7 @@ Commands must not use it, because it depends on Python's Unicode data.
 
 import re
 from collections.abc import Iterable
-from functools import cache
+from functools import cache, cached_property
 from itertools import accumulate
 from typing import Final
 from unicodedata import is_normalized, normalize
@@ -58,19 +58,25 @@ class TypedText:
         has_all = all(any(text.has(word) for text in stored) for word in self.words)
         return has_all or any(text.has(self.phrase) for text in stored)
 
-    def score(self, text: str) -> tuple[bool, int]:
-        """Is higher for a text that has the typed words in their order, and else for one that has more of them."""
-        stored = _Words(text)
-        return stored.has(self.phrase), sum(map(stored.has, self.words))
+    def is_phrase_in(self, text: str) -> bool:
+        """Whether the text has the typed words as neighbours, in their order."""
+        return _Words(text).has(self.phrase)
+
+    def count_in(self, text: str) -> int:
+        """Returns how many of the typed words the text has."""
+        return sum(map(_Words(text).has, self.words))
 
 
 class _Words:
-    """A stored text, folded, with the offsets at which its words start."""
+    """A stored text, folded."""
 
     def __init__(self, text: str) -> None:
-        parts = [folded(word) for word in words.split(text)]
-        self._text = "".join(parts)
-        self._starts = list(accumulate(map(len, parts), initial=0))
+        self._written = text
+        self._folded = folded(text)
+
+    @cached_property
+    def _starts(self) -> list[int]:
+        return list(accumulate((len(folded(word)) for word in words.split(self._written)), initial=0))
 
     def has(self, wanted: str) -> bool:
-        return wanted in self._text and any(self._text.startswith(wanted, start) for start in self._starts)
+        return wanted in self._folded and any(self._folded.startswith(wanted, start) for start in self._starts)

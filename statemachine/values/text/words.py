@@ -27,6 +27,6 @@ def split(text: str) -> list[str]:
     return _WORD.findall(text)
 
 
-def starts(text: str) -> list[int]:
-    """Returns the offset of each word."""
-    return [word.start() for word in _WORD.finditer(text)]
+def tails(text: str) -> list[str]:
+    """Returns the rest of the text from each word on, except from the first."""
+    return [text[word.start() :] for word in _WORD.finditer(text)][1:]

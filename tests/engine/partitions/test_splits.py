@@ -358,4 +358,7 @@ def test_a_decision_exists_for_every_table_and_index() -> None:
         samples.LETTER,
         indexes.RANKED_FORMS,
         indexes.ANSWERS,
+        indexes.INPUT_WORDS,
+        indexes.VARIABLE_WORDS,
+        indexes.CHILD_IDS,
     } == belonging._INDEXES.keys()

@@ -53,7 +53,7 @@ export function Matches({ text, workflow = "" }: { text: string; workflow?: stri
       <Trouble of={trouble} />
       {answer?.incomplete && (
         <p class="notice still" role="status">
-          Some runs were not searched. Type more, or choose a workflow.
+          Some runs were not searched. {distinct(answer.reasons).join(" ")}
         </p>
       )}
       {!answer ? (
@@ -63,15 +63,27 @@ export function Matches({ text, workflow = "" }: { text: string; workflow?: stri
       ) : answer.bookmark ? (
         <Empty icon="search" title="No match so far. The search continues on the next page." />
       ) : (
-        <Empty icon="search" title={pages.number > 1 ? "There are no further runs." : "No run matches."}>
-          Type the beginning of an id, a stage, an indexed input or a searchable variable: “ada” finds Ada Okafor, and
-          “okafor” does not. Masked values are never found.
+        <Empty icon="search" title={emptyTitle(pages.number, answer.incomplete)}>
+          Type the start of an id, or words of a stage, an indexed input or a searchable variable, in any order. Masked
+          values are never found.
         </Empty>
       )}
-      {answer?.unsearched && <p class="faint">These inputs are not searchable: {answer.unsearched.join(", ")}.</p>}
+      {answer?.unsearched && (
+        <p class="faint">These inputs are not searchable: {distinct(answer.unsearched).join(", ")}.</p>
+      )}
       <Pager of={pages} next={answer?.bookmark} label="Matches" />
     </main>
   );
+}
+
+/** Each partition gives its own list. */
+function distinct(texts?: string[]): string[] {
+  return [...new Set(texts)];
+}
+
+function emptyTitle(page: number, isIncomplete = false): string {
+  if (isIncomplete) return "No searched run matches.";
+  return page > 1 ? "There are no further runs." : "No run matches.";
 }
 
 function Table({ of: matches }: { of: RunMatch[] }) {

@@ -41,13 +41,13 @@ async def test_listing_an_unknown_workflow_names_it(nodes):
 async def test_find_shows_what_matched_and_what_is_left_out(nodes):
     async def serve(request, context):
         rows = [{"run": {"id": {"id": id}}, "source": "INPUT", "field": "to", "value": "[b]Ada\x1b"} for id in "aabc"]
-        return RunMatchList(results=rows, incomplete=True).SerializeToString()
+        return RunMatchList(results=rows, incomplete=True, reasons=["Too many."] * 2).SerializeToString()
 
     nodes[0].answers["FindRuns"] = serve
     command = ["find", "ada", "o", "--limit", "2", "--server", nodes[0].address]
     table = await asyncio.to_thread(CliRunner().invoke, app, command)
     assert table.stdout.count("to=[b]Ada") == 2 and "\x1b" not in table.stdout
-    assert "More runs match" in table.stderr and "not searched" in table.stderr
+    assert "More runs match" in table.stderr and "not searched. Too many.\n" in table.stderr
     lines = await asyncio.to_thread(CliRunner().invoke, app, [*command, "--json"])
     assert [json.loads(line)["run"]["id"]["id"] for line in lines.stdout.splitlines()] == ["a", "b"]
 
@@ -58,7 +58,7 @@ async def test_find_without_a_match_says_what_is_searched(nodes):
 
     nodes[0].answers["FindRuns"] = serve
     done = await asyncio.to_thread(CliRunner().invoke, app, ["find", "ada*", "--server", nodes[0].address])
-    assert not done.stdout and "wildcard" in done.stderr and "@workflow(searchable=" in done.stderr
+    assert not done.stdout and "words that start" in done.stderr and "@workflow(searchable=" in done.stderr
 
 
 async def test_a_failed_request_shows_the_content_of_its_failure(nodes):
