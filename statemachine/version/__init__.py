@@ -554,6 +554,8 @@ REOPENED_FORMS: Final = Change(8)
 """Work passes to the form of the same step, branch and round, also after a rewind and with another title."""
 EMPTY_SECRETS: Final = Change(8)
 """A secret field that a draft or a proposal leaves empty has no mask."""
+SEPARATE_UNDOS: Final = Change(8)
+"""In this language version, each `undo` has its own graph node, so a switch compares all those of a task."""
 STALE_FORMS: Final = Change(8)
 """`set` needs a consent while the run, or a child that it awaits, stands at a form that shows anything."""
 ANY_CASE_USERS: Final = Change(8)

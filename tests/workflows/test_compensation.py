@@ -1,6 +1,7 @@
 """Each compensation that is owed becomes exactly one call. One that fails is an incident, and can be retried."""
 
 import contextlib
+import linecache
 from datetime import timedelta
 from typing import Annotated
 
@@ -26,6 +27,7 @@ from konik.statemachine import limits
 from konik.statemachine.storage import tables
 from konik.testing import Cluster
 from tests.engine import invariants
+from tests.engine.test_incidents import incidents
 from tests.workflows.test_language_versions import activate, cluster_of_version
 from tests.workflows.test_retraceable_history import repairs
 
@@ -341,3 +343,36 @@ def test_the_incident_of_a_compensation_hides_masked_data(error):
     cluster.abort(cluster.start(secret_order, "visa"))
     (incident,) = cluster.incidents()
     assert "visa" not in repr(incident)
+
+
+# The line of a compensation
+
+
+@task(retries=0)
+def cancel(what: str) -> None:
+    if what == "second":
+        raise ConnectionError
+
+
+@workflow
+def cancelled_twice(is_in_branch: bool) -> None:
+    undo(cancel, "first")
+    if is_in_branch:
+        for what in parallel(["second"]):
+            undo(cancel, what)
+    else:
+        undo(cancel, "second")
+    undo(cancel, "third")
+    raise Closed("no")
+
+
+@pytest.mark.parametrize(
+    ("is_in_branch", "statement"), [(False, 'undo(cancel, "second")'), (True, "undo(cancel, what)")]
+)
+def test_a_failed_compensation_and_its_incident_name_the_line_of_its_own_undo(is_in_branch, statement):
+    cluster = Cluster(cancelled_twice)
+    run = cluster.start(cancelled_twice, is_in_branch)
+    (failed,) = (listed for listed in run.read().compensations if not listed.succeeded)
+    (incident,) = (found for found in incidents(cluster.engine).results if found.step.is_failed_compensation)
+    assert incident.step.place == failed.failure.place
+    assert linecache.getline(__file__, int(failed.failure.place.partition(":")[2])).strip() == statement

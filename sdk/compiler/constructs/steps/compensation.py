@@ -1,8 +1,8 @@
 """`undo`: compensations are data on a stack, and a loop at the end of the thread unwinds it.
 
-An entry is a tuple of the task's key, its retries and timeout, its arguments, its other computed options, and the
-computed keys of the locks around the `undo`. The graph therefore has one node for each task that compensates, however
-often `undo` is called. That node lists the locks as its blocks.
+An entry is a tuple of the `undo`'s key, its retries and timeout, its arguments, its other computed options, and the
+computed keys of the locks around it. The graph has one node for each `undo` in the code, however often that runs, so a
+call and its failure have the line of their own `undo`. That node lists the locks as its blocks.
 
 A concurrent branch has a stack of its own. If it fails or is aborted, it unwinds that stack. If it completes, it hands
 the entries to its parent.
@@ -13,7 +13,7 @@ the entries to its parent.
                             except BaseException:  # This edge is taken only if the stack has entries.
                                 while stack:
                                     entry = stack.pop()
-                                    try: release(entry[3])  # With several tasks, entry[0] selects one.
+                                    try: release(entry[3])  # With several of them, entry[0] selects one.
                                     except BaseException: pass
                                 raise
 """
@@ -22,7 +22,7 @@ import ast
 from collections.abc import Iterable, Iterator
 from copy import copy
 from dataclasses import dataclass, replace
-from itertools import chain, count, repeat
+from itertools import chain, count
 
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.wf_spec_pb2 import Node
@@ -46,16 +46,6 @@ class _Compensation:
     node: ast.AST
     place: ir.Place | None
     locks: _Blocks
-
-    @property
-    def shape(self) -> object:
-        """Calls of the same shape share a node."""
-        configured, task = self.call.configured, self.call.configured.task
-        timing = task.retry_policy, task.timeout, configured.retries is None, configured.timeout is None
-        computed = repeat(tree.Local("computed"))  # It equals no literal option.
-        blank = _with_options(configured, computed)
-        locks = [_with_codes(each, computed) for each in self.locks]
-        return task.name, timing, task.queue, task.permits, blank.queue, blank.permits, locks
 
 
 def _computed_options(configured: tasks.Configured, locks: _Blocks) -> list[tree.Expression]:
@@ -141,14 +131,9 @@ def _register(compensation: _Compensation, thread: ir.Thread) -> str:
     lineage = [thread]
     while lineage[-1].parent is not None:
         lineage.append(_owner(lineage[-1].parent))
-    known = lineage[-1].compensations
-    same = (key for key, each in known.items() if each.shape == compensation.shape)
-    key = next(same, None) or unique(compensation.call.configured.task.name, known)
-    for each in lineage:
-        first = each.compensations.setdefault(key, compensation)
-        # The calls share a node, so an argument is a default only if none of them passes it.
-        defaults = min(first.call.defaults, compensation.call.defaults)
-        each.compensations[key] = replace(first, call=replace(first.call, defaults=defaults))
+    key = unique(compensation.call.configured.task.name, lineage[-1].compensations)
+    for owner in lineage:
+        owner.compensations[key] = compensation
     return key
 
 

@@ -2,7 +2,7 @@
 """Keeps the compensations that a run owes.
 
 An entry of the stack is a tuple: a key that selects the graph node, retries, a timeout, the arguments, and further
-computed options. The key of a task that is registered with several sets of options has a number, which can change.
+computed options. The key of a task that several `undo` statements register has a number, which can change.
 """
 
 from collections import Counter, defaultdict
@@ -19,6 +19,7 @@ from konik.statemachine.moves.analysis.rounds.graph import Point, expressions_in
 from konik.statemachine.moves.analysis.rounds.loops import Loop, Version
 from konik.statemachine.plan.clauses import undo_calls
 from konik.statemachine.programs.class_changes import includes
+from konik.statemachine.version import SEPARATE_UNDOS
 
 _FIRST_ARGUMENT: Final = 3
 _ENTRY: Final = tree.Local("%entry")
@@ -72,7 +73,8 @@ class Compensations:
             return f"{owes}, and the new code registers it under other locks. Keep an `undo` under the old ones"
         heir = max(keys, key=lambda each: (policy_of(self._news[each].task) == policy_of(old), each == key))
         new = self._news[heir].task
-        added = [list(entry[_FIRST_ARGUMENT:][count : len(new.variables)]) for _, entry in self._pushed[heir]] or [[]]
+        pushed = self._pushed_like(heir, keys)
+        added = [list(entry[_FIRST_ARGUMENT:][count : len(new.variables)]) for _, entry in pushed] or [[]]
         is_filled = count + len(added[0]) == len(new.variables) and len(set(map(shape, added))) == 1
         types = zip(expressions_in(*new.variables), expressions_in(*old.variables), strict=False)
         # Owed entries lack the new arguments, so those must be the same constants in every `undo` of the task.
@@ -89,13 +91,20 @@ class Compensations:
             return f"{owes} with a masked argument, and the new code would show it. Keep the mask"
         if added[0]:
             text = f"an owed compensation {name} gets its new argument from this `undo`"
-            self.notes.append(Remark(text, self._pushed[heir][0][0]))
+            self.notes.append(Remark(text, pushed[0][0]))
         elif heir == key:
             return _ENTRY
         end = _FIRST_ARGUMENT + count
         given = tree.Item(_ENTRY, tree.SliceIndex(1, end, None))
         options = tree.Item(_ENTRY, tree.SliceIndex(end, None, None))
         return tree.TupleDisplay([heir, tree.Star(given), *added[0], tree.Star(options)])
+
+    def _pushed_like(self, heir: str, keys: Iterable[str]) -> list[tuple[str, list[tree.Expression]]]:
+        """Returns the entries of each `undo` with the heir's options, since an owed one may stem from any of them."""
+        if not SEPARATE_UNDOS.is_in(self._new.version.plan.programs.module.definitions.language):
+            return self._pushed[heir]
+        policy = policy_of(self._news[heir].task)
+        return [entry for key in keys if policy_of(self._news[key].task) == policy for entry in self._pushed[key]]
 
     def _note_additions(self, old: Loop) -> None:
         known = undos_in(old.version, old.approach)
