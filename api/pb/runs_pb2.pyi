@@ -10,6 +10,7 @@ from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import retention_pb2 as _retention_pb2
 from konik.api.pb import run_actions_pb2 as _run_actions_pb2
 from konik.api.pb import standalone_pb2 as _standalone_pb2
+from konik.api.pb import step_times_pb2 as _step_times_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2
 from konik.api.pb import wf_run_pb2 as _wf_run_pb2

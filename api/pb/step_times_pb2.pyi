@@ -87,6 +87,50 @@ class StepTime(_message.Message):
     stage: str
     def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., step: _Optional[_Union[_incidents_pb2.Step, _Mapping]] = ..., passed: _Optional[int] = ..., waiting: _Optional[int] = ..., visits: _Optional[int] = ..., median: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., p95: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., total_ms: _Optional[int] = ..., is_slowest: bool = ..., slowest_runs: _Optional[_Iterable[_Union[StepTime.SlowRun, _Mapping]]] = ..., stage: _Optional[str] = ...) -> None: ...
 
+class ListVisitsRequest(_message.Message):
+    __slots__ = ("wf_run_id", "bookmark", "limit")
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    bookmark: bytes
+    limit: int
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ...) -> None: ...
+
+class VisitList(_message.Message):
+    __slots__ = ("results", "bookmark", "log_lines", "abandonments")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    LOG_LINES_FIELD_NUMBER: _ClassVar[int]
+    ABANDONMENTS_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[NodeVisits]
+    bookmark: bytes
+    log_lines: int
+    abandonments: _containers.RepeatedCompositeFieldContainer[_ids_pb2.NodeRunId]
+    def __init__(self, results: _Optional[_Iterable[_Union[NodeVisits, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., log_lines: _Optional[int] = ..., abandonments: _Optional[_Iterable[_Union[_ids_pb2.NodeRunId, _Mapping]]] = ...) -> None: ...
+
+class NodeVisits(_message.Message):
+    __slots__ = ("wf_spec_id", "thread_spec_name", "node_name", "place", "thread_run_numbers", "positions", "arrival_ms", "end_ms", "has_failed")
+    WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
+    THREAD_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
+    NODE_NAME_FIELD_NUMBER: _ClassVar[int]
+    PLACE_FIELD_NUMBER: _ClassVar[int]
+    THREAD_RUN_NUMBERS_FIELD_NUMBER: _ClassVar[int]
+    POSITIONS_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    END_MS_FIELD_NUMBER: _ClassVar[int]
+    HAS_FAILED_FIELD_NUMBER: _ClassVar[int]
+    wf_spec_id: _ids_pb2.WfSpecId
+    thread_spec_name: str
+    node_name: str
+    place: str
+    thread_run_numbers: _containers.RepeatedScalarFieldContainer[int]
+    positions: _containers.RepeatedScalarFieldContainer[int]
+    arrival_ms: _containers.RepeatedScalarFieldContainer[int]
+    end_ms: _containers.RepeatedScalarFieldContainer[int]
+    has_failed: _containers.RepeatedScalarFieldContainer[bool]
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., place: _Optional[str] = ..., thread_run_numbers: _Optional[_Iterable[int]] = ..., positions: _Optional[_Iterable[int]] = ..., arrival_ms: _Optional[_Iterable[int]] = ..., end_ms: _Optional[_Iterable[int]] = ..., has_failed: _Optional[_Iterable[bool]] = ...) -> None: ...
+
 class RunVisits(_message.Message):
     __slots__ = ("wf_run_id", "visits", "is_truncated")
     class Visit(_message.Message):

@@ -320,10 +320,12 @@ async def step_counts(client: ApiClient, workflow: "WorkflowFunction[..., Any] |
 
 
 async def _step_counts(client: ApiClient, spec: WfSpecId) -> list[StepCount]:
-    request, sums = pb.CountStepsRequest(wf_spec_id=spec), dict[tuple[str, str], pb.StepCount]()
+    request, sums = pb.CountStepsRequest(wf_spec_id=spec), dict[tuple[str, str, str], pb.StepCount]()
     counts: list[pb.StepCount] = await every_page(client, "CountSteps", request, pb.StepCountList)
     for count in counts:
-        total = sums.setdefault((count.thread_spec_name, count.node_name), pb.StepCount(step=count.step))
+        total = sums.setdefault(
+            (count.thread_spec_name, count.node_name, count.step.place), pb.StepCount(step=count.step)
+        )
         total.waiting += count.waiting
         total.retrying += count.retrying
         total.failed += count.failed

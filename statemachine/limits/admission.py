@@ -125,6 +125,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListIncidentsRequest.bookmark ListNodeRunsRequest.bookmark ListSchedulesRequest.bookmark
         ListTaskQueuesRequest.bookmark ListTaskRunsRequest.bookmark ListThreadRunsRequest.bookmark
         ListUserTaskRunRequest.bookmark ListVariablesRequest.bookmark ListWorkflowEventsRequest.bookmark
+        ListVisitsRequest.bookmark
         ListRetentionChangesRequest.bookmark ListRunActionsRequest.bookmark
         SearchBulkJobRequest.bookmark SearchCorrelatedEventRequest.bookmark SearchExternalEventDefRequest.bookmark
         SearchExternalEventRequest.bookmark SearchNodeRunRequest.bookmark SearchPrincipalRequest.bookmark

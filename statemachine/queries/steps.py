@@ -28,8 +28,8 @@ from konik.statemachine.storage.tables import WF_RUNS, wf_run_key, wf_spec_key, 
 
 _STATUSES: Final = (RUNNING, HALTING, HALTED, ERROR)
 
-_Node = tuple[str, str]
-"""The names of a thread and of a graph node in it."""
+_Node = tuple[str, str, str]
+"""The names of a thread and of a graph node in it, and a place, because a program can fail at each of its lines."""
 
 
 @query("CountSteps", CountStepsRequest, (ACL_WORKFLOW, READ), "wf_spec_id")
@@ -61,7 +61,9 @@ def added_up(wf_runs: Sequence[Iterable[StepCount]], bookmark: bytes | None) -> 
     """Returns the page for the counts of some WfRuns. It changes these counts."""
     totals = dict[_Node, StepCount]()
     for count in chain.from_iterable(wf_runs):
-        if (total := totals.setdefault((count.thread_spec_name, count.node_name), count)) is not count:
+        if (
+            total := totals.setdefault((count.thread_spec_name, count.node_name, count.step.place), count)
+        ) is not count:
             total.waiting += count.waiting
             total.retrying += count.retrying
             total.failed += count.failed
@@ -95,7 +97,8 @@ def _count(reader: Reader, wf_run: WfRun, described: dict[_Node, Step]) -> list[
     for node_run in _node_runs(reader, wf_run):
         if node_run.wf_spec_id != wf_run.wf_spec_id:
             continue  # The thread has not migrated yet, so its node is not in this version's graph.
-        node = node_run.thread_spec_name, node_run.node_name
+        failed_at = node_run.failures[-1].place if node_run.failures and node_run.HasField("entrypoint") else ""
+        node = node_run.thread_spec_name, node_run.node_name, failed_at
         if node not in described:
             described[node] = steps.describe(reader, node_run)
         if node not in counts:

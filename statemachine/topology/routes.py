@@ -147,7 +147,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         ListRunActions
         GetNodeRun ListNodeRuns GetTaskRun ListTaskRuns GetUserTaskRun ListUserTaskRuns GetVariable ListVariables
         PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply GetOutcome
-        RepairWfRun GetVariablesAtStep
+        RepairWfRun GetVariablesAtStep ListVisits
         GetWorkflowEvent ListWorkflowEvents AwaitWorkflowEvent AwaitWorkflowEvents
         FailWfRun RetryCompensations ListClaims ReadStream GetStreamAddress
     """,

@@ -70,10 +70,10 @@ class VisitReader:
                 visit.ClearField("end_ms")
             else:
                 visit.end_ms = max(start_ms, end_ms)
-        found.visits.extend(self._stages(wf_run))
+        self._add_stages(wf_run, found)
         return found
 
-    def _stages(self, wf_run: WfRun) -> Iterator[RunVisits.Visit]:
+    def _add_stages(self, wf_run: WfRun, found: RunVisits) -> None:
         prefix = keys.wf_run(self._reader.tenant, wf_run.id) + keys.PART_ACTION
         stored = islice(self._reader.scan(prefix, keys.after(prefix)), limits.NODE_RUNS_TIMED_PER_END_MAX)
         actions = [RUN_ACTIONS.parse(raw) for _, raw in stored]
@@ -81,11 +81,13 @@ class VisitReader:
         ends: list[int | None] = [milliseconds(each.time) for each in entered[1:]]
         if len(actions) < limits.NODE_RUNS_TIMED_PER_END_MAX:  # Otherwise the end of the last one is unknown.
             ends.append(milliseconds(wf_run.end_time) if wf_run.status in TERMINAL else None)
+        else:
+            found.is_truncated |= bool(entered)
         self._read += len(actions)
         for action, end_ms in zip(entered, ends, strict=False):
             if action.detail:
                 step = StepTime(stage=action.detail).SerializeToString()
-                yield RunVisits.Visit(step=step, start_ms=milliseconds(action.time), end_ms=end_ms)
+                found.visits.add(step=step, start_ms=milliseconds(action.time), end_ms=end_ms)
 
     def _history(self, wf_run: WfRun) -> Iterator[NodeRun]:
         """Reads both ends of thread 0 and of the other threads, so that a long loop hides no step around it."""

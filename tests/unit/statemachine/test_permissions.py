@@ -11,7 +11,7 @@ READERS = {
     "SearchUserTaskRun GetForm ListForms ListAnswers",
     "ACL_WORKFLOW": "GetWfSpec GetLatestWfSpec GetWfRun GetNodeRun GetTaskRun GetVariable ListNodeRuns ListVariables "
     "GetInactiveThreadRun ListThreadRuns ListRunActions AwaitWorkflowEvent GetScheduledWfRun SearchScheduledWfRun "
-    "GetWorkflowMigrationPlan SearchWorkflowMigrationPlan "
+    "GetWorkflowMigrationPlan SearchWorkflowMigrationPlan ListVisits "
     "SearchWfRun SearchNodeRun SearchVariable SearchWfSpec SearchTaskDef RegisterTaskWorker "
     "GetRetention ListRetentionChanges GetWorkflowSchema GetOutcome "
     "AwaitWfRun AwaitReply AwaitWorkflowEvents CountSteps CountRecentRuns ListIncidents ListIncidentRuns "

@@ -114,6 +114,7 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "ListNodeRuns": {"wf_run_id": RUN},
     "ListRunActions": {"wf_run_id": RUN},
     "ListThreadRuns": {"wf_run_id": RUN},
+    "ListVisits": {"wf_run_id": RUN},
     "GetTaskRun": {"wf_run_id": RUN, "task_guid": "0-1"},
     "GetVariable": {"wf_run_id": RUN, "name": "n"},
     "ListVariables": {"wf_run_id": RUN},
