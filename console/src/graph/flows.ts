@@ -2,7 +2,7 @@
 
 import type { FailureEdge, FailureHandlerDef, Node, WfSpec } from "../contract";
 import { caught, condition, expression, threadTitle, what } from "./labels";
-import { type Edge, edgeId, type Flow, type Vertex } from "./model";
+import { type Edge, edgeId, type Flow, flowsIn, type Vertex } from "./model";
 import { type Part, partsOf, reasonsIn } from "./programs";
 import { Source, statementsOf } from "./source";
 
@@ -10,6 +10,8 @@ const HEADING = /^(if|elif|while|for|match) /;
 const LOOP = /^(while|for) /;
 /** A block's heading says nothing without the block. */
 const BARE = /^((async )?(with|def) .*|try:|@.*)$/;
+
+const BY_NUMBER = new Intl.Collator("en", { numeric: true }).compare;
 
 /** What the flows of one WfSpec share. */
 interface Context {
@@ -21,13 +23,16 @@ interface Context {
   drawnPlaces: Set<string>;
   /** Each ThreadSpec is drawn once, which also ends recursion. */
   drawn: Set<string>;
+  /** The key of each `undo` call, by the id of its vertex. */
+  undoKeys: Map<string, string>;
 }
 
 export function flowOf(spec: WfSpec, source = new Source(spec)): Flow {
   const nodes = Object.values(spec.threadSpecs ?? {}).flatMap((thread) => Object.values(thread.nodes ?? {}));
   const stepPlaces = new Set(nodes.flatMap((node) => (node.nop || node.exit ? [] : (node.places?.[0] ?? []))));
   const root = spec.entrypointThreadName ?? "";
-  return new Builder({ spec, source, stepPlaces, drawnPlaces: new Set(), drawn: new Set([root]) }, root).flow(true);
+  const context = { spec, source, stepPlaces, drawnPlaces: new Set<string>(), drawn: new Set([root]) };
+  return new Builder({ ...context, undoKeys: new Map() }, root).flow(true);
 }
 
 class Builder {
@@ -64,7 +69,28 @@ class Builder {
     this.edges = [...new Map(this.edges.map((edge) => [edgeId(edge), edge])).values()];
 
     if (!isRoot) this.hideTerminals();
-    return { thread: this.thread, vertices: [...this.vertices.values()], edges: this.edges };
+    const flow = { thread: this.thread, vertices: [...this.vertices.values()], edges: this.edges };
+    this.linkCompensations(flow);
+    return flow;
+  }
+
+  /** The thread has a node for each key in its flow, and the compiler numbers both in the same order. */
+  private linkCompensations(flow: Flow): void {
+    const keyOf = ({ id }: Vertex) => this.context.undoKeys.get(id)!;
+    const undos = flowsIn(flow).flatMap(({ vertices }) => vertices.filter(({ kind }) => kind === "undo"));
+    const names = Object.keys(this.nodes).sort(BY_NUMBER);
+    const compensating = names.map((name) => this.nodes[name]!).filter((node) => node.compensates);
+    for (const [task, vertices] of Map.groupBy(undos, ({ title }) => title)) {
+      const keys = [...new Set(vertices.map(keyOf))].sort(BY_NUMBER);
+      const nodes = compensating.filter((node) => what(node).name === task);
+      for (const vertex of vertices) {
+        // An `undo` that no way reaches has a node, but no vertex.
+        const own = nodes.filter(({ places }, index) =>
+          nodes.length === keys.length ? keys[index] === keyOf(vertex) : places?.[0] === vertex.lines[0]!.place,
+        );
+        vertex.compensations = [...(vertex.compensations ?? []), ...own];
+      }
+    }
   }
 
   /** In the order of the source. The loop that unwinds compensations is left out: each is drawn at its `undo`. */
@@ -169,6 +195,7 @@ class Builder {
         return id;
       }
       const id = add(part.type === "undo" ? this.compensation(part.key, part.place) : code(part));
+      if (part.type === "undo") this.context.undoKeys.set(id, part.key);
       if (part.type === "code" && (!part.next || !this.joints.has(id))) this.addFailureEdges(id, node);
       this.join(id, addPart(part.next));
       return id;
@@ -213,7 +240,7 @@ class Builder {
     return name.includes("-loop-") && text === "while True:" ? { shape: "decision", lines: [{ place, text }] } : {};
   }
 
-  /** A compensation's key is its task's name, with a number if calls differ in their options. */
+  /** A compensation's key is its task's name, with a number from the task's second `undo` on. */
   private compensation(key: string, place: string): Partial<Vertex> {
     const nodes = Object.values(this.nodes).filter((node) => node.compensates);
     const title = nodes.some((node) => what(node).name === key) ? key : key.replace(/-\d+$/, "");

@@ -3,14 +3,16 @@
 import type { ComponentChildren } from "preact";
 import { Icon } from "../components/icons";
 import type { Vertex } from "./model";
-import { KIND_ICONS, nameOf } from "./picture";
+import { KIND_ICONS, type Mark, nameOf } from "./picture";
 import { type Line, lineNumber, type Source } from "./source";
 
 const CONTEXT_LINES = 3;
 
-export function Inspector(props: { vertex: Vertex; source: Source; children?: ComponentChildren }) {
-  const { vertex, source } = props;
-  const place = vertex.lines[0]?.place;
+/** `mark` has the line that has failed, which is then the only one that is highlighted. */
+export function Inspector(props: { vertex: Vertex; source: Source; mark?: Mark; children?: ComponentChildren }) {
+  const { vertex, source, mark } = props;
+  const failed = vertex.lines.find(({ place }) => place === mark?.failedAt);
+  const place = (failed ?? vertex.lines[0])?.place;
   return (
     <section class="inspector" aria-label="Step" tabIndex={0}>
       <h2>
@@ -19,7 +21,11 @@ export function Inspector(props: { vertex: Vertex; source: Source; children?: Co
         <span class="faint">{place}</span>
       </h2>
       {vertex.lines.some((line) => line.text) && (
-        <Listing lines={excerpt(vertex.lines, source)} marked={vertex.lines} />
+        <Listing
+          lines={excerpt(vertex.lines, source)}
+          marked={failed ? [failed] : vertex.lines}
+          mood={failed && mark?.mood}
+        />
       )}
       {props.children}
     </section>
@@ -37,12 +43,12 @@ function excerpt(lines: Line[], source: Source): Line[] {
   return near.map(({ place, text }) => ({ place, text: text.slice(indent) }));
 }
 
-/** Source code with line numbers. */
-export function Listing({ lines, marked = [] }: { lines: Line[]; marked?: Line[] }) {
+/** Source code with line numbers. `mood` colours the marked lines. */
+export function Listing({ lines, marked = [], mood = "" }: { lines: Line[]; marked?: Line[]; mood?: string }) {
   return (
     <div class="listing">
       {lines.map(({ place, text }) => (
-        <code class={marked.some((line) => line.place === place) ? "marked" : ""}>
+        <code class={marked.some((line) => line.place === place) ? `marked ${mood && `failed ${mood}`}` : ""}>
           <i>{lineNumber(place) || ""}</i>
           <span style={{ "--indent": `${Math.max(0, text.search(/\S/))}ch` }}>{text}</span>
         </code>

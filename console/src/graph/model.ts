@@ -3,8 +3,8 @@
  * each branch; a `Flow` has neither.
  */
 
-import type { Node } from "../contract";
-import { type Kind, what } from "./labels";
+import type { Node, NodeRun, WfSpec } from "../contract";
+import type { Kind } from "./labels";
 import type { Line } from "./source";
 
 /**
@@ -25,6 +25,8 @@ export interface Vertex {
   nodes: string[];
   /** Empty unless it is a frame. */
   flows: Flow[];
+  /** For an `undo` call: the nodes that make its call, in its own thread and in those around it. */
+  compensations?: Node[];
 }
 
 export interface Edge {
@@ -42,6 +44,8 @@ export interface Flow {
   edges: Edge[];
 }
 
+export type NodeName = Pick<NodeRun, "threadSpecName" | "nodeName">;
+
 export function edgeId({ from, to, kind }: Edge): string {
   return JSON.stringify([from, to, kind]);
 }
@@ -56,7 +60,28 @@ export function isPassive({ kind }: Vertex): boolean {
   return kind === "code" || kind === "undo";
 }
 
-/** Whether the vertex is the `undo` call of a compensating node. That node may be in a thread around the call's. */
-export function isUndoOf(vertex: Vertex, node?: Node): boolean {
-  return vertex.kind === "undo" && !!node?.compensates && what(node).name === vertex.title;
+/**
+ * The vertex of a program's line. A line with a step, such as `charge(120 // n)`, has only that step's vertex, and
+ * code that raises an exception again is at the exception's first line. A helper's line may have several vertices.
+ */
+export function vertexOfLine({ vertices }: Flow, name: string, node?: Node, place?: string): Vertex | undefined {
+  const candidates = vertices.filter(({ lines }) => lines.some((line) => line.place === place));
+  const following = node?.outgoingEdges?.map(({ sinkNodeName }) => sinkNodeName) ?? [];
+  return (
+    candidates.find(({ nodes }) => nodes.includes(name)) ??
+    candidates.find(({ nodes }) => following.includes(nodes[0])) ??
+    candidates[0]
+  );
+}
+
+/** The vertex of a step, or of the program's line at `place`. */
+export function vertexOfNode(root: Flow, spec: WfSpec, at: NodeName, place?: string): Vertex | undefined {
+  const { threadSpecName = "", nodeName = "" } = at;
+  const node = spec.threadSpecs?.[threadSpecName]?.nodes?.[nodeName];
+  const flows = flowsIn(root);
+  if (node?.compensates)
+    return flows.flatMap(({ vertices }) => vertices).find(({ compensations }) => compensations?.includes(node));
+  const flow = flows.find(({ thread }) => thread === threadSpecName);
+  const ofLine = flow && node?.nop?.program !== undefined ? vertexOfLine(flow, nodeName, node, place) : undefined;
+  return ofLine ?? flow?.vertices.find(({ nodes }) => nodes.includes(nodeName));
 }

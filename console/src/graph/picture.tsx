@@ -41,6 +41,8 @@ export interface Mark {
   note?: ComponentChildren;
   /** Replaces the source line in the box. */
   caption?: string;
+  /** The place of the line that has failed. */
+  failedAt?: string;
   /** Drawn on the corner of the box. */
   badges?: ComponentChildren;
 }
@@ -141,7 +143,7 @@ function Content({ vertex, mark }: { vertex: Vertex; mark: Mark }) {
   if (shape === "code" || shape === "decision") {
     const shown =
       lines.length > CODE_LINES_MAX ? [...lines.slice(0, CODE_LINES_MAX - 1), { place: "", text: "…" }] : lines;
-    return shown.map((line) => <SourceLine of={line} />);
+    return shown.map((line) => <SourceLine of={line} hasFailed={line.place === mark.failedAt} />);
   }
   return (
     <>
@@ -159,9 +161,9 @@ function Content({ vertex, mark }: { vertex: Vertex; mark: Mark }) {
   );
 }
 
-function SourceLine({ of }: { of: Line }) {
+function SourceLine({ of, hasFailed }: { of: Line; hasFailed?: boolean }) {
   return (
-    <code>
+    <code class={hasFailed ? "failed" : ""}>
       {of.place && <i>{lineNumber(of.place)}</i>}
       {of.text}
     </code>

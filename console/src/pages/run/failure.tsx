@@ -11,7 +11,7 @@ import { mood, outcome, Status } from "../../components/status";
 import type { Failure, NodeRun, WfRun, WfSpec } from "../../contract";
 import { className, described, titled, withoutNodeNames } from "../../graph/labels";
 import { link } from "../../routes";
-import { type History, itemOf, nodeOf } from "./history";
+import { type History, isSameFailure, itemOf, nodeOf } from "./history";
 
 const STEPS_SEARCHED = 500;
 
@@ -22,6 +22,10 @@ const BLOCK_TIMED_OUT = "the block did not finish before its timeout";
 export async function failurePath(run: WfRun): Promise<NodeRun[]> {
   const path: NodeRun[] = [];
   let [wfRunId, threadRunNumber] = [run.id, 0];
+  const handler = run.threadRuns?.find(
+    ({ number, failure }) =>
+      !!number && number === run.threadRuns![0]!.failedHandler && isSameFailure(failure, run.failure ?? {}),
+  );
   while (hasPythonFailure(run)) {
     const request = { wfRunId, threadRunNumber, limit: STEPS_SEARCHED };
     const latest = await call("littlehorse.LittleHorse/ListNodeRuns", request, NEWEST).catch(() => undefined);
@@ -29,7 +33,8 @@ export async function failurePath(run: WfRun): Promise<NodeRun[]> {
     if (!step) break;
     path.push(step);
     const [branch, child] = [step.startMultipleThreads?.group?.decidingThread, step.waitForChildWf?.childWfRunId];
-    if (branch !== undefined) threadRunNumber = branch;
+    if (handler && path.length === 1) threadRunNumber = handler.number!;
+    else if (branch !== undefined) threadRunNumber = branch;
     else if (child) [wfRunId, threadRunNumber] = [child, 0];
     else break;
   }
@@ -41,7 +46,7 @@ function whereRaised(failure: Failure, latestFirst: NodeRun[]): NodeRun | undefi
   const matching = latestFirst.filter((step) => {
     const own = step.failures?.at(-1);
     if (own?.classes?.[0] === "DeadlineReached" && failure.text === BLOCK_TIMED_OUT) return true;
-    return own && own.failureName === failure.failureName && own.place === failure.place && own.text === failure.text;
+    return isSameFailure(own, failure);
   });
   const step = matching.find((each) => !each.entrypoint);
   return step ?? (failure.cause && whereRaised(failure.cause, latestFirst)) ?? matching[0];
@@ -68,7 +73,8 @@ export function Why(props: { run: WfRun; spec: WfSpec; history: History; failed?
   const isOwn = failedIn === idText(run.id);
   const node = isOwn ? nodeOf(spec, failed!) : undefined;
   const last = failed?.failures?.at(-1);
-  const title = failed && (node ? described(node) : titled(failed.nodeName!));
+  const title = failed && (failed.entrypoint ? "the code" : node ? described(node) : titled(failed.nodeName!));
+  const item = isOwn && itemOf(failed!, spec, history);
   const message = attempt?.error?.message ?? attempt?.exception?.message ?? last?.message;
   const tone = mood(outcome(run.status, run.failure?.failureName));
   return (
@@ -82,10 +88,10 @@ export function Why(props: { run: WfRun; spec: WfSpec; history: History; failed?
             Caused by <Raised of={cause} />
           </p>
         ))}
-        {failed && !failed.entrypoint && (
+        {failed && (!failed.entrypoint || !isOwn || item) && (
           <p>
             In {title}
-            {isOwn && itemOf(failed, spec, history) && `, ${itemOf(failed, spec, history)}`}
+            {item && `, ${item}`}
             {!isOwn && (
               <>
                 , of the child workflow <a href={link("runs", failedIn)}>{failed.wfSpecId?.name}</a>
@@ -121,6 +127,8 @@ export function Compensations({ run }: { run: WfRun }) {
         <summary>
           <b>Compensations</b>: {compensationsSucceeded.toLocaleString()} succeeded,{" "}
           {compensationsFailed.toLocaleString()} failed
+          {compensations.length < compensationsSucceeded + compensationsFailed &&
+            `. The list has ${compensations.length.toLocaleString()} of them.`}
         </summary>
         <ul class="entries" tabIndex={0}>
           {compensations

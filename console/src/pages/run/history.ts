@@ -4,7 +4,7 @@ import { call, everyPage, NEWEST } from "../../api/calls";
 import { failedThread } from "../../api/control";
 import { idText } from "../../api/ids";
 import { hasFailed, mood, outcome } from "../../components/status";
-import type { FailureEdge, Node, NodeRun, TaskRun, ThreadRun, Variable, WfRun, WfSpec } from "../../contract";
+import type { Failure, FailureEdge, Node, NodeRun, TaskRun, ThreadRun, Variable, WfRun, WfSpec } from "../../contract";
 import { className } from "../../graph/labels";
 import type { Flow } from "../../graph/model";
 import { renamed } from "./renaming";
@@ -23,11 +23,14 @@ export interface History {
   /** By number, ascending. */
   threads: Map<number, ThreadRun>;
   hasMoreThreads: boolean;
+  droppedHandlers: number;
   /** The thread that the picture shows for each ThreadSpec. */
   shown: Map<string, ThreadRun>;
-  /** Ordered by thread and position. Unless `hasAllSteps`, only the first and the latest of the shown threads. */
+  /** Ordered by thread and position. Unless `hasAllSteps`, only the shown threads' first, latest and wanted ones. */
   steps: NodeRun[];
   hasAllSteps: boolean;
+  /** Those of `steps` that no missing step of their thread follows. */
+  latestSteps: NodeRun[];
   /** By guid: the latest, and those of all open steps. */
   tasks: Map<string, TaskRun>;
   variables: Variable[];
@@ -39,10 +42,18 @@ export interface History {
   abandoned: Set<NodeRun>;
 }
 
+/** Names a NodeRun within its run. */
+export interface StepId {
+  thread: number;
+  position: number;
+}
+
 export interface Wanted {
   /** Thread numbers, the most wanted first. */
   threads: number[];
   threadsMax: number;
+  /** They are loaded if their threads are shown, however long ago they were. */
+  steps: StepId[];
   /** The steps through which the run's own failure has passed. */
   failurePath?: NodeRun[];
 }
@@ -50,16 +61,17 @@ export interface Wanted {
 export async function historyOf(run: WfRun, spec: WfSpec, flow: Flow, wanted: Wanted): Promise<History> {
   const wfRunId = run.id!;
   const [{ threads, hasMoreThreads }, latest, latestTasks] = await Promise.all([
-    threadsOf(run, spec, wanted.threadsMax),
+    threadsOf(run, spec, wanted),
     call("littlehorse.LittleHorse/ListNodeRuns", { wfRunId, limit: STEPS_MAX }, NEWEST),
     call("littlehorse.LittleHorse/ListTaskRuns", { wfRunId, limit: STEPS_MAX }, NEWEST),
   ]);
   const held = (await heldThreads(run, threads, latest.results ?? [])).sort((one, other) => one - other);
   const shown = shownThreads(flow, threads, [...wanted.threads, ...held, failedThread(run) ?? 0]);
   const numbers = [...shown.values()].map(numberOf).sort((one, other) => one - other);
+  const needed = [...wanted.steps, ...[...shown.values()].flatMap((thread) => groupOf(thread) ?? [])];
   const [stored, variables] = await Promise.all([
     latest.bookmark
-      ? Promise.all(numbers.map((number) => stepsOf(run, number))).then((each) => each.flat())
+      ? Promise.all(numbers.map((number) => stepsOf(run, number, needed))).then((byThread) => byThread.flat())
       : (latest.results ?? []).toReversed(),
     variablesOf(run, spec, [...shown.values()]),
   ]);
@@ -73,15 +85,21 @@ export async function historyOf(run: WfRun, spec: WfSpec, flow: Flow, wanted: Wa
   return {
     threads,
     hasMoreThreads,
+    droppedHandlers: Number(run.handlersDropped ?? 0),
     shown,
     steps,
     hasAllSteps: !latest.bookmark,
+    latestSteps: latest.bookmark ? [...Map.groupBy(steps, threadNumberOf).values()].flatMap(afterLastGap) : steps,
     tasks,
     variables,
     caught,
     held: new Set(held),
     abandoned: abandonedIn(threads, steps),
   };
+}
+
+function afterLastGap(steps: NodeRun[]): NodeRun[] {
+  return steps.filter((step, index) => positionOf(steps.at(-1)!) - positionOf(step) === steps.length - 1 - index);
 }
 
 /** Only a thread's current step tells of a hold, and other branches may have taken many steps since. */
@@ -134,8 +152,12 @@ async function found<T>(calls: Promise<T>[]): Promise<T[]> {
   return (await Promise.allSettled(calls)).flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
 }
 
-/** The latest `most` threads, and those in the WfRun itself: thread 0, and some that are live or have failed. */
-async function threadsOf(run: WfRun, spec: WfSpec, most: number): Promise<Pick<History, "threads" | "hasMoreThreads">> {
+/** The latest threads, the wanted ones with their ancestors, and those that the WfRun itself lists. */
+async function threadsOf(
+  run: WfRun,
+  spec: WfSpec,
+  wanted: Wanted,
+): Promise<Pick<History, "threads" | "hasMoreThreads">> {
   const all = [...(run.threadRuns ?? [])];
   let bookmark: string | undefined;
   if (all.length <= (run.greatestThreadrunNumber ?? 0))
@@ -143,7 +165,15 @@ async function threadsOf(run: WfRun, spec: WfSpec, most: number): Promise<Pick<H
       const page = await call("konik.v1.Runs/ListThreadRuns", { wfRunId: run.id, bookmark, limit: PAGE }, NEWEST);
       all.push(...(page.results ?? []));
       bookmark = page.bookmark;
-    } while (bookmark && all.length < most);
+    } while (bookmark && all.length < wanted.threadsMax);
+  const lineages = new Set(bookmark ? wanted.threads : []);
+  for (const threadRunNumber of lineages) {
+    if (!all.some((thread) => numberOf(thread) === threadRunNumber)) {
+      const loading = call("littlehorse.LittleHorse/GetInactiveThreadRun", { wfRunId: run.id, threadRunNumber });
+      all.push(...(await found([loading])).map(({ threadRun }) => threadRun!));
+    }
+    lineages.add(all.find((thread) => numberOf(thread) === threadRunNumber)?.parentThreadId ?? 0);
+  }
   all.sort((one, other) => numberOf(one) - numberOf(other));
   return {
     threads: new Map((await renamed(all, spec)).map((thread) => [numberOf(thread), thread])),
@@ -176,13 +206,17 @@ function shownThreads(root: Flow, threads: History["threads"], wanted: number[])
   return shown;
 }
 
-async function stepsOf(run: WfRun, threadRunNumber: number): Promise<NodeRun[]> {
+async function stepsOf(run: WfRun, threadRunNumber: number, wanted: StepId[]): Promise<NodeRun[]> {
   const request = { wfRunId: run.id, threadRunNumber };
   const latest = await call("littlehorse.LittleHorse/ListNodeRuns", { ...request, limit: STEPS_MAX }, NEWEST);
   const steps = (latest.results ?? []).toReversed();
   if (!latest.bookmark) return steps;
   const first = await call("littlehorse.LittleHorse/ListNodeRuns", { ...request, limit: FIRST_STEPS });
-  return [...(first.results ?? []).filter((step) => positionOf(step) < positionOf(steps[0]!)), ...steps];
+  const byPosition = new Map([...(first.results ?? []), ...steps].map((step) => [positionOf(step), step]));
+  const positions = new Set(wanted.filter(({ thread }) => thread === threadRunNumber).map(({ position }) => position));
+  const missing = [...positions].filter((position) => !byPosition.has(position));
+  const others = missing.map((position) => call("littlehorse.LittleHorse/GetNodeRun", { ...request, position }));
+  return [...byPosition.values(), ...(await found(others))].sort((one, other) => positionOf(one) - positionOf(other));
 }
 
 async function variablesOf(run: WfRun, spec: WfSpec, threads: ThreadRun[]): Promise<Variable[]> {
@@ -214,9 +248,26 @@ export function positionOf(step: NodeRun): number {
   return step.id?.position ?? 0;
 }
 
+export function stepIdOf(step: NodeRun): StepId {
+  return { thread: threadNumberOf(step), position: positionOf(step) };
+}
+
+export function stepAt(history: History, id?: StepId): NodeRun | undefined {
+  return history.steps.find((step) => threadNumberOf(step) === id?.thread && positionOf(step) === id.position);
+}
+
+/** The step that has started a branch. */
+export function groupOf({ parentThreadId = 0, groupPosition }: ThreadRun): StepId | undefined {
+  return groupPosition ? { thread: parentThreadId, position: groupPosition } : undefined;
+}
+
 export function isSame(one: NodeRun, other: NodeRun): boolean {
   const isSameRun = idText(one.id?.wfRunId) === idText(other.id?.wfRunId);
   return isSameRun && threadNumberOf(one) === threadNumberOf(other) && positionOf(one) === positionOf(other);
+}
+
+export function isSameFailure(one: Failure | undefined, other: Failure): boolean {
+  return !!one && one.failureName === other.failureName && one.place === other.place && one.text === other.text;
 }
 
 /** The wait for a child workflow also gets the child's name, from the node that has started it. */
@@ -237,6 +288,11 @@ export function failureEdgeOf(spec: WfSpec, step: NodeRun): FailureEdge | undefi
 
 export function taskOf(step: NodeRun, history: History): TaskRun | undefined {
   return history.tasks.get(step.task?.taskRunId?.taskGuid ?? "");
+}
+
+/** Whether `keep_steps` or a restart has deleted a part of the history. */
+export function hasDropped({ threads, droppedHandlers }: History): boolean {
+  return droppedHandlers > 0 || [...threads.values()].some(({ droppedSteps }) => droppedSteps);
 }
 
 export function isHeld({ hold }: NodeRun): boolean {

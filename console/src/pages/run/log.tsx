@@ -2,7 +2,8 @@
 
 import { Panel } from "../../components/layout";
 import { Time } from "../../components/time";
-import type { NodeRun, ThreadRun } from "../../contract";
+import type { LogLine, NodeRun, ThreadRun } from "../../contract";
+import type { History } from "./history";
 
 const LINES_MAX = 500;
 const WARNING = 30;
@@ -21,22 +22,37 @@ function compare(one: number[], other: number[]): number {
   return one.map((part, index) => part - (other[index] ?? 0)).find(Boolean) ?? 0;
 }
 
-export function Log({ of, threads }: { of: NodeRun[]; threads: ThreadRun[] }) {
-  const lines = of
+/** `total` counts the lines of all steps, also of those that are not loaded. */
+export function Log({ history, total = 0 }: { history: History; total?: number }) {
+  const threads = [...history.threads.values()];
+  const lines = history.latestSteps
     .filter((step) => step.logs?.length)
     .toSorted((one, other) => compare(order(one, threads), order(other, threads)))
-    .flatMap((step) => step.logs!.map((line) => ({ time: step.arrivalTime, ...line })));
-  if (lines.length === 0) return null;
+    .flatMap(linesOf);
+  const shown = lines.slice(-LINES_MAX);
+  const all = Math.max(total, lines.length);
+  if (all === 0) return null;
+  const part = `${shown.length.toLocaleString()} of ${all.toLocaleString()} lines, from the latest steps`;
   return (
-    <Panel title="Log" note={lines.length > LINES_MAX && `the latest ${LINES_MAX} lines`}>
-      <ol class="entries" tabIndex={0}>
-        {lines.slice(-LINES_MAX).map(({ time, level = 0, text, place }) => (
-          <li>
-            <Time of={time} /> <b class={level >= WARNING ? "trouble" : "faint"}>{LEVELS[level] ?? `Level ${level}`}</b>{" "}
-            {text} <span class="faint">{place}</span>
-          </li>
-        ))}
-      </ol>
+    <Panel title="Log" note={shown.length < all && `${part}. Select the code in the picture to see the others.`}>
+      {shown.length > 0 && <Lines of={shown} />}
     </Panel>
+  );
+}
+
+export function linesOf({ logs = [], arrivalTime }: NodeRun): (LogLine & { time?: string })[] {
+  return logs.map((line) => ({ time: arrivalTime, ...line }));
+}
+
+export function Lines({ of: lines }: { of: ReturnType<typeof linesOf> }) {
+  return (
+    <ol class="entries" tabIndex={0}>
+      {lines.map(({ time, level = 0, text, place }) => (
+        <li>
+          <Time of={time} /> <b class={level >= WARNING ? "trouble" : "faint"}>{LEVELS[level] ?? `Level ${level}`}</b>{" "}
+          {text} <span class="faint">{place}</span>
+        </li>
+      ))}
+    </ol>
   );
 }

@@ -2,8 +2,8 @@
 
 import { isTask } from "../../api/specs";
 import type { NodeRun, WfSpec } from "../../contract";
-import { type Edge, edgeId, type Flow, flowsIn, isPassive, isUndoOf, type Vertex } from "../../graph/model";
-import { failureEdgeOf, type History, nodeOf, numberOf, positionOf, threadNumberOf } from "./history";
+import { type Edge, edgeId, type Flow, flowsIn, isPassive, type Vertex, vertexOfLine } from "../../graph/model";
+import { failureEdgeOf, type History, isSameFailure, nodeOf, numberOf, positionOf, threadNumberOf } from "./history";
 
 export interface Progress {
   /** The NodeRuns of each vertex, by its id, oldest first. */
@@ -16,16 +16,14 @@ export interface Progress {
 export function progressOf(root: Flow, spec: WfSpec, history: History): Progress {
   const progress: Progress = { steps: new Map(), passed: new Set(), taken: new Set() };
   const byThread = Map.groupBy(history.steps, threadNumberOf);
-  const undoVertices: Vertex[] = [];
   for (const flow of flowsIn(root)) {
     const thread = history.shown.get(flow.thread);
     if (thread) trace(flow, spec, byThread.get(numberOf(thread)) ?? [], history, progress);
-    undoVertices.push(...flow.vertices.filter(({ id, kind }) => kind === "undo" && progress.passed.has(id)));
   }
   if (isTask(spec.id?.name) && progress.steps.size > 0) passEnds(root, history, progress);
-  for (const vertex of undoVertices) {
-    const steps = history.steps.filter((step) => isUndoOf(vertex, nodeOf(spec, step)));
-    if (steps.length > 0) progress.steps.set(vertex.id, steps);
+  for (const vertex of flowsIn(root).flatMap(({ vertices }) => vertices.filter(({ kind }) => kind === "undo"))) {
+    const steps = history.steps.filter((step) => vertex.compensations?.includes(nodeOf(spec, step)!));
+    if (steps.length > 0) progress.steps.set(vertex.id, [...(progress.steps.get(vertex.id) ?? []), ...steps]);
   }
   return progress;
 }
@@ -39,12 +37,16 @@ function passEnds({ edges }: Flow, history: History, progress: Progress): void {
   }
 }
 
-/** The vertex of a flow that stands for the step. A program has several, and its failure names the line. */
-export function vertexOf(flow: Flow, step: NodeRun): Vertex | undefined {
+/** The vertex of a flow that stands for the step. A program has several, and its failure or its log names the line. */
+function vertexOf(flow: Flow, spec: WfSpec, step: NodeRun, steps: NodeRun[]): Vertex | undefined {
   if (step.threadSpecName !== flow.thread) return undefined;
-  const own = flow.vertices.filter(({ nodes }) => nodes.includes(step.nodeName!));
-  const place = step.failures?.at(-1)?.place ?? step.logs?.[0]?.place;
-  return own.find((each) => !isPassive(each) || each.lines.some((line) => line.place === place));
+  const node = nodeOf(spec, step);
+  const failure = step.failures?.at(-1);
+  if (node?.nop?.program === undefined) return flow.vertices.find(({ nodes }) => nodes.includes(step.nodeName!));
+  const vertex = vertexOfLine(flow, step.nodeName!, node, failure?.place ?? step.logs?.[0]?.place);
+  const isCause = (other: NodeRun) => !other.entrypoint && isSameFailure(other.failures?.at(-1), failure!);
+  // A step's vertex shows the code on its line only if that has failed by itself, and not by raising a step's failure.
+  return vertex?.kind === "code" || (failure && !steps.some(isCause)) ? vertex : undefined;
 }
 
 function trace(flow: Flow, spec: WfSpec, steps: NodeRun[], history: History, progress: Progress): void {
@@ -53,7 +55,7 @@ function trace(flow: Flow, spec: WfSpec, steps: NodeRun[], history: History, pro
   let last: { vertex: Vertex; step: NodeRun } | undefined;
   steps.forEach((step, index) => {
     if (index > 0 && positionOf(steps[index - 1]!) + 1 !== positionOf(step)) last = undefined;
-    const vertex = vertexOf(flow, step);
+    const vertex = vertexOf(flow, spec, step, steps);
     // A switch visits the entrypoint, but the run does not start again. Its way to the switch was in other code.
     if (step.switch) return void (last = undefined);
     // A continuation only says where the thread goes after a repair.
@@ -61,7 +63,7 @@ function trace(flow: Flow, spec: WfSpec, steps: NodeRun[], history: History, pro
     if (!progress.steps.get(vertex.id)?.push(step)) progress.steps.set(vertex.id, [step]);
     if (history.abandoned.has(step)) return;
     progress.passed.add(vertex.id);
-    const isSecondHalf = step.nodeName === vertex.nodes[1];
+    const isSecondHalf = step.nodeName === vertex.nodes[1] || (!!step.entrypoint && vertex === last?.vertex);
     const handler = last?.step.failures?.length ? (failureEdgeOf(spec, last.step)?.sinkNodeName ?? "") : undefined;
     if (last && !isSecondHalf) routes.between(last.vertex, vertex, handler).forEach(take);
     last = { vertex, step };

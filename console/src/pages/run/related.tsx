@@ -5,6 +5,7 @@ import { call, NEWEST, stream } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { useAllowed } from "../../api/permissions";
 import { Panel, Trouble } from "../../components/layout";
+import { Pager, usePages } from "../../components/pager";
 import { RunLink } from "../../components/run_link";
 import { Status, summaryStatus } from "../../components/status";
 import { Elapsed, Time } from "../../components/time";
@@ -15,27 +16,17 @@ const RECORDS_MAX = 200;
 
 /** `version` changes whenever the run may have changed. */
 export function Children({ of, version }: { of: WfRunId; version: unknown }) {
-  const [bookmarks, turn] = useState<string[]>([]);
-  const request = { parentWfRunId: of, limit: CHILDREN_AT_ONCE, bookmark: bookmarks.at(-1) };
-  const { answer } = useLoaded(() => call("konik.v1.Overview/ListRuns", request, NEWEST), [bookmarks, version]);
-  const [runs, next] = [answer?.results ?? [], answer?.bookmark];
-  if (runs.length === 0 && bookmarks.length === 0) return null;
-  const pages = (
-    <>
-      {bookmarks.length > 0 && (
-        <button class="small" onClick={() => turn(bookmarks.slice(0, -1))}>
-          Newer
-        </button>
-      )}
-      {next && (
-        <button class="small" onClick={() => turn([...bookmarks, next])}>
-          Older
-        </button>
-      )}
-    </>
+  const pages = usePages("children");
+  const request = { parentWfRunId: of, limit: CHILDREN_AT_ONCE, bookmark: pages.bookmark };
+  const { answer, trouble } = useLoaded(
+    () => call("konik.v1.Overview/ListRuns", request, NEWEST),
+    [pages.bookmark, version],
   );
+  const runs = answer?.results ?? [];
+  if (runs.length === 0 && pages.number === 1) return null;
   return (
-    <Panel title="Child runs" actions={pages}>
+    <Panel title="Child runs" actions={<Pager of={pages} next={answer?.bookmark} label="Child runs" isByTime />}>
+      <Trouble of={trouble} />
       <table>
         <thead>
           <tr>

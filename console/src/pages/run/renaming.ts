@@ -4,23 +4,22 @@
  */
 
 import { call } from "../../api/calls";
-import type { NodeRun, WfSpec, WfSpecId } from "../../contract";
+import type { WfSpec, WfSpecId } from "../../contract";
+import type { NodeName } from "../../graph/model";
 import { commonNodes } from "../workflows/changes";
 import { versionOf } from "../workflows/versions";
-
-type Names = Pick<NodeRun, "threadSpecName" | "nodeName">;
 
 /** For one earlier version: the present names by the earlier ones. A node's key is `THREAD/NODE`. */
 interface Renaming {
   threads: Map<string, string>;
-  nodes: Map<string, Names>;
+  nodes: Map<string, NodeName>;
 }
 
 /** By the present WfSpec, and then by the earlier version. */
 const known = new WeakMap<WfSpec, Map<string, Renaming>>();
 
 /** Returns copies with the present names. A step that the present version lacks gets no thread's name. */
-export async function renamed<T extends Names & { wfSpecId?: WfSpecId }>(all: T[], spec: WfSpec): Promise<T[]> {
+export async function renamed<T extends NodeName & { wfSpecId?: WfSpecId }>(all: T[], spec: WfSpec): Promise<T[]> {
   const isEarlier = ({ wfSpecId }: T) => !!spec.module && !!wfSpecId && versionOf(wfSpecId) !== versionOf(spec.id);
   const renamings = known.get(spec) ?? new Map<string, Renaming>();
   known.set(spec, renamings);
@@ -40,7 +39,7 @@ export async function renamed<T extends Names & { wfSpecId?: WfSpecId }>(all: T[
 
 function renaming(before: WfSpec, after: WfSpec): Renaming {
   const threads = new Map([[before.entrypointThreadName!, after.entrypointThreadName!]]);
-  const nodes = new Map<string, Names>();
+  const nodes = new Map<string, NodeName>();
   for (const [was, is] of commonNodes(before, after)) {
     if (!threads.has(was.thread!)) threads.set(was.thread!, is.thread!);
     nodes.set(`${was.thread}/${was.node}`, { threadSpecName: is.thread, nodeName: is.node });

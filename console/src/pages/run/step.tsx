@@ -1,9 +1,7 @@
 /** The executions of the selected step, with their inputs, attempts and results. */
 
-import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useLoaded, useTask } from "../../api/hooks";
-import { idText } from "../../api/ids";
 import { isPublishedMasked, isReceivedMasked } from "../../api/masking";
 import { hasCode } from "../../api/specs";
 import { Fact, Facts } from "../../components/layout";
@@ -17,8 +15,10 @@ import { formLink } from "../forms/parts";
 import { Rewind } from "../repairs/rewind";
 import { useRunTarget } from "../repairs/target";
 import { Checkpoints } from "./checkpoints";
+import { ChildFacts } from "./child";
 import { Raised } from "./failure";
-import { type History, isRewound, isSame, positionOf, stepStatus, taskOf, threadNumberOf } from "./history";
+import { type History, isRewound, itemOf, positionOf, stepStatus, taskOf, threadNumberOf } from "./history";
+import { Lines, linesOf } from "./log";
 import { attemptsOf, errorOf, type Numbered } from "./retries";
 import { VariablesAtStep } from "./variables";
 
@@ -30,40 +30,40 @@ interface Shown {
   history: History;
 }
 
-/** The one that the user has `chosen` comes first, and then the latest ones. */
-export function Executions({ steps, chosen, ...shown }: Shown & { steps: NodeRun[]; chosen?: NodeRun }) {
-  const [count, extend] = useState(AT_ONCE);
-  const isChosen = (step: NodeRun) => !!chosen && isSame(step, chosen);
-  const ordered = [...steps.filter(isChosen), ...steps.filter((step) => !isChosen(step)).toReversed()];
-  return (
-    <>
-      {ordered.slice(0, count).map((step) => (
-        <Execution
-          key={`${threadNumberOf(step)}.${positionOf(step)}`}
-          {...shown}
-          step={step}
-          isChosen={isChosen(step)}
-        />
-      ))}
-      {steps.length > count && (
-        <button class="small" onClick={() => extend(count * AT_ONCE)}>
-          Show earlier executions
-        </button>
-      )}
-    </>
-  );
+/** With a `chosen` one, only that is shown. Otherwise the `first` one is, and then the latest others. */
+export function Executions(
+  props: Shown & {
+    steps: NodeRun[];
+    first?: NodeRun;
+    chosen?: NodeRun;
+    isOpened: boolean;
+    titleOf: (step: NodeRun) => string | undefined;
+  },
+) {
+  const { steps, first, chosen, isOpened, titleOf, ...shown } = props;
+  const listed = chosen ? [chosen] : [...new Set([first ?? [], steps.toReversed()].flat())].slice(0, AT_ONCE);
+  return listed.map((step, index) => (
+    <Execution
+      key={`${threadNumberOf(step)}.${positionOf(step)}`}
+      {...shown}
+      step={step}
+      title={titleOf(step)}
+      isChosen={isOpened && index === 0}
+    />
+  ));
 }
 
-function Execution({ run, spec, history, step, isChosen }: Shown & { step: NodeRun; isChosen: boolean }) {
+function Execution(props: Shown & { step: NodeRun; title?: string; isChosen: boolean }) {
+  const { run, spec, history, step, title, isChosen } = props;
   const [loaded, status] = [taskOf(step, history), stepStatus(step, spec, history)];
   const fetched = useTask(loaded ? undefined : step);
   const task = loaded ?? fetched;
   const failure = step.failures?.at(-1);
-  const child = step.runChildWf?.childWfRunId ?? step.waitForChildWf?.childWfRunId;
   const form = step.userTask?.userTaskRunId;
   const { correlationKey, maskCorrelationKey } = step.externalEvent ?? {};
   return (
     <article class={step.failures && mood(status) !== "bad" ? "harmless" : ""}>
+      {title && <h3>{[title, itemOf(step, spec, history)].filter(Boolean).join(", ")}</h3>}
       <p class="summary">
         <Status of={status} /> <Time of={step.arrivalTime} />{" "}
         <span class="faint">
@@ -98,11 +98,7 @@ function Execution({ run, spec, history, step, isChosen }: Shown & { step: NodeR
         {(step.externalEvent?.externalEventId ?? step.throwEvent?.workflowEventId) && (
           <Content step={step} isRunMasked={run.masked} />
         )}
-        {child && (
-          <Fact name="Child run">
-            <a href={link("runs", idText(child))}>{child.id}</a>
-          </Fact>
-        )}
+        {(step.runChildWf ?? step.waitForChildWf) && <ChildFacts step={step} spec={spec} history={history} />}
         {form && (
           <Fact name="Form">
             <a href={formLink(form)}>Open the form</a>
@@ -114,6 +110,7 @@ function Execution({ run, spec, history, step, isChosen }: Shown & { step: NodeR
           </Fact>
         ))}
       </Facts>
+      {step.logs && <Lines of={linesOf(step)} />}
       {hasCode(spec) && <VariablesAtStep step={step} spec={spec} isWanted={isChosen} />}
       {hasCode(spec) && !step.entrypoint && !step.exit && status !== "ABANDONED" && (
         <RewindToStep run={run} spec={spec} step={step} />

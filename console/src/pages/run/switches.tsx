@@ -26,10 +26,13 @@ export function PendingSwitch({ run }: { run: WfRun }) {
 }
 
 export function Switches({ history }: { history: History }) {
-  const steps = history.steps.filter((step) => step.switch);
+  const steps = history.latestSteps.filter((step) => step.switch);
   if (steps.length === 0) return null;
   return (
-    <Panel title="Switches" note={steps.length > SWITCHES_MAX && `the latest ${SWITCHES_MAX}`}>
+    <Panel
+      title="Switches"
+      note={steps.length > SWITCHES_MAX ? `the latest ${SWITCHES_MAX}` : !history.hasAllSteps && "at the latest steps"}
+    >
       {steps.slice(-SWITCHES_MAX).map((step) => (
         <Switch key={positionOf(step)} step={step} />
       ))}

@@ -10,7 +10,17 @@ import { described, titled, variableName, what } from "../../graph/labels";
 import { KIND_ICONS } from "../../graph/picture";
 import { versionOf } from "../workflows/versions";
 import { type CheckpointRow, useCheckpoints } from "./checkpoints";
-import { type History, itemOf, nodeOf, positionOf, STEPS_MAX, stepStatus, taskOf, threadNumberOf } from "./history";
+import {
+  hasDropped,
+  type History,
+  itemOf,
+  nodeOf,
+  positionOf,
+  STEPS_MAX,
+  stepStatus,
+  taskOf,
+  threadNumberOf,
+} from "./history";
 import { attemptsOf } from "./retries";
 
 const TICKS = [0, 0.25, 0.5, 0.75, 1];
@@ -29,7 +39,7 @@ interface Row {
 
 export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; select: (step: NodeRun) => void }) {
   const { run, spec, history } = props;
-  const steps = history.steps
+  const steps = history.latestSteps
     .filter((step) => !step.entrypoint && !step.exit && !(step.runChildWf && isAwaited(step, history)))
     .toSorted((one, other) => Date.parse(one.arrivalTime!) - Date.parse(other.arrivalTime!))
     .slice(-STEPS_MAX);
@@ -39,9 +49,9 @@ export function Timeline(props: { run: WfRun; spec: WfSpec; history: History; se
     !history.hasAllSteps && "of the latest steps in the picture",
     calls.size > 0 && checkpoints > CHECKPOINTS_MAX && "with only the latest model and tool calls",
   ];
-  const isWhole = history.hasAllSteps && !run.restarts;
+  const isWhole = history.hasAllSteps && !run.restarts && !hasDropped(history);
   const from = Date.parse(isWhole ? run.startTime! : (steps[0]?.arrivalTime ?? run.startTime!));
-  const events = history.steps
+  const events = history.latestSteps
     .flatMap((step) => eventsAt(step, spec, history))
     .filter(({ time }) => Date.parse(time) >= from);
   if (steps.length + events.length === 0) return null;

@@ -4,14 +4,15 @@ import { useMemo, useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
 import { Fact, Facts, Trouble } from "../../components/layout";
+import { runsText } from "../../components/run_link";
 import { words } from "../../components/time";
-import type { StepCount, StepTime, TaskNode, WfSpec, WfSpecId } from "../../contract";
+import type { StepCount, TaskNode, WfSpec, WfSpecId } from "../../contract";
 import { flowOf } from "../../graph/flows";
 import { Inspector, Listing } from "../../graph/inspector";
-import { type Flow, isUndoOf, type Vertex } from "../../graph/model";
+import { type Flow, type Vertex, vertexOfNode } from "../../graph/model";
 import { type Mark, nameOf, Picture } from "../../graph/picture";
 import { Source } from "../../graph/source";
-import { link } from "../../routes";
+import { link, useQuery } from "../../routes";
 import { changesBetween } from "./changes";
 import { CHANGE_MOODS } from "./differences";
 
@@ -19,7 +20,7 @@ const PAGES_MAX = 20;
 
 interface Counts {
   steps: StepCount[];
-
+  runs: number;
   /** Whether there are more runs than were counted. */
   isPartial: boolean;
 }
@@ -35,35 +36,24 @@ interface Tally {
 const MOODS: Record<keyof Tally, string> = { waiting: "busy", retrying: "still", held: "bad", failed: "bad" };
 
 async function countsOf(wfSpecId?: WfSpecId): Promise<Counts> {
-  const counts: Counts = { steps: [], isPartial: true };
+  const counts: Counts = { steps: [], runs: 0, isPartial: true };
   let bookmark: string | undefined;
   for (let page = 0; page < PAGES_MAX && counts.isPartial; page++) {
     const found = await call("konik.v1.Overview/CountSteps", { wfSpecId, bookmark });
     counts.steps.push(...(found.results ?? []));
-
+    counts.runs += found.wfRuns ?? 0;
     bookmark = found.bookmark;
     counts.isPartial = !!bookmark;
   }
   return counts;
 }
 
-/** A node without a vertex belongs to the vertex that shows its line. */
-export function vertexOf(of: StepCount | StepTime, vertices: Vertex[], spec: WfSpec): Vertex | undefined {
-  const { threadSpecName = "", nodeName = "", step } = of;
-  const node = spec.threadSpecs?.[threadSpecName]?.nodes?.[nodeName];
-  return (
-    vertices.find(
-      (each) => (each.thread === threadSpecName && each.nodes.includes(nodeName)) || isUndoOf(each, node),
-    ) ?? vertices.find((each) => each.lines.some(({ place }) => place === step?.place))
-  );
-}
-
 /** The counts by the id of their vertex. */
-function talliesOf(vertices: Vertex[], spec: WfSpec, counts?: Counts): Map<string, Tally> {
+function talliesOf(flow: Flow, spec: WfSpec, counts?: Counts): Map<string, Tally> {
   const tallies = new Map<string, Tally>();
   for (const count of counts?.steps ?? []) {
     const { waiting = 0, retrying = 0, held = 0, failed = 0 } = count;
-    const vertex = vertexOf(count, vertices, spec);
+    const vertex = vertexOfNode(flow, spec, count, count.step?.place);
     if (!vertex) continue;
     const sum = tallies.get(vertex.id) ?? { waiting: 0, retrying: 0, held: 0, failed: 0 };
     tallies.set(vertex.id, {
@@ -77,7 +67,7 @@ function talliesOf(vertices: Vertex[], spec: WfSpec, counts?: Counts): Map<strin
 }
 
 /** Each frame is followed by its content. */
-export function inOrder(flow: Flow): Vertex[] {
+function inOrder(flow: Flow): Vertex[] {
   return flow.vertices.flatMap((vertex) => [vertex, ...vertex.flows.flatMap(inOrder)]);
 }
 
@@ -87,10 +77,12 @@ export function Diagram({ spec, before }: { spec: WfSpec; before?: WfSpec }) {
   const flow = useMemo(() => flowOf(spec, source), [spec]);
   const changes = useMemo(() => (before ? changesBetween(before, spec) : []), [before, spec]);
   const { answer: counts, trouble } = useCurrent(() => countsOf(spec.id), []);
-  const [selected, select] = useState<Vertex>();
-  const [focused, focus] = useState<Vertex>();
+  const [{ step }, change] = useQuery({ step: "" });
+  const [focused, focus] = useState(step);
   const vertices = inOrder(flow);
-  const tallies = talliesOf(vertices, spec, counts);
+  const selected = vertices.find(({ id }) => id === step);
+  const select = (vertex?: Vertex) => change({ step: vertex?.id });
+  const tallies = talliesOf(flow, spec, counts);
   const figure = (count: number) => `${count.toLocaleString()}${counts?.isPartial ? "+" : ""}`;
   const incidents = link("incidents", spec.id?.name ?? "");
 
@@ -126,7 +118,7 @@ export function Diagram({ spec, before }: { spec: WfSpec; before?: WfSpec }) {
           <Picture
             flow={flow}
             marks={new Map(vertices.map((vertex) => [vertex.id, markOf(vertex)]))}
-            current={focused?.id}
+            current={focused}
             selected={selected?.id}
             select={(vertex) => select(vertex === selected ? undefined : vertex)}
           />
@@ -146,11 +138,12 @@ export function Diagram({ spec, before }: { spec: WfSpec; before?: WfSpec }) {
         ) : (
           <section class="inspector" aria-label="Runs by step" tabIndex={0}>
             <h2>Runs by step</h2>
+            {counts?.isPartial && <p class="faint">Only {runsText(counts.runs)} are counted, so + means at least.</p>}
             {counts && occupied.length === 0 && <p class="faint">No run of this version is open or has an error.</p>}
             <ul class="occupied">
               {occupied.map((vertex) => (
                 <li>
-                  <button onClick={() => (select(vertex), focus(vertex))}>
+                  <button onClick={() => (select(vertex), focus(vertex.id))}>
                     <span>
                       {vertex.kind === "task" ? vertex.title : nameOf(vertex)}{" "}
                       <span class="faint">{vertex.lines[0]?.place}</span>

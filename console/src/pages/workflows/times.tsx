@@ -4,7 +4,6 @@ import { useMemo } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useRequested } from "../../api/hooks";
 import { idText } from "../../api/ids";
-import { useKept } from "../../api/kept";
 import { Fact, Facts, Panel, Trouble } from "../../components/layout";
 import { usePeriod } from "../../components/period";
 import { RunLinkById, runsText } from "../../components/run_link";
@@ -12,9 +11,10 @@ import { StepName } from "../../components/step";
 import { duration } from "../../components/time";
 import type { StepTime, StepTime_Percentile, StepTimes, WfSpec } from "../../contract";
 import { flowOf } from "../../graph/flows";
+import { vertexOfNode } from "../../graph/model";
 import { type Mark, Picture } from "../../graph/picture";
 import { Source } from "../../graph/source";
-import { inOrder, vertexOf } from "./diagram";
+import { useQuery } from "../../routes";
 import { versionOf } from "./versions";
 
 const keyOf = (step: StepTime) => `${step.threadSpecName}/${step.nodeName}`;
@@ -29,7 +29,7 @@ function sampleText({ wfRuns = "0", isEstimate, sampled = 0, truncated }: StepTi
   const all = `${isEstimate ? "about " : ""}${runsText(wfRuns)} of version ${version}`;
   const isWhole = !isEstimate && sampled === Number(wfRuns);
   const basis = isWhole ? `the ${all}` : `a random sample of ${sampled} among ${all}`;
-  return `Counts and times are of ${basis}.${truncated ? ` Of ${runsText(truncated)}, only the latest steps count.` : ""}`;
+  return `Counts and times are of ${basis}.${truncated ? ` Some steps of ${runsText(truncated)} are left out, because their histories are long.` : ""}`;
 }
 
 function markOf({ passed = 0, waiting = 0, visits = 0, median, p95, isSlowest }: StepTime): Mark {
@@ -56,15 +56,13 @@ export function Times({ spec }: { spec: WfSpec }) {
     latestStart: period.until && new Date(Date.parse(period.until) - 1).toJSON(),
   };
   const { answer, trouble } = useRequested(request, () => call("konik.v1.Overview/GetStepTimes", request));
-  // It is kept, so that Back from one of the slowest runs returns to their list.
-  const [key, select] = useKept<string>(`times/${JSON.stringify(spec.id)}`);
+  const [{ step: key }, change] = useQuery({ step: "" });
   const steps = answer?.steps?.toSorted((one, other) => totalOf(other) - totalOf(one)) ?? [];
   const selected = steps.find((step) => keyOf(step) === key);
-  const vertices = inOrder(flow);
-  const idOf = (step?: StepTime) => step && vertexOf(step, vertices, spec)?.id;
+  const idOf = (step?: StepTime) => step && vertexOfNode(flow, spec, step, step.step?.place)?.id;
   // Percentiles do not add up, so a vertex with several steps shows the slowest one. The ranking has them all.
   const drawn = new Map(steps.toReversed().map((step) => [idOf(step) ?? "", step]));
-  const choose = (step?: StepTime) => select(step && step !== selected ? keyOf(step) : undefined);
+  const choose = (step?: StepTime) => change({ step: step && step !== selected ? keyOf(step) : undefined });
   return (
     <>
       <div class="filters">
