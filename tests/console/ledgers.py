@@ -4,7 +4,7 @@ import asyncio
 import logging
 from datetime import timedelta
 
-from konik.sdk import Event, Masked, interrupt, parallel, sleep, task, timeout, undo, workflow
+from konik.sdk import Event, Masked, WorkflowEvent, interrupt, parallel, sleep, task, timeout, undo, workflow
 
 ROUNDS = 300
 SLOW_ROUND = 40
@@ -12,6 +12,7 @@ DECLINED_ROUND = 45
 
 log = logging.getLogger(__name__)
 divided = Event("divided", int)
+posted = WorkflowEvent("posted", int)
 
 
 @task(retries=0)
@@ -27,7 +28,8 @@ async def balance(entry: int) -> None:
 
 
 @task
-def review(entry: int) -> None: ...
+def review(entry: int) -> int:
+    return entry
 
 
 @task(retries=0)
@@ -53,6 +55,14 @@ def close_branches() -> None:
         for branch in parallel([1, 2]):
             for day in range(2):
                 post(100 * month + 10 * branch + day)
+
+
+@workflow
+def close_year() -> None:
+    for entry in range(8_000):
+        posted.throw(entry)
+    for account in parallel(range(6_000)):
+        posted.throw(-account)
 
 
 @workflow(keep_steps=10)
@@ -162,6 +172,7 @@ def onboard_all() -> None:
 WORKFLOWS = (
     close_books,
     close_branches,
+    close_year,
     close_forever,
     refund_twice,
     refund_by_helper,

@@ -135,6 +135,7 @@ def test_a_run_with_more_stages_than_are_read_is_reported_as_truncated(monkeypat
     def staged() -> None:
         for number in range(6):
             stage(f"stage {number}")
+            note("")
 
     monkeypatch.setattr(limits, "NODE_RUNS_TIMED_PER_END_MAX", 5)
     cluster = Cluster(staged)

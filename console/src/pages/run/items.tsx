@@ -24,7 +24,7 @@ export function Items(props: {
   loadMore: () => void;
 }) {
   const { frame, history } = props;
-  const [query, filter] = useQuery({ "failed-items": false });
+  const [query, filter] = useQuery<{ "failed-items": boolean }>({ "failed-items": false });
   const items = itemsOf(frame, history);
   const shown = history.shown.get(frame.flows[0]?.thread ?? "");
   if (!shown || frame.flows.length > 1) return null;

@@ -5,9 +5,10 @@ import { type StepId, THREADS_AT_ONCE } from "./history";
 
 /** Each frame shows one thread, so few are needed. */
 const ITEMS_MAX = 16;
+const DEFAULTS = { step: "", execution: "", items: "", threads: "" };
 
 export function useSelection() {
-  const [query, change] = useQuery({ step: "", execution: "", items: "", threads: "" });
+  const [query, change] = useQuery(DEFAULTS);
   const [, thread, position] = /^(\d{1,9})\.(\d{1,9})$/.exec(query.execution) ?? [];
   const items =
     query.items
