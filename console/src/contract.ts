@@ -1485,6 +1485,12 @@ export interface ListVariablesRequest {
   asAssigned?: boolean;
 }
 
+export interface ListVisitsRequest {
+  wfRunId?: WfRunId;
+  bookmark?: string;
+  limit?: number;
+}
+
 export interface ListWfMetricsRequest {
   wfSpec?: WfSpecId;
   windowStart?: string;
@@ -1793,6 +1799,18 @@ export interface NodeStatus {
   credentials?: CredentialKind[];
   isOpenByMistake?: boolean;
   unboundAdmins?: string[];
+}
+
+export interface NodeVisits {
+  wfSpecId?: WfSpecId;
+  threadSpecName?: string;
+  nodeName?: string;
+  place?: string;
+  threadRunNumbers?: number[];
+  positions?: number[];
+  arrivalMs?: string[];
+  endMs?: string[];
+  hasFailed?: boolean[];
 }
 
 export interface NopNode {
@@ -3910,6 +3928,13 @@ export interface VersionSwitch_Variable {
   source?: string;
 }
 
+export interface VisitList {
+  results?: NodeVisits[];
+  bookmark?: string;
+  logLines?: number;
+  abandonments?: NodeRunId[];
+}
+
 export interface WaitForChildWfNode {
   childWfRunId?: VariableAssignment;
   childWfRunSourceNode?: string;
@@ -4357,6 +4382,7 @@ export interface Methods {
   "konik.v1.Runs/CancelBulkJob": [BulkJobId, BulkJob];
   "konik.v1.Runs/PreviewMigration": [PreviewMigrationRequest, MigrationPreview];
   "konik.v1.Runs/ListThreadRuns": [ListThreadRunsRequest, ThreadRunList];
+  "konik.v1.Runs/ListVisits": [ListVisitsRequest, VisitList];
   "konik.v1.Runs/ListRunActions": [ListRunActionsRequest, RunActionList];
   "konik.v1.Runs/AwaitWfRun": [WfRunId, WfRun];
   "konik.v1.Runs/PutRequest": [PutRequestRequest, ExternalEvent];

@@ -68,7 +68,7 @@ def test_every_round_of_a_long_loop_is_counted_timed_and_opened(page: Page) -> N
     expect(step(page, "task review, completed")).to_be_attached()
     expect(page.get_by_role("region", name="Log")).to_contain_text(re.compile(r"\d+ of 300 lines"))
 
-    row = page.get_by_role("region", name="Time by step").get_by_role("row").filter(has_text="task balance")
+    row = page.get_by_role("table", name="Time by step").get_by_role("row").filter(has_text="task balance")
     expect(row.get_by_role("cell").nth(1)).to_have_text("300")
     slowest = slowest_round(page, run_id, "balance")
     row.get_by_role("button", name=f"execution {slowest}").click()
@@ -81,7 +81,6 @@ def test_every_round_of_a_long_loop_is_counted_timed_and_opened(page: Page) -> N
         expect(inspector(page)).to_contain_text(re.compile(f"Execution {number} of 300.*entry{number}\\D"))
     page.get_by_role("button", name="Earlier").click()
     expect(inspector(page)).to_contain_text(re.compile("Execution 299 of 300.*entry299"))
-    look(page, "rounds")
 
     step(page, "task post, 300×, completed").click()
     page.get_by_role("button", name="Next of 1 failed").click()
@@ -98,6 +97,7 @@ def test_the_executions_of_nested_loops_and_branches_are_counted_together(page: 
     step(page, "task post, 12×, completed").click()
     open_execution(page, 7)
     expect(inspector(page)).to_contain_text(re.compile("Execution 7 of 12, item 2.*entry120"))
+    look(page, "rounds")
 
     step(page, "for each item, in parallel, 3×, completed").click()
     expect(inspector(page).get_by_role("heading", level=3).first).to_have_text("Execution 2 of 3")
@@ -127,7 +127,7 @@ def test_figures_say_that_steps_were_dropped(page: Page) -> None:
     expect(page.get_by_text("The run does not have the execution in this address")).to_be_visible()
     step(page, "task post, ≥ 9×, completed").click()
     expect(inspector(page)).to_contain_text("Execution 9 of 9 counted")
-    expect(page.get_by_role("region", name="Time by step")).to_contain_text("Only a part of the history counts")
+    expect(page.get_by_role("heading", name="Time by step")).to_contain_text("Only a part of the history counts")
 
 
 def test_only_the_failed_compensation_is_red(page: Page) -> None:

@@ -188,12 +188,11 @@ function neededSteps(run: WfRun, visits?: Visits, execution?: StepId): StepId[] 
   const failedCompensations = (run.compensations ?? [])
     .filter(({ succeeded }) => !succeeded)
     .map(({ threadRunNumber = 0, nodeRunPosition = 0 }) => ({ thread: threadRunNumber, position: nodeRunPosition }));
-  // The wait for a child workflow needs the step before it, which has the arguments.
-  const withPrevious = [...latest, ...(execution ? [execution] : [])].flatMap((step) => [
-    step,
-    { ...step, position: Math.max(0, step.position - 1) },
-  ]);
-  return [...withPrevious, ...failedCompensations, ...(visits?.abandonments.slice(-ABANDONMENTS_MAX) ?? [])];
+  // Its neighbours show which way the run has taken, and the step before the wait for a child has the arguments.
+  const withNeighbours = [...latest, ...(execution ? [execution] : [])].flatMap(({ thread, position }) =>
+    [position - 1, position, position + 1].map((position) => ({ thread, position })),
+  );
+  return [...withNeighbours, ...failedCompensations, ...(visits?.abandonments.slice(-ABANDONMENTS_MAX) ?? [])];
 }
 
 /** Stands for a failed line that the picture leaves out, such as the heading of a `with` block. */

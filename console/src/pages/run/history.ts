@@ -214,7 +214,9 @@ async function stepsOf(run: WfRun, threadRunNumber: number, wanted: StepId[]): P
   const first = await call("littlehorse.LittleHorse/ListNodeRuns", { ...request, limit: FIRST_STEPS });
   const byPosition = new Map([...(first.results ?? []), ...steps].map((step) => [positionOf(step), step]));
   const positions = new Set(wanted.filter(({ thread }) => thread === threadRunNumber).map(({ position }) => position));
-  const missing = [...positions].filter((position) => !byPosition.has(position));
+  const missing = [...positions].filter(
+    (position) => !byPosition.has(position) && position >= 0 && position < positionOf(steps[0]!),
+  );
   const others = missing.map((position) => call("littlehorse.LittleHorse/GetNodeRun", { ...request, position }));
   return [...byPosition.values(), ...(await found(others))].sort((one, other) => positionOf(one) - positionOf(other));
 }

@@ -63,7 +63,7 @@ export function marksOf(
     return {
       mood: mood(status),
       status: [badge, statusText(status)].filter(Boolean).join(", "),
-      note: isRetried ? currentAttempt(task) : noteOf(last, status, spec),
+      note: isRetried ? currentAttempt(task) : noteOf(last, status, spec, times > 1),
       failedAt: mood(status) === "bad" ? failedPlace(vertex, last) : undefined,
       badges: (badge ?? item) && (
         <>
@@ -90,13 +90,13 @@ function failedPlace({ kind, lines }: Vertex, step: NodeRun): string | undefined
   return kind === "code" ? step.failures?.at(-1)?.place : lines[0]?.place;
 }
 
-function noteOf(step: NodeRun, status: string, spec: WfSpec) {
+function noteOf(step: NodeRun, status: string, spec: WfSpec, isRepeated: boolean) {
   const group = step.startMultipleThreads?.group;
   if (group) return `${(group.completed ?? 0).toLocaleString()} of ${(group.count ?? 0).toLocaleString()} done`;
   if (["CANCELLED", "ABANDONED", "ABORTED", "TERMINATED", "TIMED_OUT"].includes(status)) return statusText(status);
   const failure = step.failures?.at(-1);
   if (failure) return failure.classes ? className(failure) : "failed";
-  if (!isOpen(step)) return took(step.arrivalTime, step.endTime ?? step.arrivalTime);
+  if (!isOpen(step)) return `${isRepeated ? "last " : ""}${took(step.arrivalTime, step.endTime ?? step.arrivalTime)}`;
   const end = endOf(step, nodeOf(spec, step) ?? {});
   return end ? (
     <>

@@ -1,7 +1,6 @@
 /** The ways to one execution of a step that has run many times: by its number, its duration or its failure. */
 
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { Panel } from "../../components/layout";
 import { duration } from "../../components/time";
 import type { Vertex } from "../../graph/model";
 import { nameOf } from "../../graph/picture";
@@ -66,8 +65,13 @@ export function TimeByStep(props: Opening & { vertices: Vertex[]; visits: Visits
   if (!rows.some(({ own }) => own.length > 1)) return null;
   const notes = [isPartial && "Only a part of the history counts.", "Concurrent executions count once in a total."];
   return (
-    <Panel title="Time by step" note={notes.filter(Boolean).join(" ")}>
-      <table>
+    <div class="panel">
+      <header>
+        <h2>
+          Time by step <span class="faint">{notes.filter(Boolean).join(" ")}</span>
+        </h2>
+      </header>
+      <table aria-label="Time by step">
         <thead>
           <tr>
             <th>Step</th>
@@ -94,6 +98,6 @@ export function TimeByStep(props: Opening & { vertices: Vertex[]; visits: Visits
           ))}
         </tbody>
       </table>
-    </Panel>
+    </div>
   );
 }
