@@ -416,7 +416,7 @@ class RunInputs(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[RunInputs.Input, _Mapping]]] = ..., stage: _Optional[str] = ...) -> None: ...
 
 class ClosedForm(_message.Message):
-    __slots__ = ("guid", "repairs_made", "wf_spec_id", "loop_items")
+    __slots__ = ("guid", "repairs_made", "wf_spec_id", "loop_items", "id")
     class LoopItemsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -428,11 +428,13 @@ class ClosedForm(_message.Message):
     REPAIRS_MADE_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     LOOP_ITEMS_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
     guid: str
     repairs_made: int
     wf_spec_id: _ids_pb2.WfSpecId
     loop_items: _containers.ScalarMap[str, bytes]
-    def __init__(self, guid: _Optional[str] = ..., repairs_made: _Optional[int] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., loop_items: _Optional[_Mapping[str, bytes]] = ...) -> None: ...
+    id: _ids_pb2.UserTaskRunId
+    def __init__(self, guid: _Optional[str] = ..., repairs_made: _Optional[int] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., loop_items: _Optional[_Mapping[str, bytes]] = ..., id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ...) -> None: ...
 
 class VariableChange(_message.Message):
     __slots__ = ("variable", "next")

@@ -53,7 +53,7 @@ class UserTaskField(_message.Message):
     def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., description: _Optional[str] = ..., display_name: _Optional[str] = ..., required: bool = ...) -> None: ...
 
 class UserTaskRun(_message.Message):
-    __slots__ = ("id", "user_task_def_id", "user_group", "user_id", "results", "status", "events", "notes", "scheduled_time", "node_run_id", "epoch", "title", "shown", "initial", "excluded", "distinct", "due_time", "escalations", "wf_spec_name", "given_due_time", "secret_fields", "changed_variables", "successor", "parent_wf_spec_names", "first")
+    __slots__ = ("id", "user_task_def_id", "user_group", "user_id", "results", "status", "events", "notes", "scheduled_time", "node_run_id", "epoch", "title", "shown", "initial", "excluded", "distinct", "due_time", "escalations", "wf_spec_name", "given_due_time", "secret_fields", "changed_variables", "successor", "parent_wf_spec_names", "first", "successor_run_id")
     class ResultsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -93,6 +93,7 @@ class UserTaskRun(_message.Message):
     SUCCESSOR_FIELD_NUMBER: _ClassVar[int]
     PARENT_WF_SPEC_NAMES_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
+    SUCCESSOR_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.UserTaskRunId
     user_task_def_id: _ids_pb2.UserTaskDefId
     user_group: str
@@ -118,17 +119,18 @@ class UserTaskRun(_message.Message):
     successor: str
     parent_wf_spec_names: _containers.RepeatedScalarFieldContainer[str]
     first: FirstForm
-    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., user_task_def_id: _Optional[_Union[_ids_pb2.UserTaskDefId, _Mapping]] = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., status: _Optional[_Union[UserTaskRunStatus, str]] = ..., events: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., notes: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., epoch: _Optional[int] = ..., title: _Optional[str] = ..., shown: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., initial: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., excluded: _Optional[_Iterable[str]] = ..., distinct: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalation, _Mapping]]] = ..., wf_spec_name: _Optional[str] = ..., given_due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., successor: _Optional[str] = ..., parent_wf_spec_names: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[FirstForm, _Mapping]] = ...) -> None: ...
+    successor_run_id: _ids_pb2.WfRunId
+    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., user_task_def_id: _Optional[_Union[_ids_pb2.UserTaskDefId, _Mapping]] = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., status: _Optional[_Union[UserTaskRunStatus, str]] = ..., events: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., notes: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., epoch: _Optional[int] = ..., title: _Optional[str] = ..., shown: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., initial: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., excluded: _Optional[_Iterable[str]] = ..., distinct: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalation, _Mapping]]] = ..., wf_spec_name: _Optional[str] = ..., given_due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., successor: _Optional[str] = ..., parent_wf_spec_names: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[FirstForm, _Mapping]] = ..., successor_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
 
 class FirstForm(_message.Message):
-    __slots__ = ("guid", "scheduled_time", "distinct")
-    GUID_FIELD_NUMBER: _ClassVar[int]
+    __slots__ = ("id", "scheduled_time", "distinct")
+    ID_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
     DISTINCT_FIELD_NUMBER: _ClassVar[int]
-    guid: str
+    id: _ids_pb2.UserTaskRunId
     scheduled_time: _timestamp_pb2.Timestamp
     distinct: str
-    def __init__(self, guid: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., distinct: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., distinct: _Optional[str] = ...) -> None: ...
 
 class UserTaskEscalation(_message.Message):
     __slots__ = ("time", "user_id", "user_group", "is_done")

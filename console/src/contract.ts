@@ -915,7 +915,7 @@ export interface Firing {
 }
 
 export interface FirstForm {
-  guid?: string;
+  id?: UserTaskRunId;
   scheduledTime?: string;
   distinct?: string;
 }
@@ -3749,6 +3749,7 @@ export interface UserTaskRun {
   successor?: string;
   parentWfSpecNames?: string[];
   first?: FirstForm;
+  successorRunId?: WfRunId;
 }
 
 export interface UserTaskRunId {

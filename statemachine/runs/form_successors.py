@@ -28,10 +28,10 @@ from konik.api.pb.user_task_pb2 import CANCELLED, FirstForm, UserTaskRun
 from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import four_eyes, step_places, user_tasks
+from konik.statemachine.runs import four_eyes, step_places, user_tasks, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.step_places import Place
+from konik.statemachine.runs.step_places import Place, Step
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
@@ -54,15 +54,20 @@ def on_closed(at: At, form: UserTaskRun) -> None:
     """Call it when the engine cancels an open form."""
     if not version.REOPENED_FORMS.is_active(at.run.context.txn):
         return _legacy_on_closed(at, form)
-    row = ClosedForm(guid=form.id.user_task_guid, wf_spec_id=at.node_run.wf_spec_id, loop_items=_loop_items(at))
-    at.run.context.txn.put(_key(at.run, form), row.SerializeToString(deterministic=True))
+    paths = list(step_places.paths(at.run, form.node_run_id))
+    # A rewind starts a child workflow again as another run, so the rewound run keeps the row.
+    rewound = [path for path in paths if path[0].run.wf_run.HasField("rewind")]
+    for path in rewound[-1:] or paths[:1]:
+        row = ClosedForm(id=form.id, loop_items=_loop_items(path))
+        at.run.context.txn.put(_key(path, form), row.SerializeToString(deterministic=True))
 
 
 def on_dropped(run: Run, form: UserTaskRun) -> None:
-    """Call it while the form's thread is stored."""
+    """Call it while the form's NodeRun is stored."""
     _legacy_on_dropped(run.context, form)
     if form.status == CANCELLED and version.REOPENED_FORMS.is_active(run.context.txn):
-        run.context.txn.delete(_key(run, form))
+        for path in step_places.paths(run, form.node_run_id):
+            run.context.txn.delete(_key(path, form))
 
 
 def inherit(at: At, form: UserTaskRun) -> None:
@@ -71,11 +76,11 @@ def inherit(at: At, form: UserTaskRun) -> None:
     if (earlier := _take_predecessor(at, form) or _legacy_take_predecessor(at, form)) is None:
         return
     if version.REOPENED_FORMS.is_active(context.txn):
-        own = FirstForm(
-            guid=earlier.id.user_task_guid, scheduled_time=earlier.scheduled_time, distinct=earlier.distinct
-        )
+        own = FirstForm(id=earlier.id, scheduled_time=earlier.scheduled_time, distinct=earlier.distinct)
         form.first.CopyFrom(earlier.first if earlier.HasField("first") else own)
     earlier.successor = form.id.user_task_guid
+    if earlier.id.wf_run_id != form.id.wf_run_id:
+        earlier.successor_run_id.CopyFrom(form.id.wf_run_id)
     user_tasks.save(context, earlier)
     for event in earlier.events:
         if event.WhichOneof("event") in _WORK:
@@ -90,41 +95,48 @@ def inherit(at: At, form: UserTaskRun) -> None:
 
 
 def _take_predecessor(at: At, form: UserTaskRun) -> UserTaskRun | None:
-    """Also removes the rows of forms that the workflow's own code has asked again."""
-    run = at.run
-    txn = run.context.txn
-    if not version.REOPENED_FORMS.is_active(txn) or not run.plan.semantics.has_codec:
+    if not version.REOPENED_FORMS.is_active(at.run.context.txn) or not at.run.plan.semantics.has_codec:
         return None
-    prefix = _prefix(run, form)
-    for key, raw in reversed(list(islice(txn.scan(prefix, keys.after(prefix)), _ROWS_MAX))):
+    found = (_take_from(path, at, form) for path in step_places.paths(at.run, form.node_run_id))
+    return next(filter(None, found), None)
+
+
+def _take_from(path: list[Step], at: At, form: UserTaskRun) -> UserTaskRun | None:
+    """Searches the rows of the path's first run. It removes those of forms that the code itself has asked again."""
+    context = at.run.context
+    prefix = _prefix(path, form)
+    for key, raw in reversed(list(islice(context.txn.scan(prefix, keys.after(prefix)), _ROWS_MAX))):
         row = ClosedForm.FromString(raw)
-        is_repaired = run.wf_run.repairs_made or row.wf_spec_id != run.wf_run.wf_spec_id
-        earlier = _load(run.context, form, row.guid) if is_repaired else None
-        place = Place.LATER_ROUND if earlier is None else _place(at, earlier)
-        if earlier is None or place is Place.LATER_ROUND:
-            txn.delete(key)
-        elif place is not Place.OTHER and _is_same_question(at, form, earlier, row, place):
-            txn.delete(key)
+        earlier = _load(context, row.id)
+        if earlier is None or (place := _place(context, earlier, path)) is Place.LATER_ROUND:
+            context.txn.delete(key)
+        elif place is Place.OTHER:
+            continue
+        elif _has_wording_of(at, form, earlier) or (place is Place.SAME and _has_items_of(path, row)):
+            context.txn.delete(key)
             return earlier
     return None
 
 
-def _place(at: At, earlier: UserTaskRun) -> Place:
-    id = earlier.node_run_id
-    return step_places.compare(at.run, at.run.node_run(at.run.thread(id.thread_run_number), id.position), at.node_run)
+def _place(context: Context, earlier: UserTaskRun, path: list[Step]) -> Place:
+    if (run := wf_runs.find(context, earlier.id.wf_run_id)) is None:
+        return Place.OTHER
+    old = next((old for old in step_places.paths(run, earlier.node_run_id) if len(old) == len(path)), None)
+    return Place.OTHER if old is None else step_places.compare(old, path)
 
 
-def _is_same_question(at: At, form: UserTaskRun, earlier: UserTaskRun, row: ClosedForm, place: Place) -> bool:
+def _has_wording_of(at: At, form: UserTaskRun, earlier: UserTaskRun) -> bool:
     # The notes of a new form get their mask only after this.
     is_masked = form.HasField("notes") and at.run.masks(at.plan.node.user_task.notes)
-    if (earlier.title, earlier.notes) == (form.title, MASK.str if is_masked else form.notes):
-        return True
-    return place is Place.SAME and all(row.loop_items.get(name, item) == item for name, item in _loop_items(at).items())
+    return (earlier.title, earlier.notes) == (form.title, MASK.str if is_masked else form.notes)
 
 
-def _loop_items(at: At) -> dict[str, bytes]:
-    threads = step_places.lineage(at.run, at.thread.number)
-    items = (engine_of(at.run.plan).loop_items(at.run, thread) for thread in threads)
+def _has_items_of(path: list[Step], row: ClosedForm) -> bool:
+    return all(row.loop_items.get(name, item) == item for name, item in _loop_items(path).items())
+
+
+def _loop_items(path: list[Step]) -> dict[str, bytes]:
+    items = (engine_of(step.run.plan).loop_items(step.run, step.thread) for step in path)
     return {f"{depth} {name}": item for depth, named in enumerate(items) for name, item in named.items()}
 
 
@@ -139,26 +151,28 @@ def require_same_wording(reader: Reader, seen: UserTaskRun, current: UserTaskRun
 
 def latest(reader: Reader, form: UserTaskRun) -> UserTaskRun:
     """Returns the form, or the last of its successors."""
-    while form.successor and (successor := _load(reader, form, form.successor)) is not None:
+    while form.successor:
+        run_id = form.successor_run_id if form.HasField("successor_run_id") else form.id.wf_run_id
+        if (successor := _load(reader, UserTaskRunId(wf_run_id=run_id, user_task_guid=form.successor))) is None:
+            break
         form = successor
     return form
 
 
-def _load(reader: Reader, beside: UserTaskRun, guid: str) -> UserTaskRun | None:
-    id = UserTaskRunId(wf_run_id=beside.id.wf_run_id, user_task_guid=guid)
+def _load(reader: Reader, id: UserTaskRunId) -> UserTaskRun | None:
     return reader.load(USER_TASK_RUNS, user_task_run_key(reader.tenant, id))
 
 
-def _key(run: Run, form: UserTaskRun) -> bytes:
-    return _prefix(run, form) + keys.number(form.node_run_id.thread_run_number) + keys.number(form.node_run_id.position)
+def _key(path: list[Step], form: UserTaskRun) -> bytes:
+    """Later forms have greater keys."""
+    return _prefix(path, form) + b"".join(keys.number(step.node_run.id.position) for step in path)
 
 
-def _prefix(run: Run, form: UserTaskRun) -> bytes:
+def _prefix(path: list[Step], form: UserTaskRun) -> bytes:
     question = UserTaskRun(shown=form.shown, initial=form.initial)
     question.user_task_def_id.name = form.user_task_def_id.name
-    branch = step_places.branch(run, form.node_run_id.thread_run_number)
-    digest = blake2b(f"{branch}".encode() + question.SerializeToString(deterministic=True), digest_size=16).digest()
-    return run.prefix + keys.PART_CLOSED_FORM + digest
+    content = f"{step_places.branch(path)}".encode() + question.SerializeToString(deterministic=True)
+    return path[0].run.prefix + keys.PART_CLOSED_FORM + blake2b(content, digest_size=16).digest()
 
 
 # Legacy: the behaviour and the data of earlier versions.
@@ -189,7 +203,7 @@ def _legacy_take_predecessor(at: At, form: UserTaskRun) -> UserTaskRun | None:
         context.txn.delete(key)
         row = ClosedForm.FromString(rows[key])
         if (row.repairs_made, row.wf_spec_id) != (at.run.wf_run.repairs_made, at.run.wf_run.wf_spec_id):
-            return _load(context, form, row.guid)
+            return _load(context, UserTaskRunId(wf_run_id=form.id.wf_run_id, user_task_guid=row.guid))
     return None
 
 

@@ -1,19 +1,22 @@
 """Tells whether a NodeRun takes the place of one that a repair has given up: the same step, branch and round.
 
 A history is a tree, because a rewind or a move continues from an earlier position. Two NodeRuns are in the same round
-if their paths have reached their step equally often since they parted. In a branch, that must also hold for the groups
-above them.
+if their histories have reached their step equally often since they parted. In a branch or a child workflow, that must
+also hold for the steps above them.
 """
 
+from collections.abc import Iterator
 from enum import Enum, auto
-from itertools import pairwise
+from typing import NamedTuple
 
 from konik.api.pb.enums_pb2 import HALTED
+from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.node_run_pb2 import NodeRun, Repair
 from konik.api.pb.wf_run_pb2 import CHILD, ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.plan import counterparts
 from konik.statemachine.plan.dataflow import step_label
+from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
 
 
@@ -27,39 +30,51 @@ class Place(Enum):
     OTHER = auto()
 
 
-def lineage(run: Run, number: int) -> list[ThreadRun]:
-    """Returns thread 0 or a handler, and the branches that lead from it to this thread."""
-    threads = [run.thread(number)]
-    while threads[0].type == CHILD:
-        threads.insert(0, run.thread(threads[0].parent_thread_id))
-    return threads
+class Step(NamedTuple):
+    run: Run
+    node_run: NodeRun
+
+    @property
+    def thread(self) -> ThreadRun:
+        return self.run.thread(self.node_run.id.thread_run_number)
 
 
-def branch(run: Run, number: int) -> list[int]:
-    """Names the thread by numbers that a rewind keeps, although it starts new threads."""
-    root, *branches = lineage(run, number)
-    return [root.number, *(thread.group_index for thread in branches)]
+def paths(run: Run, id: NodeRunId) -> Iterator[list[Step]]:
+    """Yields the steps that lead to a NodeRun from the top of its run, and then from that of each run that awaits it.
 
-
-def compare(run: Run, old: NodeRun, new: NodeRun) -> Place:
-    """Their threads must have the same `branch`."""
-    found = Place.SAME
-    for before, after in zip(_with_groups(run, old), _with_groups(run, new), strict=True):
-        if before.id == after.id:
+    They are the groups that have started its branches, the steps that have started its runs, and the NodeRun itself.
+    """
+    path: list[Step] = []
+    while (node_run := run.find_node_run(id.thread_run_number, id.position)) is not None:
+        path = [Step(run, node_run), *path]
+        if (thread := path[0].thread).type == CHILD:
+            id = NodeRunId(thread_run_number=thread.parent_thread_id, position=thread.group_position)
             continue
-        step = _compare_steps(run, before, after)
-        if step is Place.OTHER or (lead := _lead(run, before, after)) is None or lead < 0:
+        yield path
+        if (parent := wf_runs.awaiting_parent(run)) is None:
+            return
+        id = run.wf_run.parent_trigger.triggering_node_run
+        run = parent
+
+
+def branch(path: list[Step]) -> list[int]:
+    """Names the threads by numbers that a rewind keeps, although it starts new threads."""
+    return [step.thread.group_index if step.thread.type == CHILD else step.thread.number for step in path]
+
+
+def compare(old: list[Step], new: list[Step]) -> Place:
+    """The paths must start in the same run, and have the same `branch`."""
+    found = Place.SAME
+    for before, after in zip(old, new, strict=True):
+        if before.node_run.id == after.node_run.id:
+            continue
+        step = _compare_steps(after.run, before.node_run, after.node_run)
+        if step is Place.OTHER or (lead := _lead(before, after)) is None or lead < 0:
             return Place.OTHER
         if lead > 0:
             return Place.LATER_ROUND if step is found is Place.SAME else Place.OTHER
         found = Place.UNCLEAR if step is Place.UNCLEAR else found
     return found
-
-
-def _with_groups(run: Run, step: NodeRun) -> list[NodeRun]:
-    threads = lineage(run, step.id.thread_run_number)
-    groups = (run.node_run(parent, member.group_position) for parent, member in pairwise(threads))
-    return [*groups, step]
 
 
 def _compare_steps(run: Run, old: NodeRun, new: NodeRun) -> Place:
@@ -80,19 +95,20 @@ def _compare_steps(run: Run, old: NodeRun, new: NodeRun) -> Place:
     return Place.SAME if olds.index(old.node_name) == news.index(new.node_name) else Place.OTHER
 
 
-def _lead(run: Run, old: NodeRun, new: NodeRun) -> int | None:
-    """Returns by how many rounds `new` is ahead, or None if their paths are too long or no longer stored."""
-    threads = [old.id.thread_run_number, new.id.thread_run_number]
-    positions = [old.id.position - 1, new.id.position - 1]
+def _lead(old: Step, new: Step) -> int | None:
+    """Returns by how many rounds `new` is ahead, or None if their histories are too long or no longer stored."""
+    is_same_thread = (old.run.prefix, old.thread.number) == (new.run.prefix, new.thread.number)
+    positions = [old.node_run.id.position - 1, new.node_run.id.position - 1]
     rounds = [0, 0]
     for _ in range(limits.STEPS_SEARCHED_MAX):
-        if positions[0] == positions[1] and (threads[0] == threads[1] or not positions[0]):
+        if positions[0] == positions[1] and (is_same_thread or not positions[0]):
             return rounds[1] - rounds[0]
         side = int(positions[1] > positions[0])
+        run, last = (old, new)[side]
         run.context.fuel += limits.FUEL_PER_WAKEUP
-        if (step := run.find_node_run(threads[side], positions[side])) is None:
+        if (step := run.find_node_run(last.id.thread_run_number, positions[side])) is None:
             return None
-        rounds[side] += not _is_given_up(step) and _compare_steps(run, step, new) is Place.SAME
+        rounds[side] += not _is_given_up(step) and _compare_steps(run, step, new.node_run) is Place.SAME
         positions[side] = min(positions[side], step.continuation.replaces_from or positions[side]) - 1
     return None
 

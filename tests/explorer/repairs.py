@@ -160,9 +160,9 @@ class Rewind(Stimulus):
 
 
 def open_forms(ledger, cluster):
-    """Yields the steps of the root run that have an open form, each with that form."""
+    """Yields the steps that have an open form, each with that form."""
     for step in ledger.open_steps:
-        if step.kind == "user_task" and step.work and step.thread[0] is None:
+        if step.kind == "user_task" and step.work:
             form = cluster.get("GetUserTaskRun", UserTaskRunId.FromString(step.work), UserTaskRun)
             if form.status in OPEN:
                 yield step, form
@@ -186,7 +186,7 @@ class Work(Stimulus):
 
     @staticmethod
     def is_possible(ledger):
-        has_form = any(step.kind == "user_task" and step.thread[0] is None for step in ledger.open_steps)
+        has_form = any(step.kind == "user_task" for step in ledger.open_steps)
         return _is_repairable(ledger) and has_form and not ledger.repairs.drafts
 
     def apply(self, ledger, cluster):

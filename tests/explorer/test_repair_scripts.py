@@ -37,6 +37,11 @@ SCRIPTS = {
     "drafts-in-branches": (
         "[Switchable(), Sleep(), Parallel([Form()], [SignOff()])], [Start(), Time(), Work(), Rewind(0, False), Time()]"
     ),
+    "draft-in-a-child": "[Repairable(), Child([Form()])], [Start(), Work(), Rewind(0, True)]",
+    "draft-before-a-second-form": (
+        "[OnInterrupt('calls'), Repairable(), Catch([Form()]), Form()],"
+        " [Interrupt('calls'), Start(), Work(), Fail(0), Rewind(0, False)]"
+    ),
     "corrected-vote": "[Repairable(), Votes()], [Start(), Work()]",
     "reminder-of-an-ended-branch": (
         "[Repairable(), First([Wait()], [Form()]), Sleep()], [Start(), Send('a'), Migrate(), Time()]"

@@ -7,7 +7,7 @@ import pytest
 
 from konik.api.pb.forms_pb2 import Form, GetFormRequest
 from konik.api.pb.internal_pb2 import RaiseVersion
-from konik.sdk import FailedPrecondition, ask, first, parallel, sleep, task, undo, workflow
+from konik.sdk import FailedPrecondition, ask, first, parallel, restart, sleep, task, undo, workflow
 from konik.sdk.client.open_forms import FormId
 from konik.statemachine import version
 from konik.statemachine.storage import keys
@@ -121,7 +121,7 @@ def test_every_rewind_keeps_the_work_and_the_first_link(step):
         run.rewind(step)
         assert work(kit) == [KEPT]
     form = kit.engine.get("GetForm", GetFormRequest(user_task_run_id=FormId.parse(old.id).task), Form)
-    assert form.user_task_run.first.guid == FormId.parse(old.id).task.user_task_guid
+    assert form.user_task_run.first.id == FormId.parse(old.id).task
     kit.answer({}, "ada", id=old.id)
     assert run.result == DRAFT["note"]
 
@@ -270,6 +270,55 @@ def test_the_next_round_after_a_timeout_starts_empty_in_a_repaired_run():
         kit.skip(HOUR)
         assert work(kit) == [EMPTY]
         kit.skip(HOUR)
+
+
+@workflow
+def racing() -> None:
+    while True:
+        first(lambda: ask(Review, group="adjusters"), lambda: sleep(HOUR))
+
+
+@workflow
+def restarting() -> None:
+    try:
+        ask(Review, group="adjusters", deadline=HOUR)
+    except TimeoutError:
+        restart()
+
+
+@pytest.mark.parametrize("flow", [racing, restarting])
+def test_a_question_that_the_code_asks_again_starts_empty(flow):
+    kit, _, old = opened(flow)
+    kit.skip(HOUR)
+    assert work(kit) == [EMPTY] and kit.forms()[0].id != old.id
+
+
+@workflow
+def assess(item: str) -> str:
+    return ask(Review, group="adjusters").note
+
+
+@workflow
+def assess_all(items: list[str]) -> list[str]:
+    return [assess(item) for item in parallel(items)]
+
+
+def test_a_rewind_of_the_parent_keeps_the_work_in_its_children():
+    @workflow
+    def parent() -> list[str]:
+        return assess_all(fetch())
+
+    kit = Cluster(parent)
+    run = kit.start(parent)
+    old = work_on(kit, kit.forms()[1])
+    for _ in range(2):
+        run.rewind(fetch, compensate=True)
+        assert sorted(work(kit), key=KEPT.__eq__) == [EMPTY, EMPTY, KEPT]
+    assert kit.form(old.id).run != old.run
+    kit.answer({}, "ada", id=old.id)
+    for _ in range(2):
+        kit.answer(Review("other"))
+    assert run.result == ["other", DRAFT["note"], "other"]
 
 
 def voting(title):

@@ -6,7 +6,7 @@ from konik.api.pb.forms_pb2 import Form, GetFormRequest
 from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.user_task_pb2 import CANCELLED, CompleteUserTaskRunRequest
 from konik.testing.engine import Refused
-from tests.explorer.constructs import Block
+from tests.explorer.constructs import Block, Child
 from tests.explorer.laws.rules import rule
 from tests.explorer.repairs import Work, open_forms, repair, work_on
 
@@ -52,7 +52,7 @@ def _violations_of_correction(t, cluster):
     for step, form in list(open_forms(t.after, cluster)):
         if not form.results:
             work_on(step, form, cluster)
-    if not (forms := list(open_forms(t.after, cluster))):
+    if not (forms := [(step, form) for step, form in open_forms(t.after, cluster) if not step.site.inside(Child)]):
         return
     migration = {"wf_spec_id": cluster.deploy(t.after.program.corrected)[-1].id, "accept": CONSENTS}
     try:

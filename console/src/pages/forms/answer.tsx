@@ -43,8 +43,9 @@ function draftOf({ initial, results }: UserTaskRun): Values {
 }
 
 /** It stays the same when a repair opens the form again. */
-export function firstLink({ id, scheduledTime, first }: UserTaskRun): string {
-  return first ? formLink({ ...id, userTaskGuid: first.guid }, first.scheduledTime) : formLink(id, scheduledTime);
+export function firstLink(task: UserTaskRun): string {
+  const { id, scheduledTime } = task.first ?? task;
+  return formLink(id, scheduledTime);
 }
 
 interface Props {
