@@ -23,6 +23,7 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
+from konik.api.pb import bulk_control_pb2 as konik_dot_v1_dot_bulk__control__pb2
 from konik.api.pb import bulk_migration_pb2 as konik_dot_v1_dot_bulk__migration__pb2
 from konik.api.pb import enums_pb2 as konik_dot_v1_dot_enums__pb2
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
@@ -30,41 +31,29 @@ from konik.api.pb import incidents_pb2 as konik_dot_v1_dot_incidents__pb2
 from konik.api.pb import retention_pb2 as konik_dot_v1_dot_retention__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/bulk_job.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1dkonik/v1/bulk_migration.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/incidents.proto\x1a\x18konik/v1/retention.proto\"\xe7\x05\n\x07\x42ulkJob\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.BulkJobId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\'\n\x06status\x18\x03 \x01(\x0e\x32\x17.konik.v1.BulkJobStatus\x12\x37\n\x12\x62ulk_delete_wf_run\x18\x04 \x01(\x0b\x32\x19.konik.v1.BulkDeleteWfRunH\x00\x12<\n\x13incident_resolution\x18\xe8\x07 \x01(\x0b\x32\x1c.konik.v1.IncidentResolutionH\x00\x12\x32\n\x0e\x62ulk_migration\x18\xec\t \x01(\x0b\x32\x17.konik.v1.BulkMigrationH\x00\x12\x32\n\x0e\x62ulk_retention\x18\xc4\x0e \x01(\x0b\x32\x17.konik.v1.BulkRetentionH\x00\x12.\n\x0c\x62ulk_control\x18\xd0\x19 \x01(\x0b\x32\x15.konik.v1.BulkControlH\x00\x12\x32\n\x0csubprocesses\x18\x05 \x03(\x0b\x32\x1c.konik.v1.BulkJob.Subprocess\x12\x1a\n\x12total_subprocesses\x18\x06 \x01(\x05\x12\x0f\n\x06reason\x18\xf8\n \x01(\t\x12\x15\n\x0cis_cancelled\x18\xf9\n \x01(\x08\x12\x0f\n\x06\x63\x61ller\x18\xf4\x12 \x01(\t\x12\x16\n\rcaller_reason\x18\xf5\x12 \x01(\t\x1a\xa4\x01\n\nSubprocess\x12\n\n\x02id\x18\x01 \x01(\x05\x12\'\n\x06status\x18\x02 \x01(\x0e\x32\x17.konik.v1.BulkJobStatus\x12\x31\n\rlast_seen_key\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\rrecovery_term\x18\xf8\n \x01(\x04\x12\x16\n\rlast_batch_ms\x18\xf9\n \x01(\x03\x42\x0b\n\toperation\"\xcf\x01\n\x0f\x42ulkDeleteWfRun\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\x32\n\x0e\x65\x61rliest_start\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x30\n\x0clatest_start\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12.\n\rwf_run_status\x18\x04 \x01(\x0e\x32\x12.konik.v1.LHStatusH\x00\x88\x01\x01\x42\x10\n\x0e_wf_run_status\"\xb9\x01\n\x14\x43reateBulkJobRequest\x12\x0f\n\x02id\x18\x01 \x01(\tH\x01\x88\x01\x01\x12\x37\n\x12\x62ulk_delete_wf_run\x18\n \x01(\x0b\x32\x19.konik.v1.BulkDeleteWfRunH\x00\x12\x32\n\x0e\x62ulk_retention\x18\xc4\x0e \x01(\x0b\x32\x17.konik.v1.BulkRetentionH\x00\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\tB\x0b\n\toperationB\x05\n\x03_id\"\x80\x01\n\x14\x43ontrolWfRunsRequest\x12,\n\x06\x61\x63tion\x18\x01 \x01(\x0e\x32\x1c.konik.v1.BulkControl.Action\x12*\n\nselections\x18\x02 \x03(\x0b\x32\x16.konik.v1.RunSelection\x12\x0e\n\x06reason\x18\x03 \x01(\t\"\x86\x01\n\x0cRunSelection\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12(\n\x04runs\x18\x02 \x03(\x0b\x32\x1a.konik.v1.RunSelection.Run\x1a\x36\n\x03Run\x12\x1d\n\x02id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x10\n\x08instance\x18\x02 \x01(\t\"2\n\x0fStartedBulkJobs\x12\x1f\n\x04jobs\x18\x01 \x03(\x0b\x32\x11.konik.v1.BulkJob\"\x8d\x03\n\x0b\x42ulkControl\x12,\n\x06\x61\x63tion\x18\x01 \x01(\x0e\x32\x1c.konik.v1.BulkControl.Action\x12\x14\n\x0cwf_spec_name\x18\x02 \x01(\t\x12\r\n\x05total\x18\x03 \x01(\x03\x12\x0f\n\x07reached\x18\x04 \x01(\x03\x12\x11\n\tsucceeded\x18\x05 \x01(\x03\x12\x0f\n\x07refused\x18\x06 \x01(\x03\x12\x0f\n\x07skipped\x18\x07 \x01(\x03\x12\x36\n\x08refusals\x18\x08 \x03(\x0b\x32$.konik.v1.IncidentResolution.Refusal\x12\x33\n\x05skips\x18\t \x03(\x0b\x32$.konik.v1.IncidentResolution.Refusal\x12\x14\n\x0c\x66\x61iled_again\x18\n \x01(\x03\"b\n\x06\x41\x63tion\x12\x0f\n\x0bUNSPECIFIED\x10\x00\x12\t\n\x05PAUSE\x10\x01\x12\n\n\x06RESUME\x10\x02\x12\n\n\x06RESCUE\x10\x03\x12\t\n\x05\x41\x42ORT\x10\x04\x12\r\n\tTERMINATE\x10\x05\x12\n\n\x06\x44\x45LETE\x10\x06\"4\n\x11GetBulkJobRequest\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.BulkJobId\"\x91\x01\n\x14SearchBulkJobRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12,\n\x06status\x18\x03 \x01(\x0e\x32\x17.konik.v1.BulkJobStatusH\x02\x88\x01\x01\x42\x0b\n\t_bookmarkB\x08\n\x06_limitB\t\n\x07_status\"Y\n\rBulkJobIdList\x12$\n\x07results\x18\x01 \x03(\x0b\x32\x13.konik.v1.BulkJobId\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"7\n\x14\x44\x65leteBulkJobRequest\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.BulkJobId*R\n\rBulkJobStatus\x12\x14\n\x10\x42ULK_JOB_RUNNING\x10\x00\x12\x16\n\x12\x42ULK_JOB_COMPLETED\x10\x01\x12\x13\n\x0f\x42ULK_JOB_FAILED\x10\x02\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/bulk_job.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bkonik/v1/bulk_control.proto\x1a\x1dkonik/v1/bulk_migration.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/incidents.proto\x1a\x18konik/v1/retention.proto\"\xe7\x05\n\x07\x42ulkJob\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.BulkJobId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\'\n\x06status\x18\x03 \x01(\x0e\x32\x17.konik.v1.BulkJobStatus\x12\x37\n\x12\x62ulk_delete_wf_run\x18\x04 \x01(\x0b\x32\x19.konik.v1.BulkDeleteWfRunH\x00\x12<\n\x13incident_resolution\x18\xe8\x07 \x01(\x0b\x32\x1c.konik.v1.IncidentResolutionH\x00\x12\x32\n\x0e\x62ulk_migration\x18\xec\t \x01(\x0b\x32\x17.konik.v1.BulkMigrationH\x00\x12\x32\n\x0e\x62ulk_retention\x18\xc4\x0e \x01(\x0b\x32\x17.konik.v1.BulkRetentionH\x00\x12.\n\x0c\x62ulk_control\x18\xd0\x19 \x01(\x0b\x32\x15.konik.v1.BulkControlH\x00\x12\x32\n\x0csubprocesses\x18\x05 \x03(\x0b\x32\x1c.konik.v1.BulkJob.Subprocess\x12\x1a\n\x12total_subprocesses\x18\x06 \x01(\x05\x12\x0f\n\x06reason\x18\xf8\n \x01(\t\x12\x15\n\x0cis_cancelled\x18\xf9\n \x01(\x08\x12\x0f\n\x06\x63\x61ller\x18\xf4\x12 \x01(\t\x12\x16\n\rcaller_reason\x18\xf5\x12 \x01(\t\x1a\xa4\x01\n\nSubprocess\x12\n\n\x02id\x18\x01 \x01(\x05\x12\'\n\x06status\x18\x02 \x01(\x0e\x32\x17.konik.v1.BulkJobStatus\x12\x31\n\rlast_seen_key\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\rrecovery_term\x18\xf8\n \x01(\x04\x12\x16\n\rlast_batch_ms\x18\xf9\n \x01(\x03\x42\x0b\n\toperation\"\xcf\x01\n\x0f\x42ulkDeleteWfRun\x12\x14\n\x0cwf_spec_name\x18\x01 \x01(\t\x12\x32\n\x0e\x65\x61rliest_start\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x30\n\x0clatest_start\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12.\n\rwf_run_status\x18\x04 \x01(\x0e\x32\x12.konik.v1.LHStatusH\x00\x88\x01\x01\x42\x10\n\x0e_wf_run_status\"\xb9\x01\n\x14\x43reateBulkJobRequest\x12\x0f\n\x02id\x18\x01 \x01(\tH\x01\x88\x01\x01\x12\x37\n\x12\x62ulk_delete_wf_run\x18\n \x01(\x0b\x32\x19.konik.v1.BulkDeleteWfRunH\x00\x12\x32\n\x0e\x62ulk_retention\x18\xc4\x0e \x01(\x0b\x32\x17.konik.v1.BulkRetentionH\x00\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\tB\x0b\n\toperationB\x05\n\x03_id\"4\n\x11GetBulkJobRequest\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.BulkJobId\"\x91\x01\n\x14SearchBulkJobRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12,\n\x06status\x18\x03 \x01(\x0e\x32\x17.konik.v1.BulkJobStatusH\x02\x88\x01\x01\x42\x0b\n\t_bookmarkB\x08\n\x06_limitB\t\n\x07_status\"Y\n\rBulkJobIdList\x12$\n\x07results\x18\x01 \x03(\x0b\x32\x13.konik.v1.BulkJobId\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"7\n\x14\x44\x65leteBulkJobRequest\x12\x1f\n\x02id\x18\x01 \x01(\x0b\x32\x13.konik.v1.BulkJobId*R\n\rBulkJobStatus\x12\x14\n\x10\x42ULK_JOB_RUNNING\x10\x00\x12\x16\n\x12\x42ULK_JOB_COMPLETED\x10\x01\x12\x13\n\x0f\x42ULK_JOB_FAILED\x10\x02\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.bulk_job_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_BULKJOBSTATUS']._serialized_start=2409
-  _globals['_BULKJOBSTATUS']._serialized_end=2491
-  _globals['_BULKJOB']._serialized_start=196
-  _globals['_BULKJOB']._serialized_end=939
-  _globals['_BULKJOB_SUBPROCESS']._serialized_start=762
-  _globals['_BULKJOB_SUBPROCESS']._serialized_end=926
-  _globals['_BULKDELETEWFRUN']._serialized_start=942
-  _globals['_BULKDELETEWFRUN']._serialized_end=1149
-  _globals['_CREATEBULKJOBREQUEST']._serialized_start=1152
-  _globals['_CREATEBULKJOBREQUEST']._serialized_end=1337
-  _globals['_CONTROLWFRUNSREQUEST']._serialized_start=1340
-  _globals['_CONTROLWFRUNSREQUEST']._serialized_end=1468
-  _globals['_RUNSELECTION']._serialized_start=1471
-  _globals['_RUNSELECTION']._serialized_end=1605
-  _globals['_RUNSELECTION_RUN']._serialized_start=1551
-  _globals['_RUNSELECTION_RUN']._serialized_end=1605
-  _globals['_STARTEDBULKJOBS']._serialized_start=1607
-  _globals['_STARTEDBULKJOBS']._serialized_end=1657
-  _globals['_BULKCONTROL']._serialized_start=1660
-  _globals['_BULKCONTROL']._serialized_end=2057
-  _globals['_BULKCONTROL_ACTION']._serialized_start=1959
-  _globals['_BULKCONTROL_ACTION']._serialized_end=2057
-  _globals['_GETBULKJOBREQUEST']._serialized_start=2059
-  _globals['_GETBULKJOBREQUEST']._serialized_end=2111
-  _globals['_SEARCHBULKJOBREQUEST']._serialized_start=2114
-  _globals['_SEARCHBULKJOBREQUEST']._serialized_end=2259
-  _globals['_BULKJOBIDLIST']._serialized_start=2261
-  _globals['_BULKJOBIDLIST']._serialized_end=2350
-  _globals['_DELETEBULKJOBREQUEST']._serialized_start=2352
-  _globals['_DELETEBULKJOBREQUEST']._serialized_end=2407
+  _globals['_BULKJOBSTATUS']._serialized_start=1718
+  _globals['_BULKJOBSTATUS']._serialized_end=1800
+  _globals['_BULKJOB']._serialized_start=225
+  _globals['_BULKJOB']._serialized_end=968
+  _globals['_BULKJOB_SUBPROCESS']._serialized_start=791
+  _globals['_BULKJOB_SUBPROCESS']._serialized_end=955
+  _globals['_BULKDELETEWFRUN']._serialized_start=971
+  _globals['_BULKDELETEWFRUN']._serialized_end=1178
+  _globals['_CREATEBULKJOBREQUEST']._serialized_start=1181
+  _globals['_CREATEBULKJOBREQUEST']._serialized_end=1366
+  _globals['_GETBULKJOBREQUEST']._serialized_start=1368
+  _globals['_GETBULKJOBREQUEST']._serialized_end=1420
+  _globals['_SEARCHBULKJOBREQUEST']._serialized_start=1423
+  _globals['_SEARCHBULKJOBREQUEST']._serialized_end=1568
+  _globals['_BULKJOBIDLIST']._serialized_start=1570
+  _globals['_BULKJOBIDLIST']._serialized_end=1659
+  _globals['_DELETEBULKJOBREQUEST']._serialized_start=1661
+  _globals['_DELETEBULKJOBREQUEST']._serialized_end=1716
 # @@protoc_insertion_point(module_scope)

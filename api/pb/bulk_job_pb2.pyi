@@ -1,6 +1,7 @@
 import datetime
 
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import bulk_control_pb2 as _bulk_control_pb2
 from konik.api.pb import bulk_migration_pb2 as _bulk_migration_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
@@ -60,14 +61,14 @@ class BulkJob(_message.Message):
     incident_resolution: _incidents_pb2.IncidentResolution
     bulk_migration: _bulk_migration_pb2.BulkMigration
     bulk_retention: _retention_pb2.BulkRetention
-    bulk_control: BulkControl
+    bulk_control: _bulk_control_pb2.BulkControl
     subprocesses: _containers.RepeatedCompositeFieldContainer[BulkJob.Subprocess]
     total_subprocesses: int
     reason: str
     is_cancelled: bool
     caller: str
     caller_reason: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., bulk_migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., bulk_retention: _Optional[_Union[_retention_pb2.BulkRetention, _Mapping]] = ..., bulk_control: _Optional[_Union[BulkControl, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ..., reason: _Optional[str] = ..., is_cancelled: bool = ..., caller: _Optional[str] = ..., caller_reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[BulkJobStatus, str]] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., incident_resolution: _Optional[_Union[_incidents_pb2.IncidentResolution, _Mapping]] = ..., bulk_migration: _Optional[_Union[_bulk_migration_pb2.BulkMigration, _Mapping]] = ..., bulk_retention: _Optional[_Union[_retention_pb2.BulkRetention, _Mapping]] = ..., bulk_control: _Optional[_Union[_bulk_control_pb2.BulkControl, _Mapping]] = ..., subprocesses: _Optional[_Iterable[_Union[BulkJob.Subprocess, _Mapping]]] = ..., total_subprocesses: _Optional[int] = ..., reason: _Optional[str] = ..., is_cancelled: bool = ..., caller: _Optional[str] = ..., caller_reason: _Optional[str] = ...) -> None: ...
 
 class BulkDeleteWfRun(_message.Message):
     __slots__ = ("wf_spec_name", "earliest_start", "latest_start", "wf_run_status")
@@ -92,77 +93,6 @@ class CreateBulkJobRequest(_message.Message):
     bulk_retention: _retention_pb2.BulkRetention
     reason: str
     def __init__(self, id: _Optional[str] = ..., bulk_delete_wf_run: _Optional[_Union[BulkDeleteWfRun, _Mapping]] = ..., bulk_retention: _Optional[_Union[_retention_pb2.BulkRetention, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
-
-class ControlWfRunsRequest(_message.Message):
-    __slots__ = ("action", "selections", "reason")
-    ACTION_FIELD_NUMBER: _ClassVar[int]
-    SELECTIONS_FIELD_NUMBER: _ClassVar[int]
-    REASON_FIELD_NUMBER: _ClassVar[int]
-    action: BulkControl.Action
-    selections: _containers.RepeatedCompositeFieldContainer[RunSelection]
-    reason: str
-    def __init__(self, action: _Optional[_Union[BulkControl.Action, str]] = ..., selections: _Optional[_Iterable[_Union[RunSelection, _Mapping]]] = ..., reason: _Optional[str] = ...) -> None: ...
-
-class RunSelection(_message.Message):
-    __slots__ = ("wf_spec_name", "runs")
-    class Run(_message.Message):
-        __slots__ = ("id", "instance")
-        ID_FIELD_NUMBER: _ClassVar[int]
-        INSTANCE_FIELD_NUMBER: _ClassVar[int]
-        id: _ids_pb2.WfRunId
-        instance: str
-        def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., instance: _Optional[str] = ...) -> None: ...
-    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
-    RUNS_FIELD_NUMBER: _ClassVar[int]
-    wf_spec_name: str
-    runs: _containers.RepeatedCompositeFieldContainer[RunSelection.Run]
-    def __init__(self, wf_spec_name: _Optional[str] = ..., runs: _Optional[_Iterable[_Union[RunSelection.Run, _Mapping]]] = ...) -> None: ...
-
-class StartedBulkJobs(_message.Message):
-    __slots__ = ("jobs",)
-    JOBS_FIELD_NUMBER: _ClassVar[int]
-    jobs: _containers.RepeatedCompositeFieldContainer[BulkJob]
-    def __init__(self, jobs: _Optional[_Iterable[_Union[BulkJob, _Mapping]]] = ...) -> None: ...
-
-class BulkControl(_message.Message):
-    __slots__ = ("action", "wf_spec_name", "total", "reached", "succeeded", "refused", "skipped", "refusals", "skips", "failed_again")
-    class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
-        __slots__ = ()
-        UNSPECIFIED: _ClassVar[BulkControl.Action]
-        PAUSE: _ClassVar[BulkControl.Action]
-        RESUME: _ClassVar[BulkControl.Action]
-        RESCUE: _ClassVar[BulkControl.Action]
-        ABORT: _ClassVar[BulkControl.Action]
-        TERMINATE: _ClassVar[BulkControl.Action]
-        DELETE: _ClassVar[BulkControl.Action]
-    UNSPECIFIED: BulkControl.Action
-    PAUSE: BulkControl.Action
-    RESUME: BulkControl.Action
-    RESCUE: BulkControl.Action
-    ABORT: BulkControl.Action
-    TERMINATE: BulkControl.Action
-    DELETE: BulkControl.Action
-    ACTION_FIELD_NUMBER: _ClassVar[int]
-    WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
-    TOTAL_FIELD_NUMBER: _ClassVar[int]
-    REACHED_FIELD_NUMBER: _ClassVar[int]
-    SUCCEEDED_FIELD_NUMBER: _ClassVar[int]
-    REFUSED_FIELD_NUMBER: _ClassVar[int]
-    SKIPPED_FIELD_NUMBER: _ClassVar[int]
-    REFUSALS_FIELD_NUMBER: _ClassVar[int]
-    SKIPS_FIELD_NUMBER: _ClassVar[int]
-    FAILED_AGAIN_FIELD_NUMBER: _ClassVar[int]
-    action: BulkControl.Action
-    wf_spec_name: str
-    total: int
-    reached: int
-    succeeded: int
-    refused: int
-    skipped: int
-    refusals: _containers.RepeatedCompositeFieldContainer[_incidents_pb2.IncidentResolution.Refusal]
-    skips: _containers.RepeatedCompositeFieldContainer[_incidents_pb2.IncidentResolution.Refusal]
-    failed_again: int
-    def __init__(self, action: _Optional[_Union[BulkControl.Action, str]] = ..., wf_spec_name: _Optional[str] = ..., total: _Optional[int] = ..., reached: _Optional[int] = ..., succeeded: _Optional[int] = ..., refused: _Optional[int] = ..., skipped: _Optional[int] = ..., refusals: _Optional[_Iterable[_Union[_incidents_pb2.IncidentResolution.Refusal, _Mapping]]] = ..., skips: _Optional[_Iterable[_Union[_incidents_pb2.IncidentResolution.Refusal, _Mapping]]] = ..., failed_again: _Optional[int] = ...) -> None: ...
 
 class GetBulkJobRequest(_message.Message):
     __slots__ = ("id",)

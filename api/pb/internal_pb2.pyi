@@ -2,6 +2,7 @@ import datetime
 
 from google.protobuf import empty_pb2 as _empty_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import bulk_control_pb2 as _bulk_control_pb2
 from konik.api.pb import bulk_job_pb2 as _bulk_job_pb2
 from konik.api.pb import bulk_migration_pb2 as _bulk_migration_pb2
 from konik.api.pb import enums_pb2 as _enums_pb2
@@ -700,11 +701,11 @@ class RunControl(_message.Message):
     RUN_FIELD_NUMBER: _ClassVar[int]
     ORIGIN_FIELD_NUMBER: _ClassVar[int]
     job: _ids_pb2.BulkJobId
-    action: _bulk_job_pb2.BulkControl.Action
+    action: _bulk_control_pb2.BulkControl.Action
     wf_spec_name: str
-    run: _bulk_job_pb2.RunSelection.Run
+    run: _bulk_control_pb2.RunSelection.Run
     origin: _run_actions_pb2.RunAction
-    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., action: _Optional[_Union[_bulk_job_pb2.BulkControl.Action, str]] = ..., wf_spec_name: _Optional[str] = ..., run: _Optional[_Union[_bulk_job_pb2.RunSelection.Run, _Mapping]] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
+    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., action: _Optional[_Union[_bulk_control_pb2.BulkControl.Action, str]] = ..., wf_spec_name: _Optional[str] = ..., run: _Optional[_Union[_bulk_control_pb2.RunSelection.Run, _Mapping]] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
 
 class BulkDeletion(_message.Message):
     __slots__ = ("id", "status", "job", "retention", "origin")

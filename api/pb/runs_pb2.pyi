@@ -1,4 +1,5 @@
 from google.protobuf import empty_pb2 as _empty_pb2
+from konik.api.pb import bulk_control_pb2 as _bulk_control_pb2
 from konik.api.pb import bulk_job_pb2 as _bulk_job_pb2
 from konik.api.pb import bulk_migration_pb2 as _bulk_migration_pb2
 from konik.api.pb import calls_pb2 as _calls_pb2
@@ -65,6 +66,12 @@ class RetryCompensationsRequest(_message.Message):
     wf_run_id: _ids_pb2.WfRunId
     reason: str
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class StartedBulkJobs(_message.Message):
+    __slots__ = ("jobs",)
+    JOBS_FIELD_NUMBER: _ClassVar[int]
+    jobs: _containers.RepeatedCompositeFieldContainer[_bulk_job_pb2.BulkJob]
+    def __init__(self, jobs: _Optional[_Iterable[_Union[_bulk_job_pb2.BulkJob, _Mapping]]] = ...) -> None: ...
 
 class PutRequestRequest(_message.Message):
     __slots__ = ("wf_run_id", "external_event_def_id", "guid", "content")

@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, Literal
 
 from konik.api.pb import bulk_job_pb2 as pb
+from konik.api.pb.bulk_control_pb2 import BulkControl
 from konik.api.pb.ids_pb2 import BulkJobId
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.sdk.errors import NotFound, WorkflowError
@@ -103,7 +104,7 @@ def _described(job: pb.BulkJob) -> BulkJob:
         workflow, action = job.bulk_retention.wf_spec_name, "apply retention"
     elif job.HasField("bulk_control"):
         workflow = job.bulk_control.wf_spec_name
-        action = f"{pb.BulkControl.Action.Name(job.bulk_control.action).lower()} selected runs"
+        action = f"{BulkControl.Action.Name(job.bulk_control.action).lower()} selected runs"
         runs = job.bulk_control.succeeded
     elif job.HasField("incident_resolution"):
         request, runs = job.incident_resolution.request, job.incident_resolution.succeeded

@@ -1,7 +1,9 @@
 """ControlWfRuns: bulk jobs that act on exactly the WfRuns that a caller lists."""
 
-from konik.api.pb.bulk_job_pb2 import BulkControl, BulkJob, ControlWfRunsRequest, RunSelection, StartedBulkJobs
+from konik.api.pb.bulk_control_pb2 import BulkControl, ControlWfRunsRequest, RunSelection
+from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import BulkJobId
+from konik.api.pb.runs_pb2 import StartedBulkJobs
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN, WRITE_METADATA
 from konik.statemachine import version
 from konik.statemachine.commands import bulk_jobs

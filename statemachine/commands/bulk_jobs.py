@@ -7,9 +7,9 @@ from typing import Final
 
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.pb.bulk_control_pb2 import BulkControl
 from konik.api.pb.bulk_job_pb2 import (
     BULK_JOB_RUNNING,
-    BulkControl,
     BulkDeleteWfRun,
     BulkJob,
     CreateBulkJobRequest,

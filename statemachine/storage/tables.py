@@ -8,7 +8,8 @@ from typing import Any
 from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from konik.api.pb.bulk_job_pb2 import BulkJob, RunSelection
+from konik.api.pb.bulk_control_pb2 import RunSelection
+from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.bulk_migration_pb2 import SwitchRule
 from konik.api.pb.calls_pb2 import QueuePauses
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent, ExternalEventDef

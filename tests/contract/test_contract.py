@@ -27,6 +27,7 @@ import konik.api.pb
 PACKAGES = (".konik.v1.", ".littlehorse.")
 # Ours beyond the contract.
 ADDITIONS = {
+    "bulk_control_pb2",
     "bulk_migration_pb2",
     "calls_pb2",
     "changes_pb2",

@@ -1,11 +1,8 @@
 """A cluster whose operator pauses, resumes, aborts and terminates the run through a bulk job."""
 
-from konik.api.pb.bulk_job_pb2 import (
-    BulkJob,
-    ControlWfRunsRequest,
-    GetBulkJobRequest,
-    StartedBulkJobs,
-)
+from konik.api.pb.bulk_control_pb2 import ControlWfRunsRequest
+from konik.api.pb.bulk_job_pb2 import BulkJob, GetBulkJobRequest
+from konik.api.pb.runs_pb2 import StartedBulkJobs
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.runs.jobs.selections import instance_of
 from tests.explorer.clusters import OnePartition

@@ -5,18 +5,12 @@ from itertools import groupby
 
 import pytest
 
-from konik.api.pb.bulk_job_pb2 import (
-    BULK_JOB_COMPLETED,
-    BULK_JOB_FAILED,
-    BULK_JOB_RUNNING,
-    BulkJob,
-    ControlWfRunsRequest,
-    GetBulkJobRequest,
-    StartedBulkJobs,
-)
+from konik.api.pb.bulk_control_pb2 import ControlWfRunsRequest
+from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.overview_pb2 import CountRecentRunsRequest, RecentRuns, RunList
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
+from konik.api.pb.runs_pb2 import StartedBulkJobs
 from konik.api.pb.security_pb2 import READ, RUN, WRITE_METADATA
 from konik.sdk import sleep, task, undo, workflow
 from konik.statemachine import limits

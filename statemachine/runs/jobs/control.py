@@ -5,7 +5,8 @@ split, and gets one outcome back. A batch waits for the outcomes of the one befo
 the job and does not fill the outbox.
 """
 
-from konik.api.pb.bulk_job_pb2 import BulkControl, BulkJob
+from konik.api.pb.bulk_control_pb2 import BulkControl
+from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.enums_pb2 import COMPLETED, EXCEPTION
 from konik.api.pb.internal_pb2 import BulkWork, IncidentOutcome, RunControl
 from konik.api.pb.run_actions_pb2 import RunAction

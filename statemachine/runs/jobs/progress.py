@@ -8,7 +8,8 @@ A batch that fails five times fails its job. A deletion that has to keep some ru
 
 from typing import Final
 
-from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BULK_JOB_RUNNING, BulkControl, BulkJob
+from konik.api.pb.bulk_control_pb2 import BulkControl
+from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BULK_JOB_RUNNING, BulkJob
 from konik.api.pb.ids_pb2 import BulkJobId, WfRunId
 from konik.api.pb.incidents_pb2 import IncidentResolution
 from konik.api.pb.internal_pb2 import BulkBatchResult, BulkWork, IncidentOutcome, MigrationPass, Timer

@@ -3,7 +3,7 @@
 from hashlib import blake2b
 from typing import Final
 
-from konik.api.pb.bulk_job_pb2 import RunSelection
+from konik.api.pb.bulk_control_pb2 import RunSelection
 from konik.api.pb.ids_pb2 import BulkJobId
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits

@@ -2,7 +2,8 @@
 
 import pytest
 
-from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, StartedBulkJobs
+from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING
+from konik.api.pb.runs_pb2 import StartedBulkJobs
 from konik.statemachine import limits
 from konik.statemachine.topology import slots
 from tests.engine.partitions import test_cluster_wide_commands as commands

@@ -7,20 +7,19 @@ from typing import TYPE_CHECKING, Final
 from google.protobuf.message import Message
 from littlehorse.workflow import Workflow
 
+from konik.api.pb.bulk_control_pb2 import ControlWfRunsRequest, RunSelection
 from konik.api.pb.bulk_job_pb2 import (
     BULK_JOB_COMPLETED,
     BulkDeleteWfRun,
     BulkJob,
-    ControlWfRunsRequest,
     CreateBulkJobRequest,
     GetBulkJobRequest,
-    RunSelection,
-    StartedBulkJobs,
 )
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import BulkJobId, ScheduledWfRunId
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
+from konik.api.pb.runs_pb2 import StartedBulkJobs
 from konik.api.pb.schedule_control_pb2 import BackfillScheduleRequest
 from konik.api.pb.schedules_pb2 import ScheduleState
 from konik.api.pb.wf_run_pb2 import WfRun
