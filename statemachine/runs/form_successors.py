@@ -31,7 +31,7 @@ from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import four_eyes, step_places, user_tasks, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At
-from konik.statemachine.runs.step_places import Place, Step
+from konik.statemachine.runs.step_places import Placement, Step
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
@@ -108,21 +108,21 @@ def _take_from(path: list[Step], at: At, form: UserTaskRun) -> UserTaskRun | Non
     for key, raw in reversed(list(islice(context.txn.scan(prefix, keys.after(prefix)), _ROWS_MAX))):
         row = ClosedForm.FromString(raw)
         earlier = _load(context, row.id)
-        if earlier is None or (place := _place(context, earlier, path)) is Place.LATER_ROUND:
+        if earlier is None or (place := _place(context, earlier, path)) is Placement.LATER_ROUND:
             context.txn.delete(key)
-        elif place is Place.OTHER:
+        elif place is Placement.OTHER:
             continue
-        elif _has_wording_of(at, form, earlier) or (place is Place.SAME and _has_items_of(path, row)):
+        elif _has_wording_of(at, form, earlier) or (place is Placement.SAME and _has_items_of(path, row)):
             context.txn.delete(key)
             return earlier
     return None
 
 
-def _place(context: Context, earlier: UserTaskRun, path: list[Step]) -> Place:
+def _place(context: Context, earlier: UserTaskRun, path: list[Step]) -> Placement:
     if (run := wf_runs.find(context, earlier.id.wf_run_id)) is None:
-        return Place.OTHER
+        return Placement.OTHER
     old = next((old for old in step_places.paths(run, earlier.node_run_id) if len(old) == len(path)), None)
-    return Place.OTHER if old is None else step_places.compare(old, path)
+    return Placement.OTHER if old is None else step_places.compare(old, path)
 
 
 def _has_wording_of(at: At, form: UserTaskRun, earlier: UserTaskRun) -> bool:

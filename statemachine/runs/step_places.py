@@ -20,7 +20,7 @@ from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.wf_runs import Run
 
 
-class Place(Enum):
+class Placement(Enum):
     """Where the new NodeRun is, seen from the old one."""
 
     SAME = auto()
@@ -62,37 +62,37 @@ def branch(path: list[Step]) -> list[int]:
     return [step.thread.group_index if step.thread.type == CHILD else step.thread.number for step in path]
 
 
-def compare(old: list[Step], new: list[Step]) -> Place:
+def compare(old: list[Step], new: list[Step]) -> Placement:
     """The paths must start in the same run, and have the same `branch`."""
-    found = Place.SAME
+    found = Placement.SAME
     for before, after in zip(old, new, strict=True):
         if before.node_run.id == after.node_run.id:
             continue
         step = _compare_steps(after.run, before.node_run, after.node_run)
-        if step is Place.OTHER or (lead := _lead(before, after)) is None or lead < 0:
-            return Place.OTHER
+        if step is Placement.OTHER or (lead := _lead(before, after)) is None or lead < 0:
+            return Placement.OTHER
         if lead > 0:
-            return Place.LATER_ROUND if step is found is Place.SAME else Place.OTHER
-        found = Place.UNCLEAR if step is Place.UNCLEAR else found
+            return Placement.LATER_ROUND if step is found is Placement.SAME else Placement.OTHER
+        found = Placement.UNCLEAR if step is Placement.UNCLEAR else found
     return found
 
 
-def _compare_steps(run: Run, old: NodeRun, new: NodeRun) -> Place:
+def _compare_steps(run: Run, old: NodeRun, new: NodeRun) -> Placement:
     if old.WhichOneof("node_type") != new.WhichOneof("node_type"):
-        return Place.OTHER
+        return Placement.OTHER
     if old.wf_spec_id == new.wf_spec_id:
         is_same = (old.thread_spec_name, old.node_name) == (new.thread_spec_name, new.node_name)
-        return Place.SAME if is_same else Place.OTHER
+        return Placement.SAME if is_same else Placement.OTHER
     if step_label(old.node_name) != step_label(new.node_name):
-        return Place.OTHER
+        return Placement.OTHER
     before, after = (run.context.existing_plan(step.wf_spec_id).threads[step.thread_spec_name] for step in (old, new))
     run.context.fuel += limits.FUEL_PER_PROGRAM * (len(before.nodes) + len(after.nodes))
     olds, news = ([node.name for node in nodes] for nodes in counterparts.candidates(before, old.node_name, after))
     if new.node_name not in news:
-        return Place.OTHER
+        return Placement.OTHER
     if len(olds) != len(news):
-        return Place.UNCLEAR
-    return Place.SAME if olds.index(old.node_name) == news.index(new.node_name) else Place.OTHER
+        return Placement.UNCLEAR
+    return Placement.SAME if olds.index(old.node_name) == news.index(new.node_name) else Placement.OTHER
 
 
 def _lead(old: Step, new: Step) -> int | None:
@@ -108,7 +108,7 @@ def _lead(old: Step, new: Step) -> int | None:
         run.context.fuel += limits.FUEL_PER_WAKEUP
         if (step := run.find_node_run(last.id.thread_run_number, positions[side])) is None:
             return None
-        rounds[side] += not _is_given_up(step) and _compare_steps(run, step, new.node_run) is Place.SAME
+        rounds[side] += not _is_given_up(step) and _compare_steps(run, step, new.node_run) is Placement.SAME
         positions[side] = min(positions[side], step.continuation.replaces_from or positions[side]) - 1
     return None
 

@@ -35,7 +35,7 @@ IGNORED = _listed(
         "they point to timers, which are compared": "PART_TIMER",
         "the run and its twin are given the same ones": "LIMIT_DEF EXTERNAL_EVENT_DEF",
         "they record the move": "WfRun.old_wf_spec_versions WfRun.repairs_made NodeRun.repairs PART_ACTION",
-        "its rows tell whether a move has come since a form was closed; the forms are compared": "PART_CLOSED_FORM",
+        "its rows have digests of the old code's loop variables; the forms are compared": "PART_CLOSED_FORM",
         "they name the version that has created the record": "Variable.wf_spec_id TaskRunSource.wf_spec_id",
         "a move notes where a failure's classes come from, for the new code": "Failure.origins",
         "it is a hint to look for interrupts": "WfRun.has_stored_interrupts",
