@@ -22,9 +22,11 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.client.changes import SyncChange as SyncChange
     from konik.sdk.client.collector import collect_objects as collect_objects
     from konik.sdk.client.environment import from_environment as from_environment
+    from konik.sdk.client.inbox import Ballot as Ballot
     from konik.sdk.client.inbox import FormComment as FormComment
     from konik.sdk.client.inbox import FormDetails as FormDetails
     from konik.sdk.client.inbox import InboxPage as InboxPage
+    from konik.sdk.client.inbox import VoteDetails as VoteDetails
     from konik.sdk.client.incidents import Incident as Incident
     from konik.sdk.client.incidents import Resolution as Resolution
     from konik.sdk.client.incidents import StepCount as StepCount
@@ -85,6 +87,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.language.primitives import Aborted as Aborted
     from konik.sdk.language.primitives import Event as Event
     from konik.sdk.language.primitives import Failure as Failure
+    from konik.sdk.language.primitives import NotInTime as NotInTime
     from konik.sdk.language.primitives import Reminder as Reminder
     from konik.sdk.language.primitives import Request as Request
     from konik.sdk.language.primitives import WorkflowEvent as WorkflowEvent
@@ -174,7 +177,7 @@ _NAMES_BY_MODULE = {
     "client.collector": "collect_objects",
     "client.environment": "from_environment",
     "client.incidents": "Incident Resolution StepCount",
-    "client.inbox": "FormComment FormDetails InboxPage",
+    "client.inbox": "Ballot FormComment FormDetails InboxPage VoteDetails",
     "client.open_forms": "OpenForm",
     "client.queues": "Queue",
     "client.step_times": "StepTime StepTimes",
@@ -193,7 +196,7 @@ _NAMES_BY_MODULE = {
     "language.interceptors": "Interceptor",
     "language.limits": "Limit Permit Rate",
     "language.primitives": (
-        "Aborted Event Failure Reminder Request WorkflowEvent ask first interrupt parallel "
+        "Aborted Event Failure NotInTime Reminder Request WorkflowEvent ask first interrupt parallel "
         "reassign reminder restart reveal run_id sleep spawn stage started_by timeout undo wait_until"
     ),
     "language.rehearsal": "ChildNotStarted InvalidChildId",

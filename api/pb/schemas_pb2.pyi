@@ -137,16 +137,18 @@ class ConvertEventRequest(_message.Message):
     def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., json: _Optional[str] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
 
 class ConvertAnswerRequest(_message.Message):
-    __slots__ = ("user_task_run_id", "scheduled_time", "name", "json")
+    __slots__ = ("user_task_run_id", "scheduled_time", "name", "json", "user_id")
     USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     JSON_FIELD_NUMBER: _ClassVar[int]
+    USER_ID_FIELD_NUMBER: _ClassVar[int]
     user_task_run_id: _ids_pb2.UserTaskRunId
     scheduled_time: _timestamp_pb2.Timestamp
     name: str
     json: str
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
+    user_id: str
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., json: _Optional[str] = ..., user_id: _Optional[str] = ...) -> None: ...
 
 class ConvertCallRequest(_message.Message):
     __slots__ = ("task_run_id", "variables")

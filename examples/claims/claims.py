@@ -133,17 +133,20 @@ def transfer(iban: Masked[str], amount: Decimal) -> None:
     print(f"Paid {amount} to {iban[:4]}… ({task_context().idempotency_key})", flush=True)
 
 
-def assess(claim: Claim) -> Answer[Assessment]:
-    """Asks an adjuster, and the agent for more documents, until the adjuster decides."""
+def shown(claim: Claim, documents: list[File]) -> Claim:
+    return Claim(claim.number, claim.claimant, claim.agent, claim.damaged_on, claim.what_happened, "", documents)
+
+
+def assess(claim: Claim, documents: list[File]) -> Answer[Assessment]:
+    """Asks an adjuster until the adjuster decides. It adds the agent's further uploads to `documents`."""
     draft = Assessment(draft_items(claim.documents), Decision.PROPOSE)
-    documents = list(claim.documents)
     while True:
         stage("Being assessed")
         checked = ask.answer(
             Assessment,
             group="adjusters",
             title=f"Assess {claim.number}, {claim.claimant}",
-            show=Claim(claim.number, claim.claimant, claim.agent, claim.damaged_on, claim.what_happened, "", documents),
+            show=shown(claim, documents),
             initial=draft,
             exclude=[claim.agent],
             notify=mail_link,
@@ -165,7 +168,8 @@ def is_decided(votes: list[Answer[Vote]]) -> bool:
 
 
 def decide(claim: Claim) -> Settlement:
-    checked = assess(claim)
+    documents = list(claim.documents)
+    checked = assess(claim, documents)
     if checked.value.decision is Decision.REJECT:
         raise Rejected("the damage is not covered")
     stage("Waiting for approval")
@@ -177,7 +181,7 @@ def decide(claim: Claim) -> Settlement:
         count=3,
         until=is_decided,
         title=f"Approve {amount} for {claim.claimant}",
-        show=Proposal(claim, checked.value.items, checked.value.reason, comments),
+        show=Proposal(shown(claim, documents), checked.value.items, checked.value.reason, comments),
         exclude=[claim.agent, checked.user],
         notify=mail_link,
     )

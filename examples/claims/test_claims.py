@@ -42,6 +42,16 @@ def test_the_corrected_amount_is_paid_after_two_approvals(cluster: Cluster) -> N
     assert (run.result.amount, run.result.approved_by) == (Decimal("3866.90"), ["rita", "dana"])
 
 
+def test_the_approvers_see_the_documents_that_the_agent_has_added(cluster: Cluster) -> None:
+    cluster.start(settle, CLAIMS[0])
+    assess(cluster, "ask for documents")
+    cluster.answer(Documents([photo("wall.png", 20)]), "sam")
+    assess(cluster)
+    (row,) = cluster.inbox().forms
+    names = [file["name"] for file in cluster.form(row.id).shown["claim"]["documents"]]
+    assert names == [*(file.name for file in CLAIMS[0].documents), "wall.png"]
+
+
 def test_an_adjuster_cannot_change_what_was_claimed(cluster: Cluster) -> None:
     cluster.start(settle, CLAIMS[0])
     with pytest.raises(InvalidArgument) as refused:

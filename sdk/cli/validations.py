@@ -19,11 +19,11 @@ class AnswerRefused(KonikError):
     """A validator has refused the answer, and the form is open again."""
 
 
-async def require_accepted(client: Client, id: FormId) -> None:
+async def require_accepted(client: Client, id: FormId, user: str | None) -> None:
     """Raises AnswerRefused. It says so if the verdict takes longer than two seconds, and returns."""
     with suppress(RequestError):  # The answer is stored, and its run may be deleted already.
         for _ in range(_LOOKS_MAX):
-            form = await open_forms.get(client, id)
+            form = await open_forms.get_for(client, id, user)
             if form.HasField("asked_again"):
                 reason = form.asked_again.notes.partition("\n\n")[0].rstrip(".")
                 raise AnswerRefused(f"{reason}. The form is open again as {FormId.of(form.asked_again)}")

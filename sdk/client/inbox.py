@@ -4,14 +4,15 @@ import json
 from base64 import b64decode, urlsafe_b64encode
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Literal, get_args
+from typing import TYPE_CHECKING, Any, Literal, cast, get_args
 
 import grpc
 from google.protobuf.empty_pb2 import Empty
 
-from konik.api.pb.forms_pb2 import AnswerList, FormList, ListFormsRequest
+from konik.api.pb.forms_pb2 import AnswerList, Form, FormList, FormVote, ListFormsRequest
+from konik.api.pb.overview_pb2 import Caller
 from konik.api.pb.user_task_pb2 import (
     ASSIGNED,
     CANCELLED,
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
 Box = Literal["open", "mine", "groups", "answered"]
+VoteStatus = Literal["open", "decided", "timed_out", "cancelled"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +61,26 @@ class FormComment:
     """The authenticated caller, which differs from `user` if a backend has acted for the user."""
 
 
+@dataclass(frozen=True, slots=True)
+class Ballot:
+    """One person's answer to a vote."""
+
+    user: str
+    time: datetime
+    values: dict[str, Any] | None
+    """None for another person's answer to a secret ballot."""
+
+
+@dataclass(frozen=True, slots=True)
+class VoteDetails:
+    """How a vote stands."""
+
+    status: VoteStatus
+    is_secret: bool
+    answers: list[Ballot]
+    """The earliest first. A vote of more than 64 has those of its first 64 seats."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FormDetails(OpenForm):
     """A form with all that its page needs. Its values are JSON, as its schemas describe them."""
@@ -78,6 +100,8 @@ class FormDetails(OpenForm):
     """The authenticated caller that has sent the answer."""
     refusal: str | None
     """Why `exclude` or `distinct` keeps the user from answering."""
+    vote: VoteDetails | None = None
+    """For a vote, `user`, `values` and `answered` are those of the user's own seat. A decided one is `answered`."""
 
 
 def list_request(
@@ -127,7 +151,7 @@ async def full_page[Page: (FormList, AnswerList)](
 async def details(client: "ApiClient", id: FormId, user: str | None) -> FormDetails:
     form = await open_forms.get(client, id, user)
     task, order = form.user_task_run, [each.name for each in form.fields]
-    return FormDetails(
+    found = FormDetails(
         **asdict(open_forms.summary(task)),
         status="answered" if task.status == DONE else "cancelled" if task.status == CANCELLED else "open",
         schema=json.loads(form.schema or "{}"),
@@ -139,6 +163,29 @@ async def details(client: "ApiClient", id: FormId, user: str | None) -> FormDeta
         caller=open_forms.completion(task).caller or None,
         refusal=form.refusal or None,
     )
+    return _as_vote(found, form, await _reader_name(client, user)) if form.HasField("vote") else found
+
+
+async def _reader_name(client: "ApiClient", user: str | None) -> str:
+    return user or (await client.call("GetCaller", Empty(), Caller)).name
+
+
+def _as_vote(seat: FormDetails, form: Form, user: str) -> FormDetails:
+    """The cluster shows a colleague's seat to a user who has none and can take none."""
+    task = form.user_task_run
+    order = [field.name for field in form.fields]
+    answers = list[Ballot]()
+    for answer in form.vote.answers:
+        is_hidden = task.is_secret and not is_for(answer, user)
+        values = None if is_hidden else form_values.fields_as_json(answer.results, order)
+        answers.append(Ballot(answer.user_id, open_forms.completion(answer).time.ToDatetime(UTC), values))
+    vote = VoteDetails(cast(VoteStatus, FormVote.Status.Name(form.vote.status).lower()), task.is_secret, answers)
+    found = replace(seat, id=str(FormId(form.vote.id, form.vote.scheduled_time.ToMilliseconds())), vote=vote)
+    if not is_for(task, user):
+        found = replace(found, user=None, caller=None, answered=None)
+    if found.answered or vote.status == "decided":
+        return replace(found, status="answered")
+    return replace(found, status="open" if vote.status == "open" else "cancelled")
 
 
 def draft_of(task: UserTaskRun) -> dict[str, VariableValue]:
@@ -158,21 +205,23 @@ def _comments(task: UserTaskRun) -> list[FormComment]:
 
 
 async def claim(client: "ApiClient", id: FormId, user: str | None) -> None:
-    user, task = await user_or_caller(client, user), await _task(client, id)
+    user = await user_or_caller(client, user)
+    task = await _task(client, id, user)
     if task.status == ASSIGNED and is_for(task, user):
         return
     try:
         await send_assignment(client, task, user, task.user_group or None, override_claim=False)
     except FailedPrecondition:
         with suppress(RequestError):  # The other claim may be newer than the first read.
-            task = await _task(client, id)
+            task = await _task(client, id, user)
         if task.status == ASSIGNED and not is_for(task, user):
             raise _not_possible(f"the form {id} is assigned to {task.user_id}, who must release it first") from None
         raise
 
 
 async def release(client: "ApiClient", id: FormId, user: str | None) -> None:
-    user, task = await user_or_caller(client, user), await _task(client, id)
+    user = await user_or_caller(client, user)
+    task = await _task(client, id, user)
     if task.status == ASSIGNED and not is_for(task, user):
         raise _not_possible(f"the form {id} is assigned to {task.user_id}, so {user} cannot release it")
     if task.status != UNASSIGNED:
@@ -189,7 +238,7 @@ async def move(
     client: "ApiClient", id: FormId, absent: str, user: str | None, group: str | None, reason: str = ""
 ) -> bool:
     """Takes a form away from the absent user. Returns False if that user no longer has it."""
-    task = await _task(client, id)
+    task = await _task(client, id, absent)
     if is_theirs := task.status == ASSIGNED and is_for(task, absent):
         await _pass_on(client, task, user, group, reason)
     return is_theirs
@@ -221,7 +270,7 @@ async def send_assignment(
 
 
 async def save(client: "ApiClient", id: FormId, draft: object, user: str | None) -> None:
-    asked = open_forms.Asked.of(await open_forms.get(client, id))
+    asked = open_forms.Asked.of(await open_forms.get_for(client, id, user))
     await send_draft(client, asked.task, await open_forms.results_of(client, id, draft, asked), user)
 
 
@@ -237,9 +286,9 @@ async def comment(client: "ApiClient", id: FormId, text: str, user: str | None) 
     await client.call("PutUserTaskRunComment", request, UserTaskRun)
 
 
-async def _task(client: "ApiClient", id: FormId) -> UserTaskRun:
+async def _task(client: "ApiClient", id: FormId, user: str | None = None) -> UserTaskRun:
     """Only an answer carries the form's time. Before another command, this refuses the id of an earlier run's form."""
-    return (await open_forms.get(client, id)).user_task_run
+    return (await open_forms.get_for(client, id, user)).user_task_run
 
 
 def _not_possible(message: str) -> FailedPrecondition:

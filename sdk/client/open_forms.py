@@ -22,6 +22,7 @@ from konik.api.pb.user_task_pb2 import (
     UserTaskRun,
 )
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.forms import SEATS
 from konik.objectstore.names import Owner
 from konik.sdk.client import form_values
 from konik.sdk.errors import (
@@ -73,6 +74,11 @@ class OpenForm:
     """The workflow's `due`, or else its next escalation, its deadline, or its last escalation."""
     answered: datetime | None = None
     """Only `Client.inbox` and `Client.form` also give forms that have their answer."""
+    seats: int | None = field(default=None, compare=False)
+    """For a vote in `Client.inbox` and `Client.form`: the number of answers that it asks for."""
+    answered_seats: int | None = field(default=None, compare=False)
+    has_draft: bool = field(default=False, compare=False)
+    """In `Client.inbox`: whether the form has a saved draft. For a vote, only the user's own counts."""
 
 
 class Asked(NamedTuple):
@@ -126,6 +132,9 @@ def summary(form: UserTaskRun) -> OpenForm:
         title=form.title,
         due=form.due_time.ToDatetime(UTC) if form.HasField("due_time") else None,
         answered=answer.time.ToDatetime(UTC) if answer.HasField("time") else None,
+        seats=form.seats or None,
+        answered_seats=form.answered_seats if form.seats else None,
+        has_draft=form.has_draft,
     )
 
 
@@ -147,19 +156,27 @@ async def user_or_caller(client: "ApiClient", user: str | None) -> str:
 
 async def get(client: "ApiClient", id: FormId, user: str | None = None) -> Form:
     """Unlike `read`, it is also for people. Raises NotFound."""
-    request = GetFormRequest(user_task_run_id=id.task, user_id=user)
+    request = GetFormRequest(user_task_run_id=id.task, user_id=user, as_voter=True)
     request.scheduled_time.FromMilliseconds(id.scheduled_ms)
     return await client.call("GetForm", request, Form)
 
 
-async def read_asked(client: "ApiClient", id: FormId) -> Asked:
-    """Reads a form for any caller. Raises NotFound or PermissionDenied."""
+async def get_for(client: "ApiClient", id: FormId, user: str | None) -> Form:
+    """Returns the form on which the user acts. Naming another user needs READ, so it does that only for a vote."""
+    form = await get(client, id)
+    return await get(client, id, user) if form.is_seat and user else form
+
+
+async def read_asked(client: "ApiClient", id: FormId, user: str | None = None) -> Asked:
+    """Reads a form for any caller. Of a vote, it reads the user's seat. Raises NotFound or PermissionDenied."""
     try:
         task, definition = await read(client, id), None
     except PermissionDenied:
         with suppress(Unimplemented):
-            return Asked.of(await get(client, id))
+            return Asked.of(await get_for(client, id, user))
         raise
+    if task.distinct.startswith(SEATS):
+        return Asked.of(await get(client, id, user))
     with suppress(NotFound):  # The command reports it.
         definition = await client.call("GetUserTaskDef", task.user_task_def_id, UserTaskDef)
     return Asked(task, definition)
@@ -181,14 +198,14 @@ async def read(client: "ApiClient", id: FormId) -> UserTaskRun:
 async def complete(client: "ApiClient", id: FormId, form: object, user: str) -> None:
     """Completes a form with the fields of a record or a dict."""
     if is_dict(form):
-        described = Asked.of(await get(client, id))
+        described = Asked.of(await get_for(client, id, user))
         results = await results_of(client, id, form, described)
         check_patterns(described.task, described.schema, results)
         await submit(client, id, results, user, is_strict=True)
         return
     asked = None
     with suppress(PermissionDenied):  # A caller may be allowed to complete a form but not to read it.
-        asked = await read_asked(client, id)
+        asked = await read_asked(client, id, user)
     results = await results_of(client, id, form, asked)
     await _submit_record(client, id, results, user)
 
@@ -260,7 +277,7 @@ async def submit(
         if not any(any(envelopes_in(each)) for each in results.values()):
             raise
         with suppress(PermissionDenied):
-            reuse = partial(_reuse_envelopes, request, (await read_asked(client, id)).task)
+            reuse = partial(_reuse_envelopes, request, (await read_asked(client, id, user)).task)
             await transfers.converted(reuse, may_block=client._may_block)  # pyright: ignore[reportPrivateUsage]
         await client.call(METHOD, request, Empty)
 

@@ -53,11 +53,12 @@ async def _search(client: "ApiClient", user: str | None, group: str | None) -> l
     if not await is_konik(client):
         return await _search_littlehorse(client, user, group)
     if user:  # Unlike LittleHorse's search, an inbox has every spelling of the name.
-        return await every_page(client, "ListForms", ListFormsRequest(box="MINE", user_id=user), FormList)
+        request = ListFormsRequest(box="MINE", user_id=user, with_seats=True)
+        return await every_page(client, "ListForms", request, FormList)
     # This refuses a caller that may read only some forms. An inbox would silently leave out the others.
     await client.call("SearchUserTaskRun", SearchUserTaskRunRequest(status=ASSIGNED, limit=0), UserTaskRunIdList)
     groups = [group] if group and group != "/" else []  # An inbox takes a lone slash for an empty name.
-    forms = await every_page(client, "ListForms", ListFormsRequest(user_groups=groups), FormList)
+    forms = await every_page(client, "ListForms", ListFormsRequest(user_groups=groups, with_seats=True), FormList)
     # An escalation between two pages lists a form again. Forms of the same age get the order of LittleHorse's search.
     found = {f"{wf_run_id_text(form.id.wf_run_id)}/{form.id.user_task_guid}": form for form in forms}
     return [found[id] for id in sorted(found, key=lambda id: (found[id].status, id))]
@@ -119,7 +120,7 @@ async def only_form(client: "ApiClient", family: Family, user: str) -> FormId:
     """
     forms = [form for form in family.forms if not form.successor]
     forms = [form for form in forms if not _is_only_for_others(form, user)] or forms
-    questions = set(map(_question, forms))
+    questions = set(map(question, forms))
     if len(questions) == 1 and (seats := open_among(forms)) and await _has_every_form(client, family.runs):
         return FormId.of(next((seat for seat in seats if is_for(seat, user)), seats[0]))
     raise FailedPrecondition(
@@ -130,7 +131,7 @@ async def only_form(client: "ApiClient", family: Family, user: str) -> FormId:
     )
 
 
-def _question(form: UserTaskRun) -> tuple[str, str]:
+def question(form: UserTaskRun) -> tuple[str, str]:
     """The seats of a vote are one question, which nobody can answer twice."""
     id = FormId.of(form)
     return id.run, form.distinct if form.distinct.startswith(SEATS) else str(id)

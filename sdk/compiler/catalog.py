@@ -38,7 +38,8 @@ FUNCTIONS = _table("""
     math.isclose(abs_tol,rel_tol) math.isfinite math.isinf math.isnan math.isqrt math.lcm math.log math.log10 math.log2
     math.pow math.prod(start) math.sqrt math.trunc random.choice random.randint random.random random.randrange
     random.sample(k) random.shuffle random.uniform time.time uuid.UUID(hex,int) uuid.uuid4
-    itertools.repeat(times) konik.answered konik.comments konik.has_own konik.is_validated konik.started_by
+    itertools.repeat(times) konik.answered konik.comments konik.has_own konik.is_validated konik.keep_answers
+    konik.started_by
 """)
 
 METHODS = _table("""

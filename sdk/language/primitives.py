@@ -50,7 +50,10 @@ class Failure(TaskException):
 
 
 class NotInTime(TaskFailed, TimeoutError):
-    """A wait or a `timeout` block has run out of time. Workflows catch it as TimeoutError."""
+    """The TimeoutError of a wait or a `timeout` block that has run out of time."""
+
+    answers: list[Answer[Any]]
+    """The answers so far, in the order of arrival. Only the `deadline` of `ask.several` sets this attribute."""
 
 
 class Aborted(BaseException):
@@ -275,7 +278,13 @@ class _Ask[**P](Protocol):
     def answer[T](self, form: type[T], *args: P.args, **kwargs: P.kwargs) -> Answer[T]: ...
 
     def several[T](
-        self, form: type[T], *, count: int, until: Callable[[list[Answer[T]]], object] | None = None, **options: Any
+        self,
+        form: type[T],
+        *,
+        count: int,
+        until: Callable[[list[Answer[T]]], object] | None = None,
+        secret: bool = False,
+        **options: Any,
     ) -> list[Answer[T]]: ...
 
 
@@ -329,7 +338,8 @@ def ask[T](
 
     `ask.several(Vote, group="board", count=3)` asks that many different people at once, and returns their `Answer`s in
     the order of arrival. It has the same options, except `user` and `distinct`. It closes the other forms as soon as
-    `until(answers)` is true.
+    `until(answers)` is true. At its `deadline`, the TimeoutError has the `answers` so far. With `secret=True`, no voter
+    sees another's answer.
     """
     rehearsal.refuse_in_task("ask()", _MOVE)
     local = LocalForm(form_name(form), title or "", exclude, distinct, notify)
@@ -352,14 +362,24 @@ def ask[T](
 
 
 def _several[T](
-    form: type[T], *, count: int, until: Callable[[list[Answer[T]]], object] | None = None, **options: Any
+    form: type[T],
+    *,
+    count: int,
+    until: Callable[[list[Answer[T]]], object] | None = None,
+    secret: bool = False,
+    **options: Any,
 ) -> list[Answer[T]]:
     """`ask.several` in a local run. `votes.py` has what the cluster runs."""
+    del secret  # A local run has no readers.
     if count < 1:
         raise ValueError(NO_SEATS)
     answers, key = list[Answer[T]](), SEATS + uuid4().hex
     while len(answers) < count and not (answers and until is not None and until(answers)):
-        answers.append(ask.answer(form, distinct=key, **options))
+        try:
+            answers.append(ask.answer(form, distinct=key, **options))
+        except NotInTime as error:
+            error.answers = answers
+            raise
         options["notify"] = None
     return answers
 

@@ -1,5 +1,7 @@
 """The workflow code behind `ask.several`. The compiler inlines it, so a change here changes the users' workflows.
 
+`statemachine/runs/votes.py` finds the seats and the outcome by the shape of these branches.
+
 It has no annotations, because the compiler would let them replace the types of the caller's arguments.
 """
 # mypy: disable-error-code="no-untyped-def, no-untyped-call, arg-type, return-value"
@@ -8,7 +10,7 @@ It has no annotations, because the compiler would let them replace the types of 
 from uuid import uuid4
 
 from konik.api.programs.steps.forms import SEATS
-from konik.sdk.language.primitives import NO_SEATS, ask, first, parallel, wait_until
+from konik.sdk.language.primitives import NO_SEATS, NotInTime, first, parallel, wait_until
 
 
 def several(
@@ -28,13 +30,14 @@ def several(
     escalate=(),
     due=None,
     comments=False,
+    secret=False,
 ):
     if count < 1:
         raise ValueError(NO_SEATS)
     answers, key = [], SEATS + uuid4().hex
 
     def take_seat():
-        answer = ask.answer(
+        answer = ask_seat(
             form,
             group=group,
             notes=notes,
@@ -49,6 +52,7 @@ def several(
             escalate=escalate,
             due=due,
             comments=comments,
+            secret=secret,
         )
         answers.append(answer)
 
@@ -56,8 +60,23 @@ def several(
         for _ in parallel(range(count)):
             take_seat()
 
-    if until is None:
-        ask_all()
-    else:
-        first(lambda: ask_all(), lambda: wait_until(lambda: len(answers) > 0 and until(answers)))
+    try:
+        if until is None:
+            ask_all()
+        else:
+            first(lambda: ask_all(), lambda: wait_until(lambda: len(answers) > 0 and until(answers)))
+    except NotInTime as error:
+        keep_answers(error, answers)
+        raise
     return answers
+
+
+# The compiler translates the calls of these two itself.
+
+
+def ask_seat(form, *, secret, **options):
+    """Like `ask.answer`. With `secret`, the form belongs to a secret ballot."""
+
+
+def keep_answers(error, answers):
+    """Sets `error.answers`, which a workflow cannot do with an assignment."""

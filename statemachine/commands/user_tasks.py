@@ -11,6 +11,7 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.security_pb2 import ACL_USER_TASK, ANSWER, REASSIGN, RUN, SUPERVISE, WRITE_METADATA
 from konik.api.pb.user_task_pb2 import (
+    ASSIGNED,
     DONE,
     AssignUserTaskRunRequest,
     CancelUserTaskRunRequest,
@@ -37,6 +38,7 @@ from konik.statemachine.runs import (
     people,
     siblings,
     user_tasks,
+    votes,
     wf_runs,
 )
 from konik.statemachine.runs.engine import engine_of
@@ -78,7 +80,7 @@ def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) ->
         raise invalid("UserGroup can't be empty")
     if user_id is None and user_group is None:
         raise invalid("Must specify userGroup or userId")
-    task = _current(context, request.user_task_run_id)
+    task = _seat_to_assign(context, _current(context, request.user_task_run_id), request)
     if not people.has(context, task, WRITE_METADATA):
         if user_id == context.principal and user_group is None:
             user_group = _group_of(task)  # A claim keeps the group.
@@ -89,8 +91,34 @@ def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) ->
             return Empty()
     if task.HasField("user_id") and not request.override_claim:
         raise failed_precondition("the task is assigned to a user already; set override_claim to take it away")
-    _assign(_thread_position(context, task), task, user_id, user_group, request.reason)
+    for form in (task, *_seats_that_follow(context, task, user_id, user_group)):
+        _assign(_thread_position(context, form), form, user_id, user_group, request.reason)
     return Empty()
+
+
+def _seat_to_assign(context: Context, task: UserTaskRun, request: AssignUserTaskRunRequest) -> UserTaskRun:
+    """Only a request that overrides a claim means the very seat that it names. Raises FAILED_PRECONDITION."""
+    if not version.WHOLE_VOTES.is_active(context.txn):
+        return task
+    if task.is_secret and not siblings.is_seat(task):
+        raise failed_precondition(f"the form has the secret answer of {task.user_id}, so nobody else can get it")
+    if not (request.override_claim and task.status == ASSIGNED):
+        return votes.seat_for(context, task, request.user_id or context.principal)
+    if siblings.is_seat(task) and request.user_id and not votes.is_seat_of(task, request.user_id):
+        if next(votes.open_seats(context, task, request.user_id), None) is not None:
+            raise failed_precondition(f"{request.user_id} already has a seat of this vote. Choose another person")
+    return task
+
+
+def _seats_that_follow(
+    context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None
+) -> list[UserTaskRun]:
+    """A vote passes to another group with all its free seats."""
+    if not version.WHOLE_VOTES.is_active(context.txn):
+        return []
+    if not siblings.is_seat(task) or user_id is not None or user_group == task.user_group:
+        return []
+    return [seat for seat in siblings.of_users(context, task, [""]) if seat.id != task.id]
 
 
 def _current(context: Context, id: UserTaskRunId) -> UserTaskRun:
@@ -179,15 +207,15 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     """
     task = require(context, request.user_task_run_id)
     latest = form_successors.latest(context, task)
-    user, is_person = people.acting_name(context, latest, request.user_id), people.is_person(context, task)
+    seat, user = _seat_and_name(context, latest, request.user_id)
+    is_person = people.is_person(context, task)
     is_named = request.HasField("scheduled_time") and version.NAMED_FORMS.is_active(context.txn)
     if is_named and request.scheduled_time != task.scheduled_time:
         raise not_found("the form no longer exists: a later run has its run's id. List the open forms again")
     must_count, names = is_named or is_person, people.bound_names(context, user)
     if must_count or siblings.is_seat(task):
-        seen = task
-        task = _seat_for(context, latest, user)
-        form_successors.require_same_wording(context, seen, task)
+        form_successors.require_same_wording(context, task, seat)
+        task = seat
     if task.status in OPEN:
         if is_person:
             people.require_unclaimed(context, task)
@@ -226,6 +254,8 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
         task.wf_spec_name = run.wf_run.wf_spec_id.name
         task.parent_wf_spec_names.extend(_awaiting_workflows(run))
     _add_event(context, task).completed.SetInParent()
+    if siblings.is_seat(task) and version.WHOLE_VOTES.is_active(context.txn):
+        task.vote_comments.extend(votes.comments(context, task))
     four_eyes.record(context, task, names)
     save(context, task)
     for sibling in siblings.of_users(context, task, names) if task.distinct else ():
@@ -247,9 +277,15 @@ def _awaiting_workflows(run: Run) -> list[str]:
     return sorted(names - {run.wf_run.wf_spec_id.name})
 
 
-def _seat_for(context: Context, task: UserTaskRun, user: str) -> UserTaskRun:
-    """Two people can have the same seat of a vote on their screens. The second one gets another."""
-    return (siblings.is_taken(task, user) and siblings.seat_of(context, task, user)) or task
+def _seat_and_name(context: Context, task: UserTaskRun, given: str) -> tuple[UserTaskRun, str]:
+    """Returns the form that a save or an answer changes, and the name under which the caller acts on it."""
+    if not version.WHOLE_VOTES.is_active(context.txn):
+        return _legacy_seat_and_name(context, task, given)
+    seat = votes.seat_for(context, task, people.voter(context, task, given))
+    user = people.acting_name(context, seat, given)
+    if siblings.is_seat(seat) and seat.status in OPEN:
+        votes.keep_only_values_of(seat, user)
+    return seat, user
 
 
 def _require_repetition(context: Context, task: UserTaskRun, user: str, request: CompleteUserTaskRunRequest) -> None:
@@ -257,6 +293,8 @@ def _require_repetition(context: Context, task: UserTaskRun, user: str, request:
     form = f"the form {task.user_task_def_id.name}"
     if task.status != DONE:
         raise failed_precondition(f"{form} was cancelled or has timed out, so this answer has no effect")
+    if siblings.is_taken(task, user) and version.WHOLE_VOTES.is_active(context.txn):
+        raise failed_precondition("the vote has ended, or has no free seat, so this answer has no effect")
     results = form_proposals.saved(task) | _ingest_results(context, request.results)
     if (user and not people.is_same(context, user, task.user_id)) or results != dict(task.results):
         raise failed_precondition(
@@ -295,6 +333,8 @@ def _ingest_results(context: Context, results: Mapping[str, VariableValue]) -> d
 def cancel_user_task_run(context: Context, request: CancelUserTaskRunRequest) -> Empty:
     """Cancels the task, which fails its graph node. Does nothing if it has already finished. Raises NOT_FOUND."""
     task = require(context, request.user_task_run_id)
+    if task.status == DONE and siblings.is_seat(task) and version.WHOLE_VOTES.is_active(context.txn):
+        task = next(votes.open_seats(context, task), task)
     if task.status not in OPEN:
         return Empty()
     try:
@@ -319,11 +359,11 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
 
     Raises NOT_FOUND, or FAILED_PRECONDITION if it has finished, or another user has it and the policy forbids that.
     """
-    task = _current(context, request.user_task_run_id)
-    task = _seat_for(context, task, user := people.acting_name(context, task, request.user_id))
+    task, user = _seat_and_name(context, _current(context, request.user_task_run_id), request.user_id)
     if task.status in OPEN and people.is_person(context, task):
         people.require_unclaimed(context, task)
     cautious = request.policy == SaveUserTaskRunProgressRequest.FAIL_IF_CLAIMED_BY_OTHER
+    cautious |= siblings.is_seat(task) and version.WHOLE_VOTES.is_active(context.txn)
     if cautious and task.HasField("user_id") and not _is_claimant(context, task, user):
         raise failed_precondition("the task is assigned to another user")
     if task.status not in OPEN:
@@ -375,7 +415,7 @@ def _save_with_reserve(context: Context, task: UserTaskRun) -> UserTaskRun:
     form_masks.list_secrets(context, task)
     context.require_capacity(USER_TASK_RUNS, task.ByteSize() + limits.RESERVE_BYTES)
     save(context, task)
-    shown = deepcopy(task) if task.secret_fields else task
+    shown = deepcopy(task) if task.secret_fields or task.is_secret else task
     form_secrets.hide(context, shown)
     return shown
 
@@ -387,11 +427,11 @@ def put_user_task_run_comment(context: Context, request: PutUserTaskRunCommentRe
     """Adds a comment. Raises INVALID_ARGUMENT or NOT_FOUND."""
     user = _author(context, request.user_task_run_id, request.user_id)
     _check_comment(user, request.comment)
-    task = _current(context, request.user_task_run_id)
+    task = _for_new_comment(context, _current(context, request.user_task_run_id))
     id = 1 + sum(event.HasField("comment_added") for event in task.events)
     written = _add_event(context, task).comment_added
     written.user_comment_id, written.user_id, written.comment = id, user, request.comment
-    return _save_with_reserve(context, task)
+    return _save_comments(context, task)
 
 
 @command(
@@ -406,11 +446,12 @@ def edit_user_task_run_comment(context: Context, request: EditUserTaskRunComment
     _require_id(request.user_comment_id)
     user = _author(context, request.user_task_run_id, request.user_id)
     _check_comment(user, request.comment)
-    task = _with_comment(context, request.user_task_run_id, request.user_comment_id)
+    task, id = _with_comment(context, request.user_task_run_id, request.user_comment_id)
     edited = _add_event(context, task).comment_edited
-    edited.user_comment_id, edited.user_id = request.user_comment_id, user
+    edited.user_comment_id = id
+    edited.user_id = user
     edited.comment = request.comment
-    return _save_with_reserve(context, task)
+    return _save_comments(context, task)
 
 
 @command(
@@ -426,10 +467,26 @@ def delete_user_task_run_comment(context: Context, request: DeleteUserTaskRunCom
     user = _author(context, request.user_task_run_id, request.user_id)
     if not user.strip():
         raise failed_precondition("user_id is missing")
-    task = _with_comment(context, request.user_task_run_id, request.user_comment_id)
+    task, id = _with_comment(context, request.user_task_run_id, request.user_comment_id)
     deleted = _add_event(context, task).comment_deleted
-    deleted.user_comment_id, deleted.user_id = request.user_comment_id, user
-    return _save_with_reserve(context, task)
+    deleted.user_comment_id = id
+    deleted.user_id = user
+    return _save_comments(context, task)
+
+
+def _for_new_comment(context: Context, task: UserTaskRun) -> UserTaskRun:
+    if not version.WHOLE_VOTES.is_active(context.txn):
+        return task
+    return votes.first_seat(context, task)
+
+
+def _save_comments(context: Context, task: UserTaskRun) -> UserTaskRun:
+    """The seat that stores a vote's comments can be a colleague's, so the result has none of its values."""
+    shown = _save_with_reserve(context, task)
+    if siblings.is_seat(task) and version.WHOLE_VOTES.is_active(context.txn):
+        shown = votes.with_comments(context, shown)
+        votes.keep_only_values_of(shown, context.principal)
+    return shown
 
 
 def _author(context: Context, id: UserTaskRunId, given: str) -> str:
@@ -437,7 +494,12 @@ def _author(context: Context, id: UserTaskRunId, given: str) -> str:
     if not version.PEOPLE.is_active(context.txn):
         return given
     is_backend = context.allows((ACL_USER_TASK, RUN), "")
-    return given if is_backend else people.acting_name(context, _current(context, id), given)
+    if is_backend:
+        return given
+    task = _current(context, id)
+    if siblings.is_seat(task) and version.WHOLE_VOTES.is_active(context.txn):
+        task = votes.shown_seat(context, task, context.principal)
+    return people.acting_name(context, task, given)
 
 
 def _require_id(comment_id: int) -> None:
@@ -452,19 +514,30 @@ def _check_comment(user_id: str, comment: str) -> None:
         raise invalid("the comment is empty")
 
 
-def _with_comment(context: Context, id: UserTaskRunId, comment_id: int) -> UserTaskRun:
-    """Loads the task and checks that it has the comment. Raises NOT_FOUND, or FAILED_PRECONDITION if deleted."""
+def _with_comment(context: Context, id: UserTaskRunId, comment_id: int) -> tuple[UserTaskRun, int]:
+    """Returns the form that has the comment, and its id there. Raises NOT_FOUND, or FAILED_PRECONDITION if deleted."""
     task = _current(context, id)
-    history = [event for event in task.events if _is_about(event, comment_id)]
+    own_id = comment_id
+    if version.WHOLE_VOTES.is_active(context.txn):
+        task, own_id = votes.holder_of(context, task, comment_id)
+    history = [event for event in task.events if _is_about(event, own_id)]
     if not history:
         raise not_found(f"Couldn't find comment {comment_id}")
     if history[-1].HasField("comment_deleted"):
         raise failed_precondition(f"comment {comment_id} was deleted")
     if (author := history[0].comment_added.user_id) != context.principal and people.is_person(context, task):
         raise people.denied(f"comment {comment_id} is by {author}, and only its author can change it")
-    return task
+    return task, own_id
 
 
 def _is_about(event: UserTaskEvent, comment_id: int) -> bool:
     kind = event.WhichOneof("event") or ""
     return kind.startswith("comment") and getattr(event, kind).user_comment_id == comment_id
+
+
+# Legacy: the behaviour and the data of earlier versions.
+
+
+def _legacy_seat_and_name(context: Context, task: UserTaskRun, given: str) -> tuple[UserTaskRun, str]:
+    user = people.acting_name(context, task, given)
+    return (siblings.is_taken(task, user) and siblings.seat_of(context, task, user)) or task, user

@@ -42,8 +42,10 @@ from konik.statemachine.runs import (
     form_secrets,
     form_successors,
     people,
+    siblings,
     standalone,
     user_tasks,
+    votes,
     wf_runs,
 )
 from konik.statemachine.runs.engine import engine_of
@@ -143,6 +145,10 @@ def convert_answer(reader: Reader, request: ConvertAnswerRequest) -> CompleteUse
     """Raises NOT_FOUND, PERMISSION_DENIED, FAILED_PRECONDITION, or INVALID_ARGUMENT with the wrong fields."""
     seen = forms.require_form(reader, request)
     form = form_successors.latest(reader, seen)
+    user = people.voter(reader, form, request.user_id)
+    form = votes.seat_for(reader, form, user)
+    if siblings.is_seat(form):
+        votes.keep_only_values_of(form, user)
     people.acting_name(reader, form, "")
     if (name := form.user_task_def_id.name) != request.name:
         raise not_found(f"this is the id of a form {name}, and not of a form {request.name}")

@@ -1,7 +1,8 @@
 """The queries of an inbox: its lists of forms, the most urgent first, and one form with all that describes it."""
 
 import json
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import groupby, islice
 from operator import itemgetter
 from typing import Final, NamedTuple
@@ -16,7 +17,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.indexing.index_keys import bounded_text
-from konik.statemachine.queries import schemas
+from konik.statemachine.queries import schemas, vote_views
 from konik.statemachine.queries.calls import union
 from konik.statemachine.queries.form_masks import FormMasks
 from konik.statemachine.queries.plain_json.outgoing import plain
@@ -27,7 +28,7 @@ from konik.statemachine.queries.shared.notifications import failed_notifications
 from konik.statemachine.queries.shared.pagination import Pair, Scan, between, fill
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import invalid, not_found
-from konik.statemachine.runs import form_successors, four_eyes, people, siblings
+from konik.statemachine.runs import form_secrets, form_successors, four_eyes, people, siblings, votes
 from konik.statemachine.security.identity import GROUP_PREFIX, group_name
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
@@ -54,9 +55,15 @@ class _Selection(NamedTuple):
 def get_form(reader: Reader, request: GetFormRequest) -> Form:
     """Raises NOT_FOUND or PERMISSION_DENIED."""
     task = form_successors.latest(reader, require_form(reader, request))
-    people.require_visible(reader, task)
+    user = request.user_id or reader.principal
+    is_vote = request.as_voter and siblings.is_seat(task)
+    if is_vote:
+        task = votes.with_comments(reader, votes.shown_seat(reader, task, user))
+        votes.keep_only_values_of(task, user)
+    is_foreign_seat = siblings.is_seat(task) and not people.may_see(reader, task)
+    people.require_visible(reader, votes.visible_seat(reader, task) if is_foreign_seat else task)
     FormMasks(reader).hide_from_viewer(task)
-    if not people.is_caller(reader, user := request.user_id or reader.principal):
+    if not people.is_caller(reader, user):
         reader.require(_READ, task.user_task_def_id.name)
     definition = reader.definition(USER_TASK_DEFS, user_task_def_key(reader.tenant, task.user_task_def_id))
     form = Form(user_task_run=task, fields=definition.fields if definition else ())
@@ -65,12 +72,13 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
         form.refusal = four_eyes.of(reader, task).refusal(people.bound_names(reader, user))
         if not form.refusal and people.is_caller(reader, user):
             form.refusal = people.refusal(reader, task)
-    elif task.status == DONE:
+    elif task.status == DONE and (not is_vote or votes.is_seat_of(task, user)):
         validations.add_verdict(reader, form)
     form.is_seat = siblings.is_seat(task)
-    if siblings.is_taken(task, user) and (seat := siblings.seat_of(reader, task, user)) is not None:
-        if not four_eyes.of(reader, seat).refusal(people.bound_names(reader, user)):
-            form.free_seat.CopyFrom(UserTaskRun(id=seat.id, scheduled_time=seat.scheduled_time))
+    if is_vote:
+        standing = vote_views.Standing(reader, task)
+        standing.add_count(form.user_task_run)
+        standing.describe(form.vote, user)
     form.failed_events.extend(number for number, _ in failed_notifications(reader, task))
     if request.with_json:
         form.json = as_json(reader, task)
@@ -105,17 +113,28 @@ def list_forms(reader: Reader, request: ListFormsRequest) -> FormList:
     is_offer, user = request.box == ListFormsRequest.GROUPS, request.user_id or reader.principal
     title = typed_text.TypedText(request.title)
 
+    rows = vote_views.Rows(reader, lambda seat: _is_assigned(seat, request) and _is_selected(seat, selections))
+
     def pick(id: bytes) -> bytes | None:
         task = load(reader, id)
-        is_listed = _matches(task, request, title) and (not is_offer or _is_offered(reader, task, user))
-        return _summary(task).SerializeToString() if is_listed else None
+        if not _matches(task, request, title) or (is_offer and not _is_offered(reader, task, user)):
+            return None
+        task.has_draft = task.status in _OPEN and bool(task.results)
+        if siblings.is_seat(task) and not request.with_seats:
+            if not rows.has(task):
+                return None
+            vote_views.make_row(reader, task, user)
+        return _summary(reader, task).SerializeToString()
 
     page, box = FormList(), keys.number(request.box)
     if not request.bookmark:
         ids = _counted(reader, (index(reader.tenant, *each) for each in selections))
-        set_count(page, len(ids))
-        if is_offer:
-            _count_offered(reader, page, ids, user)
+        whole_box = vote_views.Rows(reader, partial(_is_selected, selections=selections))
+
+        def is_counted(task: UserTaskRun) -> bool:
+            return (request.with_seats or whole_box.has(task)) and (not is_offer or _is_offered(reader, task, user))
+
+        _count(reader, page, ids, ids if is_offer else vote_views.sharing_runs(ids), is_counted)
     if request.name:
         selections = [each._replace(name=request.name) for each in selections if each.name in (None, request.name)]
     prefixes = [index(reader.tenant, *each) for each in selections]
@@ -126,21 +145,24 @@ def list_forms(reader: Reader, request: ListFormsRequest) -> FormList:
 
 
 def _is_offered(reader: Reader, task: UserTaskRun, user: str) -> bool:
-    """Whether the user could answer this unclaimed form. Of a vote, only one seat is offered."""
+    """Whether the user could answer this unclaimed form. A person who has a seat of a vote needs no other."""
     if four_eyes.of(reader, task).refusal(people.bound_names(reader, user)):
         return False
-    return not siblings.is_seat(task) or (siblings.seat_of(reader, task, user) or task).id == task.id
+    return not siblings.is_seat(task) or next(siblings.of_users(reader, task, [user]), None) is None
 
 
-def _count_offered(reader: Reader, page: FormList, ids: Iterable[bytes], user: str) -> None:
-    """Counts only forms that it has read and that the user may answer, so a capped count is a lower bound."""
+def _count(
+    reader: Reader, page: FormList, ids: set[bytes], doubtful: set[bytes], is_counted: Callable[[UserTaskRun], bool]
+) -> None:
+    """Counts a doubtful form only if it has read it, so a capped count is a lower bound."""
     loaded_bytes = reader.loaded_bytes
-    count = 0
-    for id in islice(sorted(ids), limits.FORMS_COUNTED_MAX + 1):
+    count = len(ids) - len(doubtful)
+    page.is_count_capped = len(ids) > limits.FORMS_COUNTED_MAX
+    for id in islice(sorted(doubtful), limits.FORMS_COUNTED_MAX + 1):
         if reader.loaded_bytes - loaded_bytes > limits.PAGE_BYTES_MAX:
             page.is_count_capped = True
             break
-        count += _is_offered(reader, load(reader, id), user)
+        count += is_counted(load(reader, id))
     set_count(page, count)
     reader.loaded_bytes = loaded_bytes  # The page has its own allowance.
 
@@ -276,13 +298,25 @@ def _matches(task: UserTaskRun, request: ListFormsRequest, title: typed_text.Typ
     if request.HasField("due_before"):
         if not task.HasField("due_time") or milliseconds(task.due_time) >= milliseconds(request.due_before):
             return False
+    if not _is_assigned(task, request):
+        return False
     # No index is needed here, so the text can also be inside a word, as it is in languages that have no blanks.
     return request.title.casefold() in task.title.casefold() or title.matches([task.title])
 
 
-def _summary(task: UserTaskRun) -> UserTaskRun:
+def _is_assigned(task: UserTaskRun, request: ListFormsRequest) -> bool:
+    return not request.assignee or folded(task.user_id) == folded(request.assignee)
+
+
+def _is_selected(task: UserTaskRun, selections: Iterable[_Selection]) -> bool:
+    own = _Selection(task.status, task.user_task_def_id.name, task.user_id, task.user_group)
+    return any(all(part in (None, value) for part, value in zip(parts, own, strict=True)) for parts in selections)
+
+
+def _summary(reader: Reader, task: UserTaskRun) -> UserTaskRun:
+    form_secrets.hide_ballot(reader, task)
     completions = [each for each in task.events if each.HasField("completed")]
-    for field in ("results", "shown", "initial", "events"):
+    for field in ("results", "shown", "initial", "events", "vote_comments"):
         task.ClearField(field)
     task.events.extend(completions)
     return task

@@ -8,7 +8,8 @@ from konik.api.pb.user_task_pb2 import UserTaskEscalation, UserTaskRun
 from konik.api.pb.wf_spec_pb2 import UserTaskEscalationDef
 from konik.api.programs.steps.forms import Assignee, checked_escalation
 from konik.statemachine import limits, version
-from konik.statemachine.runs import four_eyes
+from konik.statemachine.context import Context
+from konik.statemachine.runs import four_eyes, siblings, votes
 from konik.statemachine.runs.form_options import invalid_option, string
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.variables import Scope
@@ -57,7 +58,7 @@ def advance(at: At, form: UserTaskRun) -> Assignee | None:
             form.due_time.CopyFrom(form.given_due_time if form.HasField("given_due_time") else due.time)
             return assignee
         due.is_done = True
-        assignee = four_eyes.of(context, form).allowed(due.user_id, due.user_group) or assignee
+        assignee = four_eyes.of(context, form).allowed(_user_of(context, form, due), due.user_group) or assignee
     form.ClearField("due_time")
     if form.HasField("given_due_time"):
         form.due_time.CopyFrom(form.given_due_time)
@@ -66,6 +67,20 @@ def advance(at: At, form: UserTaskRun) -> Assignee | None:
     elif form.escalations and version.KEPT_WORK.is_active(context.txn):
         form.due_time.CopyFrom(form.escalations[-1].time)
     return assignee
+
+
+def _user_of(context: Context, form: UserTaskRun, due: UserTaskEscalation) -> str | None:
+    """A person can answer only one form with a `distinct` key, so the escalation leaves its user out of the others.
+
+    If it names no group, the other seats of a vote stay as they are. It then takes no claim away while a seat is free.
+    """
+    if not version.SINGLE_SEATS.is_active(context.txn):
+        return due.user_id
+    if not form.distinct or not due.user_id or votes.is_seat_of(form, due.user_id):
+        return due.user_id
+    spares_claim = siblings.is_taken(form, due.user_id) and not due.user_group
+    others = siblings.of_users(context, form, [due.user_id, ""] if spares_claim else [due.user_id])
+    return None if any(other.id != form.id for other in others) else due.user_id
 
 
 def _next(form: UserTaskRun) -> UserTaskEscalation | None:

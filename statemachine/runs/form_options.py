@@ -40,6 +40,7 @@ def fill(at: At, form: UserTaskRun) -> None:
     if (shown := _only_item(at, node.shown)) is not None:
         form.shown.CopyFrom(MASK if at.run.masks(node.shown) else _value(shown))
     hide(at, form)
+    form.is_secret = node.is_secret
     if node.fixed and at.run.masks(node.initial):
         raise invalid_option("the run is masked as a whole, so its form cannot show the fields that are Fixed()")
     if isinstance(initial := _only_item(at, node.initial), dict) and not at.run.masks(node.initial):

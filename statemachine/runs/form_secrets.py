@@ -3,10 +3,12 @@
 from collections.abc import Mapping
 from typing import Final
 
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.user_task_pb2 import DONE, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.context import Reader
+from konik.statemachine.runs import siblings, votes
 from konik.statemachine.security.access import ANONYMOUS
 from konik.statemachine.values.value import MASK, NULL
 
@@ -16,6 +18,7 @@ _EMPTY: Final = (NULL, VariableValue(str=""), VariableValue(json_arr="[]"), Vari
 
 def hide(reader: Reader, form: UserTaskRun) -> None:
     """Masks the form in place. An unauthenticated caller could be anybody, so it reads no secret."""
+    hide_ballot(reader, form)
     saves = [each.saved.results for each in form.events if each.HasField("saved")] if form.secret_fields else []
     for name in form.secret_fields:
         proposed = [form.initial[name]] if _is_proposed(form, name) else []
@@ -26,6 +29,16 @@ def hide(reader: Reader, form: UserTaskRun) -> None:
         for value, author in zip(values, authors, strict=True):
             if author != reader.principal or author == ANONYMOUS:
                 value.CopyFrom(MASK)
+
+
+def hide_ballot(reader: Reader, form: UserTaskRun) -> None:
+    """Removes the values of a secret ballot, except the caller's own. A reader of the run has them from its steps."""
+    if not form.is_secret or reader.allows((ACL_WORKFLOW, READ), form.wf_spec_name):
+        return
+    votes.keep_only_values_of(form, reader.principal)
+    if not siblings.is_seat(form) and not votes.is_seat_of(form, reader.principal):
+        form.initial.clear()  # The form asks again, so it has the refused answer and the reason.
+        form.ClearField("notes")
 
 
 def _is_proposed(form: UserTaskRun, name: str) -> bool:

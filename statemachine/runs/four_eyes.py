@@ -27,7 +27,7 @@ _DIGEST_BYTES: Final = 16
 
 def of(reader: Reader, form: UserTaskRun) -> FourEyes:
     def has_answered(name: str) -> bool:
-        earlier, step = _counted_answer(reader, form, name), form.node_run_id
+        earlier, step = counted_answer(reader, form, name), form.node_run_id
         return earlier is not None and (earlier.thread, earlier.position) != (step.thread_run_number, step.position)
 
     return FourEyes(form.user_task_def_id.name, form.excluded, form.distinct, has_answered)
@@ -50,7 +50,7 @@ def on_form_dropped(context: Context, form: UserTaskRun) -> None:
     """Removes the rows of its answer if that no longer counts. Call it while the form's NodeRun is stored."""
     if form.distinct:
         for name in (form.user_id, *(each.caller for each in form.events if each.HasField("completed"))):
-            if _counted_answer(context, form, name) is None:
+            if counted_answer(context, form, name) is None:
                 context.txn.delete(_key(context, form, name))
 
 
@@ -59,7 +59,7 @@ def _key(reader: Reader, form: UserTaskRun, name: str) -> bytes:
     return keys.wf_run(reader.tenant, form.id.wf_run_id) + keys.PART_DISTINCT_ANSWER + b"".join(parts)
 
 
-def _counted_answer(reader: Reader, form: UserTaskRun, name: str) -> DistinctAnswer | None:
+def counted_answer(reader: Reader, form: UserTaskRun, name: str) -> DistinctAnswer | None:
     """Returns this name's answer under the form's key, unless the run has discarded it."""
     if (raw := reader.txn.get(_key(reader, form, name))) is None:
         return None

@@ -73,6 +73,11 @@ def refusal(reader: Reader, task: UserTaskRun) -> str:
     return _foreign(reader).message if is_person(reader, task) and not _is_assignee(reader, task) else ""
 
 
+def voter(reader: Reader, task: UserTaskRun, given: str) -> str:
+    """Like `acting_name` without its checks, which apply to the seat that this name selects."""
+    return reader.principal if is_person(reader, task) else given
+
+
 def bound_names(reader: Reader, given: str) -> list[str]:
     """Returns the names that `exclude` and `distinct` apply to: the given one, and the caller's if it is a login."""
     return [given, reader.principal] if reader.identity.is_login and reader.principal != given else [given]

@@ -13,7 +13,7 @@ from konik.statemachine import version
 from konik.statemachine.context import Context
 from konik.statemachine.plan.compiled import fresh_task_run
 from konik.statemachine.rejection import Rejection, not_found
-from konik.statemachine.runs import dispatch, escalations, siblings, wf_runs
+from konik.statemachine.runs import dispatch, escalations, siblings, votes, wf_runs
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, at_node
 from konik.statemachine.runs.tasks import changes, creation, task_runs
@@ -182,7 +182,8 @@ def escalate(at: At, task: UserTaskRun) -> bool:
 def notify(at: At, task: UserTaskRun, caller: str = "") -> None:
     """Starts the task that tells of the current assignment, if the node has one. It is treated like a reminder."""
     for action in _notification(at):
-        id = keys.wf_run_text(task.id.wf_run_id), task.id.user_task_guid, str(milliseconds(task.scheduled_time))
+        named = _named(at.run.context, task)
+        id = keys.wf_run_text(task.id.wf_run_id), named.id.user_task_guid, str(milliseconds(named.scheduled_time))
         assignment: dict[str, Json] = {
             "id": "~".join(id),  # As `FormId` in the SDK writes it.
             "title": task.title,
@@ -193,6 +194,13 @@ def notify(at: At, task: UserTaskRun, caller: str = "") -> None:
         call = deepcopy(action.task.task)
         call.variables[0].CopyFrom(VariableAssignment(literal_value=json_text.to_value(assignment)))
         _start_task(at, task, call, is_notification=True)
+
+
+def _named(context: Context, task: UserTaskRun) -> UserTaskRun:
+    """Returns the form whose id a notification has."""
+    if not version.WHOLE_VOTES.is_active(context.txn):
+        return task
+    return votes.first_seat(context, task)
 
 
 def _notification(at: At) -> list[UTActionTrigger]:

@@ -9,11 +9,13 @@ from typing import Final
 from google.protobuf.message import Message
 
 from konik.api.pb.ids_pb2 import UserTaskRunId
-from konik.statemachine.limits import COMMAND_GROUPS_MAX
+from konik.api.programs.steps.forms import SEATS
+from konik.statemachine.limits import COMMAND_GROUPS_MAX, THREADS_SHOWN_MAX
 from konik.statemachine.registry import Method
 from konik.statemachine.security import access
 from konik.statemachine.security.identity import CallerIdentity, group_name
 from konik.statemachine.security.subject import name_of
+from konik.statemachine.storage import open_forms
 from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
 from konik.statemachine.storage.transaction import Readable
 
@@ -31,15 +33,16 @@ def narrowed(state: Readable, tenant: str, caller: CallerIdentity, method: Metho
     def can_apply(name: str) -> bool:
         return name.encode() in mentioned or method.name in _REPLACING
 
-    form_group = _group_of_form(state, tenant, method.about(request))
+    form_groups = _groups_of_form(state, tenant, method.about(request))
     holders = access.of_groups(state, caller.groups)
 
     def rank(group: str) -> list[bool]:
         """The groups that allow the request itself come first, so that the limit never drops all of them."""
         refusals = (access.refusal(state, holders[group], tenant, each, lambda: subject) for each in method.permissions)
-        return [group != form_group, *(each is not None for each in refusals)]
+        return [group not in form_groups, *(each is not None for each in refusals)]
 
-    kept, granted = [form_group] if form_group in caller.groups else [], set[Hashable]()
+    kept = sorted(form_groups.intersection(caller.groups))
+    granted = set[Hashable]()
     for group in sorted(holders, key=rank):
         if added := _grants(holders[group], tenant, can_apply) - granted:
             granted |= added
@@ -48,9 +51,13 @@ def narrowed(state: Readable, tenant: str, caller: CallerIdentity, method: Metho
     return caller._replace(groups=tuple(kept[:COMMAND_GROUPS_MAX]))
 
 
-def _group_of_form(state: Readable, tenant: str, subject: object) -> str:
+def _groups_of_form(state: Readable, tenant: str, subject: object) -> set[str]:
+    """A command that names one seat of a vote can act on another, which an escalation has given another group."""
     raw = state.get(user_task_run_key(tenant, subject)) if isinstance(subject, UserTaskRunId) else None
-    return group_name(USER_TASK_RUNS.parse(raw or b"").user_group)
+    form = USER_TASK_RUNS.parse(raw or b"")
+    rows = open_forms.beside(state, tenant, form, THREADS_SHOWN_MAX) if form.distinct.startswith(SEATS) else ()
+    seats = [USER_TASK_RUNS.parse(state.get(key) or b"") for _, key in rows]
+    return {group_name(seat.user_group) for seat in (form, *seats)}
 
 
 def _grants(holder: access.Holder, tenant: str, can_apply: Callable[[str], bool]) -> set[Hashable]:

@@ -562,6 +562,12 @@ ANY_CASE_USERS: Final = Change(8)
 """A form reaches its user in any letter case, whatever the listener's settings."""
 CHILD_ANSWERS: Final = Change(8)
 """An answer is also indexed under the workflows that await its run."""
+WHOLE_VOTES: Final = Change(8)
+"""A vote has one id and one thread of comments, and a command acts on its user's seat, whichever seat it names."""
+SINGLE_SEATS: Final = Change(8)
+"""An escalation gives a person no second form with the same `distinct` key."""
+PARTIAL_VOTES: Final = Change(8)
+"""In this language version, the TimeoutError of a vote can carry the answers so far."""
 UNOPENED_FORMS: Final = Change(8)
 """A `@workflow` stores no form if the time of one of its reminders cannot be evaluated."""
 VALIDATION_STEPS: Final = Change(8)

@@ -79,7 +79,7 @@ def test_a_vote_has_one_row_for_each_person_and_two_can_type_at_once():
     (seat,) = offered(kit, "ada")
     assert offered(kit, "bob") == [seat]
     kit.save_form(seat.id, {"remark": "private"}, user="ada")
-    assert offered(kit, "ada") == [] and offered(kit, "bob") != [seat]
+    assert offered(kit, "ada") == [] and offered(kit, "bob") == [seat]
     kit.answer(Vote(True), "bob", id=seat.id)
     kit.answer({"is_approved": True}, "ada", id=seat.id)
     assert offered(kit, "bob") == []

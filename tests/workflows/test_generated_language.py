@@ -23,8 +23,9 @@ FUNCTIONS = LIBRARY.functions.keys() - {
     "konik.started_by",
     "konik.has_own",
     "konik.is_validated",
+    "konik.keep_answers",
 }
-"""The explorer generates the first three, with its forms. test_reflection.py and test_validation.py have the others."""
+"""The explorer generates those of forms. test_reflection.py and test_validation.py have the other two."""
 
 
 @pytest.fixture(scope="module")

@@ -187,7 +187,8 @@ def test_a_form_of_another_class_and_the_seats_of_a_vote_need_no_id(monkeypatch)
 
     client = connect(monkeypatch, Cluster(settle)).sync_client()
     run = client.start(settle)
-    assert "2 open forms" in konik("assign", run.id, "--user", "ada", code=2).stderr
+    konik("assign", run.id, "--user", "ada")
+    assert [form.user for form in client.forms(run)] == ["ada", None]
     for user in ("ada", "bob"):
         client.answer(run, YES, user)
     konik("answer", run.id, "number=7")

@@ -128,6 +128,7 @@ FIELDS: Final[Mapping[Kind, Sequence[StepField]]] = {
         StepField("due", OPTION, MOVES, 7),
         StepField("fixed", OPTION, MOVES, 7),
         StepField("secret_fields", OPTION, MOVES, 7),
+        StepField("is_secret", SHAPE, MOVES, 8),
     ],
     Kind.SLEEP: [
         StepField("raw_seconds", TIME, MOVES),

@@ -66,7 +66,7 @@ def answer(
 
     async def fill_in(client: Client) -> None:
         given = inputs_of(fields)
-        asked = await open_forms.read_asked(client, await _answered_form(client, run, given, user or OPERATOR))
+        asked = await open_forms.read_asked(client, await _answered_form(client, run, given, user or OPERATOR), user)
         shown = inbox.draft_of(asked.task)
         results = (shown if with_draft else {}) | await parsed_fields(client, asked, given)
         name, id = asked.task.user_task_def_id.name, FormId.of(asked.task)
@@ -74,7 +74,7 @@ def answer(
             raise UsageError(f"{name} also requires {', '.join(missing)}: write {missing[0]}=VALUE")
         open_forms.check_patterns(asked.task, await _schema_of(client, asked), results)
         await open_forms.submit(client, id, results, user or await _default_user(client, asked))
-        await require_accepted(client, id)
+        await require_accepted(client, id, user)
 
     ask_cluster(server, certificates, fill_in)
 
@@ -119,7 +119,8 @@ async def _answered_form(client: Client, id: str, fields: Collection[str], user:
 async def _assigned_form(client: Client, id: str) -> FormId:
     if open_forms.SEPARATOR in id:
         return FormId.parse(id)
-    first, *others = map(FormId.of, run_forms.open_among((await _family_of(client, id)).forms))
+    forms = run_forms.open_among((await _family_of(client, id)).forms)
+    first, *others = map(FormId.of, {run_forms.question(form): form for form in forms}.values())
     if others:
         raise UsageError(f"the run {id} has {1 + len(others):,} open forms. Pass the id of one, such as {first}")
     return first

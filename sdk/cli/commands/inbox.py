@@ -24,7 +24,7 @@ from konik.sdk.cli.previews import CountOnly, approved, counted
 from konik.sdk.cli.values import actor, as_json, moment
 from konik.sdk.client import inbox, open_forms
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.inbox import FormDetails
+from konik.sdk.client.inbox import Ballot, FormDetails
 from konik.sdk.client.open_forms import FormId, OpenForm
 from konik.sdk.errors import FailedPrecondition, NotFound, PermissionDenied
 from konik.sdk.values.narrowing import is_dict
@@ -110,7 +110,7 @@ def save(
         raise UsageError("name the fields to save: write FIELD=VALUE")
 
     async def change(client: Client) -> None:
-        asked = open_forms.Asked.of(await open_forms.get(client, FormId.parse(form)))
+        asked = open_forms.Asked.of(await open_forms.get_for(client, FormId.parse(form), user))
         draft = {**asked.task.results, **await parsed_fields(client, asked, given)}
         await inbox.send_draft(client, asked.task, draft, user)
 
@@ -185,10 +185,23 @@ def _table(forms: list[OpenForm], box: Box) -> Table:
     # An id is copied into the next command, so the other columns give way.
     fits = max(len(each.id) for each in forms) + _OTHER_COLUMNS_MIN <= console().width
     table.add_column("id", overflow="fold", no_wrap=fits)
-    for each in forms:
-        cells = (each.title or each.name, _assignee(each.user, each.group), moment(each.answered or each.due), each.id)
+    for form in forms:
+        remarks = "".join(f" ({remark})" for remark in (_turnout(form), form.has_draft and "draft") if remark)
+        title = (form.title or form.name) + remarks
+        cells = (title, _assignee(form.user, form.group), moment(form.answered or form.due), form.id)
         table.add_row(*map(Text, cells))
     return table
+
+
+def _turnout(form: OpenForm) -> str:
+    return f"{form.answered_seats} of {form.seats} answered" if form.seats else ""
+
+
+def _ballot(ballot: Ballot) -> tuple[str, str, str]:
+    if ballot.values is None:
+        return moment(ballot.time), ballot.user, "secret"
+    values = ", ".join(f"{name}={_text(value)}" for name, value in ballot.values.items())
+    return moment(ballot.time), ballot.user, values
 
 
 def _page(form: FormDetails) -> RenderableType:
@@ -196,6 +209,7 @@ def _page(form: FormDetails) -> RenderableType:
         "form": form.name,
         "run": form.run,
         "status": form.status,
+        "vote": form.vote and f"{form.vote.status.replace('_', ' ')}, {_turnout(form)}",
         "assignee": _assignee(form.user, form.group),
         "created": moment(form.created),
         "due": moment(form.due),
@@ -212,6 +226,7 @@ def _page(form: FormDetails) -> RenderableType:
         *_section(form.title or form.name, [(name, fact) for name, fact in facts.items() if fact]),
         *_section("\nShown", [(str(name), _text(value)) for name, value in shown.items()]),
         *_section("\nFields", fields),
+        *_section("\nAnswers", list(map(_ballot, form.vote.answers if form.vote else ()))),
         *_section("\nComments", [(moment(x.time), actor(x.user, x.caller), x.text) for x in form.comments]),
     )
 

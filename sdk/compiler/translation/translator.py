@@ -56,6 +56,8 @@ class Definitions:
     declarations: set[str] = field(default_factory=set)
     """Each external event as one line of Python."""
     forms: dict[str, PutUserTaskDefRequest] = field(default_factory=dict)
+    votes: list[Annotation] = field(default_factory=list)
+    """The type of each vote's list of answers."""
     limits: dict[str, PutLimitRequest] = field(default_factory=dict)
     children: dict[str, Callee] = field(default_factory=dict)
     annotations: list[Any] = field(default_factory=list)

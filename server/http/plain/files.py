@@ -37,7 +37,7 @@ async def upload_for_start(exchange: HttpExchange) -> Response:
 
 
 async def upload_for_form(exchange: HttpExchange) -> Response:
-    form = await forms.read(exchange)
+    form = await forms.read(exchange, as_voter=True)
     task, schema = form.user_task_run, json.loads(form.schema)
     await exchange.require_permission("CompleteUserTaskRun", CompleteUserTaskRunRequest(user_task_run_id=task.id))
     if task.status in (DONE, CANCELLED) or not has_keyword(schema, schema, "x-file"):

@@ -4,9 +4,11 @@ import json
 import re
 from typing import Final
 
+from google.protobuf.timestamp_pb2 import Timestamp
 from starlette.responses import Response
 
-from konik.api.pb.forms_pb2 import Form, FormList, GetFormRequest, ListFormsRequest
+from konik.api.pb.forms_pb2 import Form, FormList, FormVote, GetFormRequest, ListFormsRequest
+from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.schemas_pb2 import ConvertAnswerRequest
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, CompleteUserTaskRunRequest, UserTaskRun
 from konik.server.http.plain.exchange import HttpExchange
@@ -33,18 +35,22 @@ async def list_forms(exchange: HttpExchange) -> Response:
     return success({"forms": [_summary(each) for each in page.results], **cursor})
 
 
-async def read(exchange: HttpExchange, *, with_json: bool = False) -> Form:
-    form = Form.FromString(await exchange.ask("GetForm", _with_id(exchange, GetFormRequest(with_json=with_json))))
+async def read(exchange: HttpExchange, *, with_json: bool = False, as_voter: bool = False) -> Form:
+    request = _with_id(exchange, GetFormRequest(with_json=with_json, as_voter=as_voter))
+    form = Form.FromString(await exchange.ask("GetForm", request))
     if (name := form.user_task_run.user_task_def_id.name) != exchange.path["name"]:
         raise Problem.of(Code.NOT_FOUND, f"this id is that of a form {name}")
     return form
 
 
 async def get_form(exchange: HttpExchange) -> Response:
-    form = await read(exchange, with_json=True)
+    form = await read(exchange, with_json=True, as_voter=True)
     described = {**_summary(form.user_task_run), "schema": json.loads(form.schema), **json.loads(form.json)}
     if form.HasField("asked_again"):
         described["asked_again"] = _summary(form.asked_again)["id"]
+    if form.HasField("vote"):
+        described["id"] = _id(form.vote.id, form.vote.scheduled_time)
+        described["vote"] = FormVote.Status.Name(form.vote.status).lower()
     return success(described)
 
 
@@ -53,6 +59,7 @@ async def answer_form(exchange: HttpExchange) -> Response:
 
     async def convert() -> None:
         answer = _with_id(exchange, ConvertAnswerRequest(name=exchange.path["name"], json=exchange.body))
+        answer.user_id = request.user_id
         request.MergeFromString(await exchange.ask("ConvertAnswer", answer))
 
     await exchange.run("CompleteUserTaskRun", request, convert())
@@ -69,15 +76,21 @@ def _with_id[R: (GetFormRequest, ConvertAnswerRequest, CompleteUserTaskRunReques
     return request
 
 
-def _summary(form: UserTaskRun) -> dict[str, str]:
+def _id(id: UserTaskRunId, scheduled_time: Timestamp) -> str:
+    return f"{keys.wf_run_text(id.wf_run_id)}~{id.user_task_guid}~{scheduled_time.ToMilliseconds()}"
+
+
+def _summary(form: UserTaskRun) -> dict[str, object]:
     run, due = keys.wf_run_text(form.id.wf_run_id), form.due_time.ToJsonString() if form.HasField("due_time") else ""
     optional = {"user": form.user_id, "group": form.user_group, "due": due}
     return {
-        "id": f"{run}~{form.id.user_task_guid}~{form.scheduled_time.ToMilliseconds()}",
+        "id": _id(form.id, form.scheduled_time),
         "name": form.user_task_def_id.name,
         "run": run,
         "status": {DONE: "answered", CANCELLED: "cancelled"}.get(form.status, "open"),
         "title": form.title,
         "notes": form.notes,
         "created": form.scheduled_time.ToJsonString(),
-    } | {key: value for key, value in optional.items() if value}
+        **{key: value for key, value in optional.items() if value},
+        **({"seats": form.seats, "answered_seats": form.answered_seats} if form.seats else {}),
+    }

@@ -5,8 +5,10 @@ from itertools import takewhile
 
 from konik.api.programs.notes import VALIDATED
 from konik.statemachine import version
-from konik.statemachine.programs.errors import value_error
+from konik.statemachine.programs.errors import Error, type_error, value_error
 from konik.statemachine.programs.library.tables import function
+from konik.statemachine.programs.objects import Value
+from konik.statemachine.programs.operations import exception_attributes
 from konik.statemachine.programs.operations.text import charged
 from konik.statemachine.programs.runtime import Runtime
 from konik.statemachine.programs.values.kinds import Tuple
@@ -44,7 +46,8 @@ def _comments(runtime: Runtime, /) -> Tuple:
     """Returns the user, the text and the time of each comment, as the form had them when it was answered."""
     form, found = runtime.host.form(), dict[int, Tuple]()
     runtime.spend(100 + (0 if form is None else form.ByteSize() // 16))
-    for event in takewhile(lambda each: not each.HasField("completed"), () if form is None else form.events):
+    events = () if form is None else form.vote_comments or form.events
+    for event in takewhile(lambda event: not event.HasField("completed"), events):
         if event.HasField("comment_deleted"):
             found.pop(event.comment_deleted.user_comment_id, None)
         elif event.WhichOneof("event") in ("comment_added", "comment_edited"):
@@ -52,3 +55,12 @@ def _comments(runtime: Runtime, /) -> Tuple:
             parts = [written.user_id, charged(runtime, written.comment), event.time.ToDatetime(UTC)]
             found[written.user_comment_id] = Tuple(runtime, parts)
     return Tuple(runtime, list(found.values()))
+
+
+@function("konik.keep_answers", since=version.PARTIAL_VOTES)
+def _keep_answers(runtime: Runtime, error: Value, answers: Value, /) -> None:
+    """Sets `error.answers`. The exception stays the engine's, so a run that does not catch it fails as before."""
+    if type(error) is not Error:
+        raise type_error("only an exception can carry the answers of a vote")
+    runtime.spend(20)
+    exception_attributes.put(runtime, error, "answers", answers)

@@ -29,6 +29,10 @@ def assign(meter: Meter, error: Value, name: str, value: Value) -> None:
     """Implements `self.name = value` in `__init__`."""
     if type(error) is not Error or error.failure:
         raise unsupported(f"assigning to {type_name(error)}.{name}")
+    put(meter, error, name, value)
+
+
+def put(meter: Meter, error: Error, name: str, value: Value) -> None:
     error.is_literal = False
     if error.attributes is None:
         error.attributes = Dict(meter)

@@ -9,6 +9,7 @@ from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.statemachine.context import Reader
+from konik.statemachine.runs import form_secrets
 from konik.statemachine.storage import tables
 
 _EXAMINED_MAX: Final = 8
@@ -27,6 +28,7 @@ def add_verdict(reader: Reader, form: Form) -> None:
         key = tables.user_task_run_key(reader.tenant, following.user_task.user_task_run_id)
         again = reader.load(tables.USER_TASK_RUNS, key)
         if again is not None and again.user_task_def_id == form.user_task_run.user_task_def_id:
+            form_secrets.hide_ballot(reader, again)
             form.asked_again.CopyFrom(UserTaskRun(id=again.id, scheduled_time=again.scheduled_time, notes=again.notes))
 
 

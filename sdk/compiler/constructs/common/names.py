@@ -34,7 +34,7 @@ from konik.sdk.compiler.types import (
 )
 from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.language.forms import Answer, CommentedAnswer
-from konik.sdk.language.primitives import Failure
+from konik.sdk.language.primitives import Failure, NotInTime
 from konik.sdk.released_bytecode import names_in
 from konik.sdk.source_files import Definition
 from konik.sdk.values import schema
@@ -77,6 +77,8 @@ def attribute(owner: Operand, name: str, node: ast.AST, to: Translator) -> Opera
         with to.inspecting(node):
             return to.known(getattr(owner.value, name))
     tables.refuse_member(owner, name, node, to)
+    if name == "answers" and to.definitions.votes and class_of(owner.type) in NotInTime.__mro__:
+        return Computed(tree.Attribute(to.code(owner, node), name), common(to.definitions.votes))
     to.members.append(MemberUse(name, owner.type, None, node, to.context.scope.source))
     code, annotation = tree.Attribute(to.code(owner, node), name), _attribute_type(class_of(owner.type), name)
     if class_of(owner.type) in (Answer, CommentedAnswer) and name == "value":

@@ -54,7 +54,7 @@ from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Op
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, class_of, hints_of, is_exception_class, item_of
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
-from konik.sdk.language import primitives
+from konik.sdk.language import primitives, votes
 from konik.sdk.language.limits import Limit
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import validate
@@ -396,6 +396,8 @@ _INTRINSICS: dict[object, Callable[[ast.Call, Translator], Operand]] = {
     primitives.ask: forms.ask,
     primitives.ask.answer: forms.answer,
     primitives.ask.several: forms.several,
+    votes.ask_seat: forms.seat,
+    votes.keep_answers: forms.keep_answers,
     primitives.stage: logs.stage,
     primitives.reveal: reveals.reveal,
     primitives.reassign: forms.reassign,

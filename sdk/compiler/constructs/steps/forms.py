@@ -92,7 +92,7 @@ def _valid_answer(
         again = {"user": Computed(user, str), "notes": _with_notes(reason, given["notes"], node, to), "distinct": NONE}
         again["initial"] = Computed(value, form)
         if not is_none(given["distinct"]):  # A colleague who took it over could answer twice.
-            again["group"] = NONE
+            again |= {"group": NONE, "escalate": Known(())}
         take(given | again)
     to.emit(ir.While(tree.Compare("is", is_valid, False), body))
     if asked is _ask:
@@ -134,6 +134,7 @@ def _ask(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operan
     strings = {"user": task.user_id, "group": task.user_group, "notes": task.notes}
     for name, field in (strings | {"title": task.title, "distinct": task.distinct}).items():
         _string(step, field, given[name], name, node, to)
+    task.is_secret = given.get("secret") == Known(True)
     _add_content(step, form, given, node, to)
     _add_excluded(step, given["exclude"], node, to)
     _add_reminders(step, given["reminders"], node, to)
@@ -145,7 +146,23 @@ def _ask(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operan
 
 
 def answer(node: ast.Call, to: Translator) -> Operand:
-    given = bind_for_step(primitives.ask, node, to)
+    return _with_author(bind_for_step(primitives.ask, node, to), node, to)
+
+
+def seat(node: ast.Call, to: Translator) -> Operand:
+    arguments = for_step(arguments_of(node, to), to)
+    secret = arguments.keywords.pop("secret")
+    if not isinstance(secret, Known) or not isinstance(secret.value, bool):
+        raise to.refuse(node, "secret must be True or False. For both kinds of vote, write an `if` with two calls")
+    return _with_author(bind(inspect.signature(primitives.ask), arguments, node, to) | {"secret": secret}, node, to)
+
+
+def keep_answers(node: ast.Call, to: Translator) -> Operand:
+    error, answers = (to.code(operand, node) for operand in arguments_of(node, to).positional)
+    return Computed(ir.call("konik.keep_answers", error, answers))
+
+
+def _with_author(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operand:
     if not isinstance(given["comments"], Known):
         raise to.refuse(node, "comments must be True or False, because it decides the class of the answer")
     return _valid_answer(given, node, to, _answer)
@@ -191,6 +208,7 @@ def several(node: ast.Call, to: Translator) -> Operand:
     votes = functions.call_function(cast(FunctionType, vote_code.several), arguments, node, to)
     kind = _answer_class(arguments.keywords.get("comments", NONE))
     item = generic(kind, form.value if isinstance(form, Known) else None)
+    to.definitions.votes.append(generic(list, item))
     return Computed(to.code(votes, node), generic(list, item))
 
 

@@ -34,8 +34,8 @@ Alarm: Final = TraceCursor.Alarm
 _PLACE_IN_CODE: Final = [field.path for field in fields.COMMON if field.role in (FLOW, ANNOTATION)]
 _EVALUATED_LATER: Final = ("shielded_if", "wait_for_condition.", "user_task.actions", "exit.")
 _CONVERTED: Final = (
-    "timeout deadline actions escalations raw_seconds timestamp iso_date detached passed defaulted group.branches "
-    "group.count group.limit group.first group.counts group.is_task_group"
+    "timeout deadline actions escalations is_secret raw_seconds timestamp iso_date detached passed defaulted "
+    "group.branches group.count group.limit group.first group.counts group.is_task_group"
 )
 """The times and shapes that `of` adds to a request, each in its own way."""
 assert _CONVERTED.split() == [
@@ -162,6 +162,8 @@ def _add_form(request: Request, node: Node, programs: Interpreter, ms: int) -> N
         return min(ms + value(delay_seconds, programs).int * 1000, 2**62)
 
     form = node.user_task
+    if form.is_secret:
+        request.arguments.append("secret")
     for number, action in enumerate(form.actions):
         task = action.task.task
         if action.is_notification:
