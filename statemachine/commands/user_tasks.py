@@ -484,8 +484,7 @@ def _save_comments(context: Context, task: UserTaskRun) -> UserTaskRun:
     """The seat that stores a vote's comments can be a colleague's, so the result has none of its values."""
     shown = _save_with_reserve(context, task)
     if siblings.is_seat(task) and version.WHOLE_VOTES.is_active(context.txn):
-        shown = votes.with_comments(context, shown)
-        votes.keep_only_values_of(shown, context.principal)
+        return votes.seen_by(context, shown, context.principal)
     return shown
 
 

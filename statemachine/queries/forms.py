@@ -58,8 +58,7 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
     user = request.user_id or reader.principal
     is_vote = request.as_voter and siblings.is_seat(task)
     if is_vote:
-        task = votes.with_comments(reader, votes.shown_seat(reader, task, user))
-        votes.keep_only_values_of(task, user)
+        task = votes.seen_by(reader, votes.shown_seat(reader, task, user), user)
     is_foreign_seat = siblings.is_seat(task) and not people.may_see(reader, task)
     people.require_visible(reader, votes.visible_seat(reader, task) if is_foreign_seat else task)
     FormMasks(reader).hide_from_viewer(task)

@@ -147,8 +147,12 @@ def keep_only_values_of(seat: UserTaskRun, user: str) -> None:
     if folded(_author(seat)) != folded(user):
         seat.results.clear()
     for event in seat.events:
-        if event.HasField("saved") and folded(event.saved.user_id) != folded(user):
+        if _is_foreign_save(event, user):
             event.saved.results.clear()
+
+
+def _is_foreign_save(event: UserTaskEvent, user: str) -> bool:
+    return event.HasField("saved") and folded(event.saved.user_id) != folded(user)
 
 
 def _author(seat: UserTaskRun) -> str:
@@ -175,12 +179,13 @@ def comments(reader: Reader, form: UserTaskRun) -> list[UserTaskEvent]:
     return sorted(found, key=_time)
 
 
-def with_comments(reader: Reader, seat: UserTaskRun) -> UserTaskRun:
-    """Returns a copy of the seat whose events have the comments of the whole vote."""
+def seen_by(reader: Reader, seat: UserTaskRun, user: str) -> UserTaskRun:
+    """Returns a copy of the seat with the comments of the whole vote, and without the work of other people."""
     shown = deepcopy(seat)
+    keep_only_values_of(shown, user)
     del shown.events[:]
     del shown.vote_comments[:]
-    own = [event for event in seat.events if not is_comment(event)]
+    own = [event for event in seat.events if not is_comment(event) and not _is_foreign_save(event, user)]
     shown.events.extend(sorted([*own, *comments(reader, seat)], key=_time))
     return shown
 

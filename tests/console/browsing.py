@@ -98,16 +98,16 @@ def assert_address_keeps_list(page: Page) -> None:
     def check(tab: Page) -> None:
         eventually(lambda: _view(tab) == shown, f"the list shows {shown}", why_not=lambda: str(_view(tab)))
 
-    page.evaluate("location.hash = '#/elsewhere'")
+    page.evaluate("location.hash = '#/forms/else~'")  # A reviewer has no other pages than those of forms.
     expect(page.get_by_text("There is no such page.")).to_be_visible()
     page.go_back()
     check(page)
     page.reload()
     check(page)
     with page.context.new_page() as tab:
-        token = page.evaluate("sessionStorage.token ?? null")
-        if token:
-            tab.add_init_script(f"sessionStorage.token = {token!r}")
+        for name in ("token", "visitor"):
+            if login := page.evaluate("name => sessionStorage.getItem(name)", name):
+                tab.add_init_script(f"sessionStorage.{name} = {login!r}")
         tab.goto(page.url)
         check(tab)
 

@@ -240,7 +240,8 @@ def test_a_claims_department_settles_a_claim(visit, client, images):
         fill(page, {"Remark": "Checked."})
     look_at_both_widths(approvers[0], SEEN / "vote.png")
     button(approvers[0], "Approve").click()
-    expect(approvers[1]).not_to_have_url(approvers[0].url)
+    expect(approvers[1].get_by_role("region", name="Votes")).to_contain_text("Approve 1, Refuse 0")
+    expect(approvers[1]).to_have_url(approvers[0].url)
     expect(field(approvers[1], "Remark")).to_have_value("Checked.")
     button(approvers[1], "Approve").click()
     assert run.result(30).approved_by == ["paul", "petra"]

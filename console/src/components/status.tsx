@@ -6,6 +6,8 @@ const MOODS: Record<string, string> = {
   COMPLETED: "good",
   TASK_SUCCESS: "good",
   DONE: "good",
+  DECIDED: "good",
+  OPEN: "busy",
   RUNNING: "busy",
   STARTING: "busy",
   RUNNING_A_TASK: "busy",

@@ -66,10 +66,11 @@ def answer(
 
     async def fill_in(client: Client) -> None:
         given = inputs_of(fields)
-        asked = await open_forms.read_asked(client, await _answered_form(client, run, given, user or OPERATOR), user)
+        id = await _answered_form(client, run, given, user or OPERATOR)
+        asked = await open_forms.read_asked(client, id, user)
         shown = inbox.draft_of(asked.task)
         results = (shown if with_draft else {}) | await parsed_fields(client, asked, given)
-        name, id = asked.task.user_task_def_id.name, FormId.of(asked.task)
+        name = asked.task.user_task_def_id.name
         if missing := [each.name for each in _fields(asked) if each.required and each.name not in shown | results]:
             raise UsageError(f"{name} also requires {', '.join(missing)}: write {missing[0]}=VALUE")
         open_forms.check_patterns(asked.task, await _schema_of(client, asked), results)

@@ -3,17 +3,25 @@
 import { useContext, useState } from "preact/hooks";
 import { call, everyPage, Refusal } from "../../api/calls";
 import { CurrentCaller, useAllowed } from "../../api/permissions";
-import { Action, type Asked, Fields } from "../../components/dialog";
+import { Action, type Asked, Dialog, Fields, Opener } from "../../components/dialog";
 import type { UserTaskRun } from "../../contract";
 import { counted } from "../../components/run_link";
 import { titleOf } from "./parts";
 
 const REASONS_SHOWN = 5;
 
+function groupName(group: string): string {
+  return group.replace(/^\//, "");
+}
+
+/** The groups whose forms the caller may see and pass on as a lead. */
+export function useLedGroups(): string[] {
+  return (useContext(CurrentCaller)?.acls?.acls ?? []).flatMap(({ userGroups = [] }) => userGroups.map(groupName));
+}
+
 /** A lead may assign the forms of their groups. */
 export function useMayAssign(name?: string, group?: string): boolean {
-  const led = useContext(CurrentCaller)?.acls?.acls?.flatMap((each) => each.userGroups ?? []) ?? [];
-  const isLead = !!group && led.some((each) => each.replace(/^\//, "") === group.replace(/^\//, ""));
+  const isLead = useLedGroups().includes(groupName(group ?? ""));
   return useAllowed("ACL_USER_TASK", ["REASSIGN", "WRITE_METADATA"], name) || isLead;
 }
 
@@ -28,22 +36,32 @@ export function assign(task: UserTaskRun, user?: string, group?: string, reason?
   });
 }
 
-const ASSIGNEES: Asked[] = [
-  { name: "user", label: "Person", type: "STR" },
-  { name: "group", label: "Group", type: "STR" },
-];
+const PERSON: Asked = { name: "user", label: "Person", type: "STR" };
+const GROUP: Asked = { name: "group", label: "Group", type: "STR" };
 
 export function Assign({ task }: { task: UserTaskRun }) {
-  const [texts, change] = useState<Record<string, string>>({});
+  const mayChangeGroup = useMayAssign(task.userTaskDefId?.name);
+  const current = { user: task.userId ?? "", group: task.userGroup ?? "" };
+  const question = task.seats
+    ? `Give one seat of the vote to a person${mayChangeGroup ? ", or all its free seats to another group" : ""}.`
+    : mayChangeGroup
+      ? "Assign the form to a person, to a group, or to a person in a group."
+      : `Assign the form to a person in ${task.userGroup}. Without a name, anybody in the group can claim it.`;
   return (
     <Action
       name="Assign"
-      question="Assign the form to a person, to a group, or to a person in a group."
-      opened={() => change({ group: task.userGroup ?? "" })}
+      question={question}
+      initial={current}
+      isIncomplete={({ user, group }) => !user && !group}
       hasReason
-      act={(reason) => assign(task, texts.user?.trim(), texts.group?.trim(), reason)}
+      act={async (reason, { changes }) => {
+        // An assignment that changes nothing would still be recorded, and send a notification.
+        if (Object.keys(changes).length === 0) return;
+        const { user, group } = { ...current, ...changes };
+        await assign(task, user, group, reason);
+      }}
     >
-      <Fields of={ASSIGNEES} values={texts} set={change} />
+      {(draft) => <Fields of={mayChangeGroup ? [PERSON, GROUP] : [PERSON]} {...draft} />}
     </Action>
   );
 }
@@ -54,13 +72,21 @@ const MOVE: Asked[] = [
   { name: "group", label: "To group", type: "STR", hint: "Empty: each form keeps its group." },
 ];
 
+const NOBODY = { from: "", user: "", group: "" };
+
 export function MoveForms({ done }: { done: () => void }) {
-  const [texts, change] = useState<Record<string, string>>({});
+  return (
+    <Opener name="Move forms">
+      <MoveDialog done={done} />
+    </Opener>
+  );
+}
+
+function MoveDialog({ done }: { done: () => void }) {
   const [progress, report] = useState("");
-  const move = async (reason: string) => {
-    const [from, user, group] = MOVE.map(({ name }) => texts[name]?.trim());
-    if (!from) throw Error("Enter the name of the person whose forms are to move.");
-    const { results = [] } = await everyPage("konik.v1.Forms/ListForms", { box: "MINE", userId: from });
+  const move = async (reason: string, { from, user, group }: typeof NOBODY) => {
+    const request = { box: "MINE" as const, userId: from, withSeats: true };
+    const { results = [] } = await everyPage("konik.v1.Forms/ListForms", request);
     if (results.length === 0) throw Error(`${from} has no open forms. Check the spelling of the name.`);
     const refusals: string[] = [];
     for (const [index, task] of results.entries()) {
@@ -78,15 +104,19 @@ export function MoveForms({ done }: { done: () => void }) {
     if (refusals.length > 0) throw Error(`Not moved: ${refusals.slice(0, REASONS_SHOWN).join("; ")}${more}`);
   };
   return (
-    <Action
-      name="Move forms"
-      question="All open forms of one person are reassigned, with their drafts and comments."
-      opened={() => report("")}
+    <Dialog
+      question="All open forms of one person are reassigned, with their comments and drafts. A vote's draft stays private."
+      initial={NOBODY}
+      isIncomplete={({ from }) => !from}
       hasReason
-      act={move}
+      act={(reason, { values }) => move(reason, values)}
     >
-      <Fields of={MOVE} values={texts} set={change} />
-      <p role="status">{progress}</p>
-    </Action>
+      {(draft) => (
+        <>
+          <Fields of={MOVE} {...draft} />
+          <p role="status">{progress}</p>
+        </>
+      )}
+    </Dialog>
   );
 }

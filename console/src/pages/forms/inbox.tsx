@@ -1,6 +1,6 @@
 /** The inbox: the forms of the user and of the user's groups, the most urgent first. */
 
-import { useContext, useMemo } from "preact/hooks";
+import { useContext, useEffect, useMemo } from "preact/hooks";
 import { call, fullPage } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
 import { CurrentCaller, READING, useAllowed, useLoginName } from "../../api/permissions";
@@ -11,8 +11,8 @@ import { Time } from "../../components/time";
 import type { FormList, ListFormsRequest_Box as Box, UserTaskRun } from "../../contract";
 import { link, useQuery } from "../../routes";
 import { Answers } from "./answers";
-import { MoveForms, useMayAssign } from "./assignment";
-import { assigneeOf, Due, formLink, titleOf, useUser } from "./parts";
+import { MoveForms, useLedGroups, useMayAssign } from "./assignment";
+import { assigneeOf, Due, formLink, isSameUser, titleOf, turnoutText, useUser } from "./parts";
 
 const PAGE_FORMS = 25;
 const HOUR_MS = 3_600_000;
@@ -24,11 +24,16 @@ const BOXES: Record<Box, { title: string; empty: string }> = {
   ANSWERED: { title: "Answered", empty: "You have answered no forms." },
 };
 
-const DUE_HOURS = { "within an hour": 1, "within a day": 24, "within a week": 7 * 24 };
+const DUE = [
+  { name: "overdue", text: "overdue", hours: 0 },
+  { name: "hour", text: "within an hour", hours: 1 },
+  { name: "day", text: "within a day", hours: 24 },
+  { name: "week", text: "within a week", hours: 7 * 24 },
+];
 
-type Filters = Partial<Record<"title" | "name" | "hours" | "user" | "group", string>>;
+const NO_FILTERS = { title: "", name: "", due: "", user: "", group: "" };
 
-const NO_FILTERS: Filters = { title: "", name: "", hours: "", user: "", group: "" };
+type Filters = typeof NO_FILTERS;
 
 /** `tab` is a box in lower case, or `answers`. Without it, the first box that has open forms is shown. */
 export function Inbox({ tab }: { tab?: string }) {
@@ -90,15 +95,24 @@ function Forms({ box, userId, total }: { box: Box; userId?: string; total?: Form
   const [filters, filter] = useQuery<Filters>(NO_FILTERS);
   const search = JSON.stringify(filters);
   const pages = usePages();
+  const isReader = useAllowed("ACL_USER_TASK", READING);
+  // Without its box in the address, a reload could apply the filters and the page to another one.
+  useEffect(() => {
+    const query = location.hash.split("?")[1];
+    if (query) location.replace(`${link("forms", box.toLowerCase())}?${query}`);
+  }, [search, pages.bookmark]);
   const { answer, trouble } = useCurrent(() => {
-    const { title, name, hours, user, group } = filters;
+    const { title, name, user, group } = filters;
+    const due = DUE.find(({ name }) => name === filters.due);
     const request = {
       box,
-      userId: userId ?? user?.trim(),
-      userGroups: group?.trim() ? [group.trim()] : [],
-      title: title?.trim(),
-      name: name?.trim(),
-      dueBefore: hours ? new Date(Date.now() + Number(hours) * HOUR_MS).toJSON() : undefined,
+      // A lead may not list all forms of a person, only filter those of the groups.
+      userId: userId ?? (isReader ? user.trim() : undefined),
+      assignee: user.trim(),
+      userGroups: group.trim() ? [group.trim()] : [],
+      title: title.trim(),
+      name: name.trim(),
+      dueBefore: due && new Date(Date.now() + due.hours * HOUR_MS).toJSON(),
     };
     return fullPage("konik.v1.Forms/ListForms", { ...request, limit: PAGE_FORMS, bookmark: pages.bookmark });
   }, [search, pages.bookmark, total?.count]);
@@ -133,15 +147,21 @@ function Forms({ box, userId, total }: { box: Box; userId?: string; total?: Form
   );
 }
 
-function FilterFields(props: { box: Box; of: Filters; changed: (filters: Filters) => void; forms: UserTaskRun[] }) {
+function FilterFields(props: {
+  box: Box;
+  of: Filters;
+  changed: (some: Partial<Filters>) => void;
+  forms: UserTaskRun[];
+}) {
   const { box, of: filters, changed } = props;
   const groups = useContext(CurrentCaller)?.groups ?? [];
-  const showsOthers = useAllowed("ACL_USER_TASK", READING) && box === "OPEN";
+  const isReader = useAllowed("ACL_USER_TASK", READING);
+  const isLead = useLedGroups().length > 0;
   // The cluster lists the forms of a user plus those of a group, so each of these two filters replaces the other.
-  const field = (key: keyof Filters, replaced?: Filters) => ({
-    value: filters[key] ?? "",
+  const field = (key: keyof Filters, replaced?: Partial<Filters>) => ({
+    value: filters[key],
     onInput: (event: { currentTarget: { value: string } }) =>
-      changed({ ...filters, ...replaced, [key]: event.currentTarget.value }),
+      changed({ ...replaced, [key]: event.currentTarget.value }),
   });
   return (
     <div class="filters" role="search">
@@ -154,17 +174,17 @@ function FilterFields(props: { box: Box; of: Filters; changed: (filters: Filters
         <input type="search" list="kinds" placeholder="any" {...field("name")} />
       </label>
       <datalist id="kinds">
-        {[...new Set(props.forms.map((each) => each.userTaskDefId?.name))].map((name) => (
+        {[...new Set(props.forms.map((form) => form.userTaskDefId?.name))].map((name) => (
           <option value={name} />
         ))}
       </datalist>
       {box !== "ANSWERED" && (
         <label>
           Due
-          <select {...field("hours")}>
+          <select {...field("due")}>
             <option value="">any</option>
-            {Object.entries(DUE_HOURS).map(([text, hours]) => (
-              <option value={hours}>{text}</option>
+            {DUE.map(({ name, text }) => (
+              <option value={name}>{text}</option>
             ))}
           </select>
         </label>
@@ -180,17 +200,17 @@ function FilterFields(props: { box: Box; of: Filters; changed: (filters: Filters
           </select>
         </label>
       )}
-      {showsOthers && (
-        <>
-          <label>
-            Assignee
-            <input type="search" placeholder="anybody" {...field("user", { group: "" })} />
-          </label>
-          <label>
-            Or group
-            <input type="search" placeholder="any" {...field("group", { user: "" })} />
-          </label>
-        </>
+      {box === "OPEN" && (isReader || isLead) && (
+        <label>
+          Assignee
+          <input type="search" placeholder="anybody" {...field("user", { group: "" })} />
+        </label>
+      )}
+      {box === "OPEN" && isReader && (
+        <label>
+          Or group
+          <input type="search" placeholder="any" {...field("group", { user: "" })} />
+        </label>
       )}
     </div>
   );
@@ -198,7 +218,7 @@ function FilterFields(props: { box: Box; of: Filters; changed: (filters: Filters
 
 function Table({ of: forms, areAnswered }: { of: UserTaskRun[]; areAnswered: boolean }) {
   const mayReadRuns = useAllowed("ACL_WORKFLOW", READING);
-  const login = useLoginName()?.toLowerCase();
+  const login = useLoginName();
   const when = areAnswered ? "Answered" : "Due";
   return (
     <table class="inbox">
@@ -216,8 +236,20 @@ function Table({ of: forms, areAnswered }: { of: UserTaskRun[]; areAnswered: boo
           <tr key={formLink(task.id)}>
             <td>
               <a href={formLink(task.id, task.scheduledTime)}>{titleOf(task)}</a>
+              {!!task.seats && (
+                <>
+                  {" "}
+                  <span class="tag">{turnoutText(task)}</span>
+                </>
+              )}
+              {task.hasDraft && (
+                <>
+                  {" "}
+                  <span class="tag">draft</span>
+                </>
+              )}
               <span class="detail clamp">{task.title ? task.userTaskDefId?.name : task.notes}</span>
-              {task.excluded?.some((each) => each.toLowerCase() === login) && (
+              {task.excluded?.some((name) => isSameUser(name, login)) && (
                 <span class="detail">Somebody else must answer it.</span>
               )}
             </td>

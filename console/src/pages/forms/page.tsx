@@ -27,10 +27,12 @@ import {
   formLink,
   hasExpired,
   isOpen,
+  isSameUser,
   requireUser,
   titleOf,
   useUser,
 } from "./parts";
+import { outcomeText, Standing } from "./vote";
 
 const ABSENCES: Record<string, string> = {
   not_found: "This form no longer exists.",
@@ -39,7 +41,7 @@ const ABSENCES: Record<string, string> = {
 
 export function FormPage({ id }: { id: GetFormRequest }) {
   const { user, field } = useUser();
-  const { answer: form, trouble } = useFollowed("konik.v1.Forms/GetForm", { ...id, userId: user });
+  const { answer: form, trouble } = useFollowed("konik.v1.Forms/GetForm", { ...id, userId: user, asVoter: true });
   // The refusal of an answer must outlast the fields, which close when somebody else has answered.
   const [answering, claiming] = [useCommand(), useCommand()];
   const name = form?.userTaskRun?.userTaskDefId?.name;
@@ -51,8 +53,10 @@ export function FormPage({ id }: { id: GetFormRequest }) {
   const kept = (useRef<string>(undefined).current ??= form && keptName(form));
   const [comment = "", write] = useKept<string>(`${kept}/comment`);
   const wasEditable = useRef(false);
-  const freeSeat = linkTo(form?.freeSeat);
-  const next = linkTo(form?.askedAgain) ?? freeSeat;
+  // The link of any seat leads to the one address of its vote.
+  const address = form?.vote && formLink(form.vote.id, form.vote.scheduledTime);
+  useEffect(() => void (address && history.replaceState(null, "", address)), [address]);
+  const next = linkTo(form?.askedAgain);
   useEffect(
     () => void (next && wasEditable.current && !answering.isBusy && location.replace(next)),
     [next, answering.isBusy],
@@ -61,7 +65,8 @@ export function FormPage({ id }: { id: GetFormRequest }) {
 
   const task = form.userTaskRun!;
   const run = idText(task.id?.wfRunId);
-  const isColleagues = !!task.userId && task.userId.toLowerCase() !== user.toLowerCase();
+  const { vote } = form;
+  const isColleagues = !!task.userId && !isSameUser(task.userId, user);
   const sendComment = async () => {
     if (!comment.trim()) return;
     const request = { userTaskRunId: task.id, userId: requireUser(user), comment };
@@ -69,7 +74,7 @@ export function FormPage({ id }: { id: GetFormRequest }) {
     write();
   };
   const refusal = user && mayAnswer && form.refusal;
-  const isEditable = isOpen(task) && mayAnswer && !refusal && (!isColleagues || mayAnswerAny);
+  const isEditable = isOpen(task) && mayAnswer && !refusal && (!isColleagues || (mayAnswerAny && !vote));
   wasEditable.current ||= isEditable;
   const claim = () =>
     call("littlehorse.LittleHorse/AssignUserTaskRun", {
@@ -82,7 +87,7 @@ export function FormPage({ id }: { id: GetFormRequest }) {
     <main class="forms">
       <Header
         title={titleOf(task)}
-        badge={<Status of={hasExpired(task) ? "TIMED_OUT" : (task.status ?? "UNASSIGNED")} />}
+        badge={<Status of={statusOf(form)} />}
         path={
           <>
             <a href={link("forms")}>Forms</a> / {mayReadRun ? <a href={link("runs", run)}>{run}</a> : name}
@@ -97,20 +102,20 @@ export function FormPage({ id }: { id: GetFormRequest }) {
           </button>
         )}
         {isOpen(task) && mayAssign && <Assign task={task} />}
-        {isOpen(task) && mayAnswerAny && (
+        {(isOpen(task) || statusOf(form) === "OPEN") && mayAnswerAny && (
           <Action
-            name="Cancel the form"
-            question="The form is closed, and its step fails in the run."
+            name={`Cancel the ${vote ? "vote" : "form"}`}
+            question={`The ${vote ? "vote is closed for everybody" : "form is closed"}, and its step fails in the run.`}
             isDangerous
             hasReason
             act={(reason) => call("littlehorse.LittleHorse/CancelUserTaskRun", { userTaskRunId: task.id, reason })}
           />
         )}
       </Header>
-      <Summary task={task} />
+      <Summary task={vote && isColleagues ? { ...task, userId: undefined } : task} />
       <Trouble of={trouble ?? claiming.trouble ?? (isEditable ? undefined : answering.trouble)} />
-      {!isOpen(task) ? (
-        <Outcome form={form} />
+      {!isOpen(task) || (vote && isColleagues && !refusal) ? (
+        <Outcome form={form} user={user} />
       ) : refusal ? (
         <p class="notice still" role="status">
           <b>You cannot answer this form:</b> {refusal}
@@ -122,11 +127,6 @@ export function FormPage({ id }: { id: GetFormRequest }) {
             This form is assigned to {task.userId}.{isEditable && ` Your answer is recorded as that of ${user}.`}
           </p>
         )
-      )}
-      {freeSeat && mayAnswer && (
-        <p class="notice neutral">
-          This vote still needs an answer. <a href={freeSeat}>Give yours</a>
-        </p>
       )}
       {task.changedVariables && (
         <p class="notice still" role="status">
@@ -141,16 +141,32 @@ export function FormPage({ id }: { id: GetFormRequest }) {
             {isEditable ? (
               <AnswerForm key={task.scheduledTime} {...{ form, user, sendComment }} kept={kept!} command={answering} />
             ) : (
-              <Results form={form} />
+              (!vote || (!isColleagues && task.results)) && <Results form={form} />
             )}
             {isOpen(task) && !isEditable && <NoAnswer form={form} />}
             {!isEditable && !answering.isBusy && <Unsent link={kept!} />}
+            {vote && <Standing form={form} user={user} />}
           </div>
-          <History {...{ task, user, comment, write, sendComment }} failed={form.failedEvents} mayComment={mayAnswer} />
+          <History
+            {...{ user, comment, write, sendComment }}
+            task={vote?.status === "DECIDED" ? withoutCancellation(task) : task}
+            failed={form.failedEvents}
+            mayComment={mayAnswer}
+          />
         </div>
       </FileRoutes.Provider>
     </main>
   );
+}
+
+function statusOf({ userTaskRun: task = {}, vote }: Form): string {
+  if (vote) return vote.status ?? "OPEN";
+  return hasExpired(task) ? "TIMED_OUT" : (task.status ?? "UNASSIGNED");
+}
+
+/** The cluster cancels the seats that a decided vote no longer needs. */
+function withoutCancellation(task: UserTaskRun): UserTaskRun {
+  return { ...task, events: task.events?.filter((event) => !event.cancelled) };
 }
 
 function linkTo(task?: UserTaskRun): string | undefined {
@@ -198,13 +214,20 @@ function Summary({ task }: { task: UserTaskRun }) {
 }
 
 /** It takes the focus from the fields that it replaces, which also scrolls it into view. */
-function Outcome({ form: { userTaskRun: task = {}, isBeingValidated, askedAgain } }: { form: Form }) {
+function Outcome({ form, user }: { form: Form; user: string }) {
+  const { userTaskRun: task = {}, isBeingValidated, askedAgain, vote } = form;
   const notice = useRef<HTMLParagraphElement>(null);
   useEffect(() => {
     if (document.activeElement === document.body) notice.current?.focus();
   }, []);
   const caller = task.events?.findLast((each) => each.completed)?.caller;
-  const isAccepted = task.status === "DONE" && !isBeingValidated && !askedAgain;
+  const ending =
+    task.status === "DONE"
+      ? `Answered by ${actorText(task.userId, caller)}.`
+      : hasExpired(task)
+        ? "Nobody answered this form before its deadline."
+        : "This form was cancelled.";
+  const isAccepted = (task.status === "DONE" || vote?.status === "DECIDED") && !isBeingValidated && !askedAgain;
   const verdict = isBeingValidated
     ? " The answer is being checked. If it is not accepted, the form opens again."
     : askedAgain
@@ -212,11 +235,8 @@ function Outcome({ form: { userTaskRun: task = {}, isBeingValidated, askedAgain 
       : "";
   return (
     <p ref={notice} tabIndex={-1} role="status" class={`notice ${isAccepted ? "good" : "neutral"}`}>
-      {task.status === "DONE"
-        ? `Answered by ${actorText(task.userId, caller)}.${verdict}`
-        : hasExpired(task)
-          ? "Nobody answered this form before its deadline."
-          : "This form was cancelled."}{" "}
+      {vote ? outcomeText(form, user) : ending}
+      {verdict}{" "}
       {askedAgain ? <a href={linkTo(askedAgain)}>Open the new form</a> : <a href={link("forms")}>Back to the inbox</a>}
     </p>
   );

@@ -43,6 +43,14 @@ export function titleOf(task: UserTaskRun): string {
   return task.title || (task.userTaskDefId?.name ?? "");
 }
 
+export function turnoutText({ answeredSeats = 0, seats = 0 }: UserTaskRun): string {
+  return `${answeredSeats.toLocaleString()} of ${seats.toLocaleString()} answered`;
+}
+
+export function isSameUser(name: string | undefined, other: string | undefined): boolean {
+  return !!name && name.toLowerCase() === other?.toLowerCase();
+}
+
 export function assigneeOf({ userId, userGroup }: { userId?: string; userGroup?: string }): string {
   return userId || (userGroup ? `anybody in ${userGroup}` : "anybody");
 }
