@@ -14,7 +14,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ListFormsRequest(_message.Message):
-    __slots__ = ("box", "user_id", "user_groups", "name", "title", "due_before", "limit", "bookmark")
+    __slots__ = ("box", "user_id", "user_groups", "name", "title", "due_before", "limit", "bookmark", "assignee", "with_seats")
     class Box(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OPEN: _ClassVar[ListFormsRequest.Box]
@@ -33,6 +33,8 @@ class ListFormsRequest(_message.Message):
     DUE_BEFORE_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    ASSIGNEE_FIELD_NUMBER: _ClassVar[int]
+    WITH_SEATS_FIELD_NUMBER: _ClassVar[int]
     box: ListFormsRequest.Box
     user_id: str
     user_groups: _containers.RepeatedScalarFieldContainer[str]
@@ -41,7 +43,9 @@ class ListFormsRequest(_message.Message):
     due_before: _timestamp_pb2.Timestamp
     limit: int
     bookmark: bytes
-    def __init__(self, box: _Optional[_Union[ListFormsRequest.Box, str]] = ..., user_id: _Optional[str] = ..., user_groups: _Optional[_Iterable[str]] = ..., name: _Optional[str] = ..., title: _Optional[str] = ..., due_before: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., limit: _Optional[int] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+    assignee: str
+    with_seats: bool
+    def __init__(self, box: _Optional[_Union[ListFormsRequest.Box, str]] = ..., user_id: _Optional[str] = ..., user_groups: _Optional[_Iterable[str]] = ..., name: _Optional[str] = ..., title: _Optional[str] = ..., due_before: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., limit: _Optional[int] = ..., bookmark: _Optional[bytes] = ..., assignee: _Optional[str] = ..., with_seats: bool = ...) -> None: ...
 
 class FormList(_message.Message):
     __slots__ = ("results", "bookmark", "count", "is_count_capped")
@@ -56,42 +60,68 @@ class FormList(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskRun, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., count: _Optional[int] = ..., is_count_capped: bool = ...) -> None: ...
 
 class GetFormRequest(_message.Message):
-    __slots__ = ("user_task_run_id", "scheduled_time", "user_id", "with_json")
+    __slots__ = ("user_task_run_id", "scheduled_time", "user_id", "with_json", "as_voter")
     USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
     WITH_JSON_FIELD_NUMBER: _ClassVar[int]
+    AS_VOTER_FIELD_NUMBER: _ClassVar[int]
     user_task_run_id: _ids_pb2.UserTaskRunId
     scheduled_time: _timestamp_pb2.Timestamp
     user_id: str
     with_json: bool
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., with_json: bool = ...) -> None: ...
+    as_voter: bool
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., with_json: bool = ..., as_voter: bool = ...) -> None: ...
 
 class Form(_message.Message):
-    __slots__ = ("user_task_run", "fields", "schema", "shown_schema", "refusal", "json", "free_seat", "is_seat", "failed_events", "is_being_validated", "asked_again")
+    __slots__ = ("user_task_run", "fields", "schema", "shown_schema", "refusal", "json", "is_seat", "failed_events", "is_being_validated", "asked_again", "vote")
     USER_TASK_RUN_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
     SCHEMA_FIELD_NUMBER: _ClassVar[int]
     SHOWN_SCHEMA_FIELD_NUMBER: _ClassVar[int]
     REFUSAL_FIELD_NUMBER: _ClassVar[int]
     JSON_FIELD_NUMBER: _ClassVar[int]
-    FREE_SEAT_FIELD_NUMBER: _ClassVar[int]
     IS_SEAT_FIELD_NUMBER: _ClassVar[int]
     FAILED_EVENTS_FIELD_NUMBER: _ClassVar[int]
     IS_BEING_VALIDATED_FIELD_NUMBER: _ClassVar[int]
     ASKED_AGAIN_FIELD_NUMBER: _ClassVar[int]
+    VOTE_FIELD_NUMBER: _ClassVar[int]
     user_task_run: _user_task_pb2.UserTaskRun
     fields: _containers.RepeatedCompositeFieldContainer[_user_task_pb2.UserTaskField]
     schema: str
     shown_schema: str
     refusal: str
     json: str
-    free_seat: _user_task_pb2.UserTaskRun
     is_seat: bool
     failed_events: _containers.RepeatedScalarFieldContainer[int]
     is_being_validated: bool
     asked_again: _user_task_pb2.UserTaskRun
-    def __init__(self, user_task_run: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., fields: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskField, _Mapping]]] = ..., schema: _Optional[str] = ..., shown_schema: _Optional[str] = ..., refusal: _Optional[str] = ..., json: _Optional[str] = ..., free_seat: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., is_seat: bool = ..., failed_events: _Optional[_Iterable[int]] = ..., is_being_validated: bool = ..., asked_again: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ...) -> None: ...
+    vote: FormVote
+    def __init__(self, user_task_run: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., fields: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskField, _Mapping]]] = ..., schema: _Optional[str] = ..., shown_schema: _Optional[str] = ..., refusal: _Optional[str] = ..., json: _Optional[str] = ..., is_seat: bool = ..., failed_events: _Optional[_Iterable[int]] = ..., is_being_validated: bool = ..., asked_again: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., vote: _Optional[_Union[FormVote, _Mapping]] = ...) -> None: ...
+
+class FormVote(_message.Message):
+    __slots__ = ("id", "scheduled_time", "status", "answers", "claimants")
+    class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        OPEN: _ClassVar[FormVote.Status]
+        DECIDED: _ClassVar[FormVote.Status]
+        TIMED_OUT: _ClassVar[FormVote.Status]
+        CANCELLED: _ClassVar[FormVote.Status]
+    OPEN: FormVote.Status
+    DECIDED: FormVote.Status
+    TIMED_OUT: FormVote.Status
+    CANCELLED: FormVote.Status
+    ID_FIELD_NUMBER: _ClassVar[int]
+    SCHEDULED_TIME_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    ANSWERS_FIELD_NUMBER: _ClassVar[int]
+    CLAIMANTS_FIELD_NUMBER: _ClassVar[int]
+    id: _ids_pb2.UserTaskRunId
+    scheduled_time: _timestamp_pb2.Timestamp
+    status: FormVote.Status
+    answers: _containers.RepeatedCompositeFieldContainer[_user_task_pb2.UserTaskRun]
+    claimants: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[FormVote.Status, str]] = ..., answers: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskRun, _Mapping]]] = ..., claimants: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListAnswersRequest(_message.Message):
     __slots__ = ("since", "until", "user_id", "wf_spec_name", "format", "limit", "bookmark")

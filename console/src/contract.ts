@@ -16,6 +16,7 @@ export type FailureHandlerDef_LHFailureType = "FAILURE_TYPE_ERROR" | "FAILURE_TY
 export type FailureHold_Outcome = "UNDECIDED" | "RETRIED" | "SKIPPED" | "RELEASED" | "EXPIRED" | "CANCELLED";
 export type Firing_Cause = "CRON" | "TRIGGER" | "BACKFILL";
 export type Firing_Outcome = "STARTED" | "SKIPPED_OVERLAP" | "SKIPPED_MISSED" | "SKIPPED_PAUSED" | "FAILED_TO_START";
+export type FormVote_Status = "OPEN" | "DECIDED" | "TIMED_OUT" | "CANCELLED";
 export type Founding_Origin = "EMPTY" | "UPGRADED" | "RESTORED";
 export type IfExists = "IF_EXISTS_FAIL" | "IF_EXISTS_USE" | "IF_EXISTS_REPLACE" | "IF_EXISTS_USE_RUNNING";
 export type Incident_State = "FAILED" | "RETRYING" | "STUCK" | "HELD";
@@ -481,6 +482,7 @@ export interface ConvertAnswerRequest {
   scheduledTime?: string;
   name?: string;
   json?: string;
+  userId?: string;
 }
 
 export interface ConvertCallRequest {
@@ -936,11 +938,11 @@ export interface Form {
   shownSchema?: string;
   refusal?: string;
   json?: string;
-  freeSeat?: UserTaskRun;
   isSeat?: boolean;
   failedEvents?: number[];
   isBeingValidated?: boolean;
   askedAgain?: UserTaskRun;
+  vote?: FormVote;
 }
 
 export interface FormList {
@@ -948,6 +950,14 @@ export interface FormList {
   bookmark?: string;
   count?: string;
   isCountCapped?: boolean;
+}
+
+export interface FormVote {
+  id?: UserTaskRunId;
+  scheduledTime?: string;
+  status?: FormVote_Status;
+  answers?: UserTaskRun[];
+  claimants?: string[];
 }
 
 export interface Founding {
@@ -966,6 +976,7 @@ export interface GetFormRequest {
   scheduledTime?: string;
   userId?: string;
   withJson?: boolean;
+  asVoter?: boolean;
 }
 
 export interface GetLatestUserTaskDefRequest {
@@ -1375,6 +1386,8 @@ export interface ListFormsRequest {
   dueBefore?: string;
   limit?: number;
   bookmark?: string;
+  assignee?: string;
+  withSeats?: boolean;
 }
 
 export interface ListIncidentRunsRequest {
@@ -3717,6 +3730,7 @@ export interface UserTaskNode {
   due?: VariableAssignment;
   fixed?: string[];
   secretFields?: string[];
+  isSecret?: boolean;
 }
 
 export interface UserTaskNodeRun {
@@ -3750,6 +3764,11 @@ export interface UserTaskRun {
   parentWfSpecNames?: string[];
   first?: FirstForm;
   successorRunId?: WfRunId;
+  isSecret?: boolean;
+  voteComments?: UserTaskEvent[];
+  seats?: number;
+  answeredSeats?: number;
+  hasDraft?: boolean;
 }
 
 export interface UserTaskRunId {

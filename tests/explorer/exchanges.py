@@ -84,6 +84,22 @@ class Votes(Form):
 
 
 @construct
+class Ballots(Votes):
+    """A secret vote of three, which escalates to one person and then runs out. A call answers one seat at most."""
+
+    def timers_s(self, site):
+        return (2, 3)
+
+    def write(self, site, to):
+        escalation, deadline = (f"timedelta(seconds={seconds})" for seconds in self.timers_s(site))
+        options = f'secret=True, escalate=[reassign({escalation}, user="chair")], deadline={deadline}'
+        with to.indented("try:", site):
+            to.line(f'ask.several(Approval, group="sales", count=3, {options})', site)
+        with to.indented(f"except TimeoutError as error_{site.number}:", site):
+            to.mark(site, "lapsed", f"len(error_{site.number}.answers)")
+
+
+@construct
 class Publish(Construct):
     def write(self, site, to):
         to.mark(site, "published", f'news.throw({site.call} + " " + run_id())')
@@ -134,6 +150,6 @@ def _replacements(statement, is_racing):
     if isinstance(statement, Task | RetriedTask):
         return [[statement], [CalledBack()], [CalledBack()]]
     if isinstance(statement, Form | Sleep):
-        sign_offs = [[SignOff(), Announced()], [Announced(), SignOff()], [Votes()]]
+        sign_offs = [[SignOff(), Announced()], [Announced(), SignOff()], [Votes()], [Ballots()]]
         return [[statement, statement], [statement, Publish()], [statement, Spawn()], *sign_offs]
     return [[statement]]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.explorer.scripts import parse
+from tests.explorer.scripts import parse, play
 from tests.samples import sample
 
 TWO = "Start(), Send('queued'), Send('queued')"
@@ -53,6 +53,21 @@ CLUSTERS = ("OnePartition", "TwoPartitions", "SmallBatches", "Holding")
 def test_the_laws_hold(text):
     script = parse(f"Script({text})")
     assert not script.replay()[1], script.described()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("stimuli", "count"),
+    [
+        ("Time(), Time()", "0"),
+        ("Time(), Answer(0), Time()", "1"),
+        ("Pause(), Answer(1), Time(), Migrate(), Time(), Resume()", "1"),
+        ("Answer(0), Time(), Rewind(0, False), Time(), Time()", "0"),
+    ],
+)
+def test_the_laws_hold_for_a_vote_that_escalates_and_runs_out(stimuli, count):
+    last = play(f"Script([Repairable(), Ballots()], [Start(), {stimuli}], TwoPartitions)")
+    assert [mark.value for mark in last.node.ledger.marked("lapsed")] == [count]
 
 
 @pytest.mark.slow

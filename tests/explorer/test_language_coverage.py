@@ -15,6 +15,7 @@ from tests.workflows.generated.writer import written
 
 NO_BEHAVIOUR = {
     "it is the type of what a function returns, and code need not name it": "Answer Comment Escalation Reminder Permit",
+    "it is the class of what code catches as TimeoutError": "NotInTime",
     "it compiles to the call of a task": "validate",
     "it returns its argument, and only tells the deploy that readers may see it": "reveal",
     "it chooses what a search finds": "Words",

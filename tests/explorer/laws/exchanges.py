@@ -1,6 +1,7 @@
 """What the laws ask of the constructs of `exchanges.py`, and of repeated answers."""
 
 import json
+from collections import Counter
 
 from konik.api.pb.enums_pb2 import RUNNING
 from konik.api.pb.forms_pb2 import Form, GetFormRequest
@@ -8,14 +9,14 @@ from konik.api.pb.ids_pb2 import UserTaskRunId, WfRunId
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.streams_pb2 import ReadStreamRequest
 from konik.api.pb.task_requests_pb2 import ScheduledTask
-from konik.api.pb.user_task_pb2 import UNASSIGNED
+from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent
 from konik.sdk import wf_run_id_text
 from konik.testing.streams import Streams
 from tests.explorer import library
 from tests.explorer.constructs import Child, Timeout, Wait
-from tests.explorer.exchanges import Announced, Collect, Poll, SignOff, Yield
+from tests.explorer.exchanges import Announced, Ballots, Collect, Poll, SignOff, Yield
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import CANCELLATIONS, OK
 from tests.explorer.stimuli import AnswerAgain, CallBackAgain, deferring_report
@@ -113,6 +114,21 @@ def starter_and_signers_cannot_sign(t):
         for name in ("anonymous", *signers) if _form(t, step).user_task_run.status == UNASSIGNED else ():
             if not _form(t, step, name.upper()).refusal:
                 yield f"{name} may answer {step.site}"
+
+
+@rule
+def nobody_has_two_seats(t):
+    seats = (step for step in t.after.open_steps if step.kind == "user_task" and step.work and step.site.is_a(Ballots))
+    forms = (_form(t, step).user_task_run for step in seats)
+    holders = Counter((form.distinct, form.user_id) for form in forms if form.status == ASSIGNED)
+    yield from (f"{user} has {count} seats of a vote" for (_, user), count in holders.items() if count > 1)
+
+
+@rule
+def timeout_has_the_answers_so_far(t):
+    for mark in t.new_marks:
+        if mark.word == "lapsed" and int(mark.value) != (mark.call in t.after.answered):
+            yield f"the timeout of {mark.call} has {mark.value} answers"
 
 
 @rule

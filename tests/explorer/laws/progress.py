@@ -2,7 +2,7 @@
 
 from konik.api.pb.incidents_pb2 import Incident
 from tests.explorer.constructs import Deadline, LimitedTask, OnInterrupt, Release
-from tests.explorer.exchanges import Yield
+from tests.explorer.exchanges import Ballots, Yield
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import LEAVES, observed
 from tests.explorer.library import BACKOFF_S, remind
@@ -20,6 +20,9 @@ def step_ends_when_its_wait_is_over(t):
             continue  # Like a timeout, it cannot end before its rival's key has answered.
         if step.kind in ("sleep", "external_event") and _is_due(step, after):
             yield f"{step.site} waits beyond its time"
+        elif step.kind == "user_task" and step.site.is_a(Ballots):
+            if step.started_ms + 1000 * max(step.site.construct.timers_s(step.site)) <= after.now_ms:
+                yield f"{step.site} waits beyond its deadline"
         elif step.kind == "user_task" and step.call in after.answered:
             yield f"{step.site} waits, although it was answered"
 
@@ -41,7 +44,7 @@ def due_attempt_starts(t):
         ):
             if not attempts or attempts[-1].has_succeeded or attempts[-1].ended_ms + BACKOFF_S * 1000 <= after.now_ms:
                 yield f"{step.site} waits, and the worker has no attempt of it"
-        elif step.kind == "user_task" and not attempts and _is_due(step, after):
+        elif step.kind == "user_task" and not step.site.is_a(Ballots) and not attempts and _is_due(step, after):
             yield f"{step.site} has not called {remind.name}"
 
 
