@@ -182,6 +182,8 @@ FORM_SUMMARY: Final = _object(
     group={"type": "string"},
     created={"type": "string", "format": "date-time"},
     due=_text("When it should be answered.", format="date-time"),
+    seats={"type": "integer", "description": "For a vote, the number of answers that it asks for."},
+    answered_seats={"type": "integer", "description": "For a vote, the number of answers so far."},
 )
 FORM_PAGE: Final = _object(
     "forms",
@@ -196,6 +198,7 @@ FORM: Final = _object(
     initial=_ANY_OBJECT | {"description": "The proposed fields."},
     values=_ANY_OBJECT | {"description": "The fields of the saved draft, or of the answer."},
     asked_again=_text("If a validator has refused the answer: the id of the form that asks again."),
+    vote=_text("How the vote stands.", enum=["open", "decided", "timed_out", "cancelled"]),
 )
 
 CALL: Final = _object(

@@ -17,13 +17,13 @@ from konik.statemachine.security.identity import CallerIdentity, group_name
 from konik.statemachine.security.subject import name_of
 from konik.statemachine.storage import open_forms
 from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
-from konik.statemachine.storage.transaction import Readable
+from konik.statemachine.storage.transaction import Scannable
 
 _REPLACING: Final = frozenset(("CreateBulkJob", "ScheduleWf"))
 """They also need a permission for the WfSpec of an existing object, which the request does not name."""
 
 
-def narrowed(state: Readable, tenant: str, caller: CallerIdentity, method: Method, request: Message) -> CallerIdentity:
+def narrowed(state: Scannable, tenant: str, caller: CallerIdentity, method: Method, request: Message) -> CallerIdentity:
     """Keeps the group of the request's form, and each group that adds an ACL that can apply to the request."""
     if not caller.groups:
         return caller
@@ -51,7 +51,7 @@ def narrowed(state: Readable, tenant: str, caller: CallerIdentity, method: Metho
     return caller._replace(groups=tuple(kept[:COMMAND_GROUPS_MAX]))
 
 
-def _groups_of_form(state: Readable, tenant: str, subject: object) -> set[str]:
+def _groups_of_form(state: Scannable, tenant: str, subject: object) -> set[str]:
     """A command that names one seat of a vote can act on another, which an escalation has given another group."""
     raw = state.get(user_task_run_key(tenant, subject)) if isinstance(subject, UserTaskRunId) else None
     form = USER_TASK_RUNS.parse(raw or b"")

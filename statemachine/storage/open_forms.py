@@ -10,7 +10,7 @@ from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.programs.steps.forms import folded
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import user_task_run_key
-from konik.statemachine.storage.transaction import Readable
+from konik.statemachine.storage.transaction import Scannable
 
 _DIGEST_BYTES: Final = 16
 
@@ -31,7 +31,7 @@ def user_digest(name: str) -> bytes:
     return _digest(folded(name))
 
 
-def beside(state: Readable, tenant: str, form: UserTaskRun, limit: int) -> Iterator[tuple[bytes, bytes]]:
+def beside(state: Scannable, tenant: str, form: UserTaskRun, limit: int) -> Iterator[tuple[bytes, bytes]]:
     """Yields the user's digest and the storage key of each open form with this one's key, in the order of threads."""
     prefix = _prefix(tenant, form)
     for _, found in islice(state.scan(prefix, keys.after(prefix)), limit):

@@ -25,8 +25,14 @@ class Readable(Protocol):
     def get(self, key: bytes) -> bytes | None: ...
 
 
-class View(Readable, Protocol):
-    """An ordered map. `scan` yields the pairs with start <= key < stop in the order of their keys."""
+class Scannable(Readable, Protocol):
+    """`scan` yields the pairs with start <= key < stop in the order of their keys."""
+
+    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]: ...
+
+
+class View(Scannable, Protocol):
+    """An ordered map."""
 
     def put(self, key: bytes, value: bytes) -> None: ...
 
@@ -34,8 +40,6 @@ class View(Readable, Protocol):
 
     def write(self, changes: Mapping[bytes, bytes | None]) -> None:
         """Puts each key that has a value, and deletes each key that has None."""
-
-    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]: ...
 
     def scan_back(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         """Like `scan`, in reverse order."""

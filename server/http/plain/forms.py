@@ -51,6 +51,8 @@ async def get_form(exchange: HttpExchange) -> Response:
     if form.HasField("vote"):
         described["id"] = _id(form.vote.id, form.vote.scheduled_time)
         described["vote"] = FormVote.Status.Name(form.vote.status).lower()
+        if form.vote.status == FormVote.DECIDED:
+            described["status"] = "answered"
     return success(described)
 
 
