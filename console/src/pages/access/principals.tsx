@@ -210,7 +210,7 @@ function Deletion({ of, done }: Props) {
   const id = of.id!.id!;
   const { answer, trouble } = useLoaded(() => fallbacksOf(id), []);
   const question = id.startsWith(GROUP_PREFIX)
-    ? `The members of ${id} lose its permissions at once. Their own permissions remain, and so do those of their other groups:`
+    ? `The members of ${id} lose its permissions at once. Their own permissions remain, and so do those of their other groups.`
     : `${id} loses its own permissions at once. Those of its groups remain: remove it from them at your identity provider. On a listener without groups, it counts as anonymous.`;
   return (
     <Dialog question={question} act={() => call("littlehorse.LittleHorse/DeletePrincipal", { id: of.id })} done={done}>
@@ -219,7 +219,7 @@ function Deletion({ of, done }: Props) {
         <tbody>
           {answer?.named.map((principal) => (
             <tr>
-              <th scope="row">{principal.id?.id?.replace(/^\//, "group ")}</th>
+              <td>{principal.id?.id?.replace(/^\//, "as a member of ")}</td>
               <td>
                 <Permissions of={principal} />
               </td>

@@ -60,9 +60,13 @@ export function Waits({ run, spec, history }: { run: WfRun; spec: WfSpec; histor
             <Icon name={isRetrying(task) ? "retry" : KIND_ICONS[what(node).kind]} />
             <div>
               <Wait step={step} node={node} task={task} />
+              {node.externalEvent && (
+                <div class="actions">
+                  <SendAwaited step={step} name={node.externalEvent.externalEventDefId!.name!} />
+                </div>
+              )}
             </div>
             <span class="faint">{where}</span>
-            {node.externalEvent && <SendAwaited step={step} name={node.externalEvent.externalEventDefId!.name!} />}
           </div>
         );
       })}
