@@ -6,7 +6,7 @@ import { Refusal } from "./api/calls";
 import { Outage, useOutage, watchConnection } from "./api/connection";
 import { useCalled } from "./api/hooks";
 import { finishLogin, followLogouts } from "./api/login";
-import { CurrentCaller, hasOnlyForms, IsReadOnly, isReader } from "./api/permissions";
+import { CurrentCaller, hasOnlyForms, IsReadOnly, isReader, OF_CLUSTER } from "./api/permissions";
 import { session, store, stored } from "./api/session";
 import { Empty, Trouble } from "./components/layout";
 import type { Caller } from "./contract";
@@ -34,28 +34,28 @@ import { Login } from "./shell/login";
 import { OutageNotice } from "./shell/outage";
 import { type Entry, Sidebar } from "./shell/sidebar";
 
-const FORMS: Entry = { path: "forms", title: "Forms", icon: "person" };
+const FORMS: Entry = { path: "forms", title: "Forms", icon: "person", shows: ["ACL_USER_TASK"] };
 
 /** Stands for the page of an address that cannot be decoded. */
 const MALFORMED = "%";
 
 const PAGES: Entry[][] = [
   [
-    { path: "runs", title: "Runs", icon: "runs" },
-    { path: "incidents", title: "Incidents", icon: "incidents" },
-    { path: "queues", title: "Queues", icon: "queues" },
+    { path: "runs", title: "Runs", icon: "runs", shows: ["ACL_WORKFLOW"] },
+    { path: "incidents", title: "Incidents", icon: "incidents", shows: ["ACL_WORKFLOW"] },
+    { path: "queues", title: "Queues", icon: "queues", shows: ["ACL_TASK_WORKER_GROUP"] },
     FORMS,
   ],
   [
-    { path: "workflows", title: "Workflows", icon: "workflows" },
-    { path: "schedules", title: "Schedules", icon: "schedules" },
-    { path: "events", title: "Events", icon: "event" },
+    { path: "workflows", title: "Workflows", icon: "workflows", shows: ["ACL_WORKFLOW"] },
+    { path: "schedules", title: "Schedules", icon: "schedules", shows: ["ACL_WORKFLOW"] },
+    { path: "events", title: "Events", icon: "event", shows: ["ACL_EXTERNAL_EVENT", "ACL_WORKFLOW_EVENT"] },
   ],
   [
-    { path: "workers", title: "Workers", icon: "workers" },
-    { path: "limits", title: "Limits", icon: "wait" },
+    { path: "workers", title: "Workers", icon: "workers", shows: ["ACL_TASK_WORKER_GROUP"] },
+    { path: "limits", title: "Limits", icon: "wait", shows: ["ACL_WORKFLOW"] },
     { path: "cluster", title: "Cluster", icon: "cluster" },
-    { path: "access", title: "Access", icon: "access" },
+    { path: "access", title: "Access", icon: "access", shows: OF_CLUSTER },
   ],
 ];
 

@@ -150,7 +150,9 @@ def test_grants_add_up_and_a_deletion_names_what_remains(page):
     expect(row(page, "Groups", "heads")).to_contain_text("lead of credit, sales in default")
     assert "every caller without a principal" in refusal(row(page, "Principals", "anonymous"), "Delete")
     dialog = ask(row(page, "Principals", "lena"), "Delete")
-    expect(dialog).to_contain_text(re.compile("its groups remain.*member of headslead of credit, sales.*anonymousadmin"))
+    expect(dialog).to_contain_text(
+        re.compile("its groups remain.*member of headslead of credit, sales.*anonymousadmin")
+    )
     look(page, "delete-principal")
 
 

@@ -8,8 +8,9 @@ from datetime import timedelta
 import pytest
 from playwright.sync_api import expect
 
+from konik.sdk.admin.roles import ROLES
 from tests.console import bank
-from tests.console.browsing import answer, take
+from tests.console.browsing import answer, refusal, take
 from tests.console.documents import SEEN
 from tests.console.forms import DESKTOP, button, field, look_at_both_widths
 
@@ -58,7 +59,18 @@ def find(page, text):
 
 
 def expect_no_action_or_error(page):
-    expect(page.locator("main").locator("dialog, [role=alert], .choice:visible")).to_have_count(0)
+    expect(page.locator("main").locator("[aria-haspopup=dialog], [role=alert], .choice:visible")).to_have_count(0)
+
+
+def every_page(page):
+    """Opens each page of the menu, and yields when it has its content."""
+    menu = page.get_by_role("navigation", name="Console").get_by_role("link")
+    expect(menu.first).to_be_visible()
+    for entry in menu.all():
+        entry.click()
+        expect(entry).to_have_attribute("aria-current", "page")
+        expect(page.locator("td:visible, .empty, main [role=alert]").first).to_be_visible()
+        yield
 
 
 def test_support_finds_what_has_happened_to_a_customer(visit, images):
@@ -91,12 +103,9 @@ def test_no_page_offers_a_reader_an_action_or_shows_an_error(visit, role):
     expect(region(page, "What has happened")).to_be_visible()
     expect_no_action_or_error(page)
     page.get_by_role("link", name="Steps and code").click()
-    expect(region(page, "Waiting for")).to_be_visible()
+    expect(region(page, "Waiting for")).to_contain_text(re.compile(r"due at .+ \(in 2 days\)\. Times out at"))
     expect_no_action_or_error(page)
-    for entry in page.get_by_role("navigation", name="Console").get_by_role("link").all():
-        entry.click()
-        expect(entry).to_have_attribute("aria-current", "page")
-        expect(page.locator("td:visible, .empty").first).to_be_visible()
+    for _ in every_page(page):
         expect_no_action_or_error(page)
 
 
@@ -169,3 +178,71 @@ def test_an_operators_reasons_are_recorded_with_their_name(visit):
     answer(page, "Resume", {"Reason": "Cleared"})
     actions = [re.compile("otto.*paused.*Fraud <b>check</b>"), re.compile("otto.*resumed.*Cleared")]
     expect(rows(region(page, "Who did what"))).to_contain_text(actions)
+
+
+STARTERS = {"operator", "backend", "deployer"}
+REPAIRERS = {"operator", "deployer"}
+WITH_ACTIONS = STARTERS | {"worker"}
+"""The roles that can change more than forms."""
+HIDDEN = {"backend": ["queues"], "worker": ["queues", "events"]}
+"""The pages of `ACTIONS` that a role cannot read."""
+APPLICATION = dict.fromkeys(("customer", "amount", "yearly_income", "purpose", "documents", "adviser"), "1")
+ACTIONS = {
+    "runs/{role}": [
+        ("Pause", {}, STARTERS),
+        ("Set a variable", {}, REPAIRERS),
+        ("Terminate", {}, STARTERS),
+        ("Rerun", {}, STARTERS),
+        ("Delete", {}, {"deployer"}),
+    ],
+    "workflows/loan": [],
+    "schedules/{role}": [
+        ("Edit", {"Minute": "0 9 1 1 *"}, STARTERS),
+        ("Trigger", {}, STARTERS),
+        ("Delete", {}, STARTERS),
+    ],
+    "queues/draft-review/default": [("Pause", {}, {"deployer"}), ("Resume", {}, {"deployer"})],
+    "limits/bank": [("Set", {"At once": "5"}, {"deployer"})],
+    "events": [("Send", {"Run": "later", "Content": "1"}, STARTERS)],
+}
+"""By page, in order: a button, the texts for its dialog, and the roles that may use it."""
+
+
+def prepare(page, served, role):
+    """Creates the objects of `ACTIONS`."""
+    start = {"id": role, "wfSpecName": "loan", "variables": {"application": {"jsonObj": json.dumps(APPLICATION)}}}
+    for method, request in (
+        ("littlehorse.LittleHorse/RunWf", start),
+        ("littlehorse.LittleHorse/ScheduleWf", start | {"cronExpression": "0 8 1 1 *"}),
+        ("littlehorse.LittleHorse/PutExternalEventDef", {"name": "called"}),
+        ("konik.v1.Limits/PutLimit", {"name": "bank", "settings": {"concurrent": 2}}),
+    ):
+        headers = {"Authorization": f"Bearer {served[1]('dan', 'deployer')}"}
+        response = page.request.post(f"/{method}", data=request, headers=headers)
+        assert response.ok, response.text()
+
+
+@pytest.mark.sampled(3)
+@pytest.mark.parametrize("role", sorted(ROLES.keys() - {"support", "auditor"}, key=lambda role: role != "operator"))
+def test_a_role_sees_its_pages_and_can_do_what_they_enable(visit, served, role):
+    """It comes last, because it adds runs. The two roles that only read have their own test."""
+    page = visit("robin", role)
+    prepare(page, served, role)
+    for _ in every_page(page):
+        expect(page.locator("main [role=alert]")).to_have_count(0)
+    if role not in WITH_ACTIONS:
+        expect(page.get_by_role("navigation", name="Console").get_by_role("link")).to_have_text(["Forms"])
+        return
+    for path, actions in ACTIONS.items():
+        if path.split("/")[0] in HIDDEN.get(role, ()):
+            continue
+        page.goto(f"/#/{path.format(role=role)}")
+        expect(page.get_by_role("heading", level=1)).to_contain_text(
+            path.format(role=role).split("/")[-1], ignore_case=True
+        )
+        for action, texts, allowed in actions:
+            if role in allowed:
+                answer(page, action, texts)
+            elif action not in ("Rerun", "Resume"):  # They appear only after the action before them.
+                assert "robin lacks the permission" in refusal(page, action)
+        expect(page.locator("main [role=alert]")).to_have_count(0)

@@ -14,7 +14,7 @@ export const READING: ACLAction[] = ["READ", "VIEW"];
 
 const OF_FORMS: ACLAction[] = ["ANSWER", "REASSIGN", "SUPERVISE"];
 
-const OF_CLUSTER: ACLResource[] = ["ACL_TENANT", "ACL_PRINCIPAL", "ACL_QUOTA"];
+export const OF_CLUSTER: ACLResource[] = ["ACL_TENANT", "ACL_PRINCIPAL", "ACL_QUOTA"];
 
 /** Undefined for a caller who has not authenticated. */
 export function useLoginName(): string | undefined {
@@ -79,6 +79,9 @@ export function useRepairDenial(workflow = ""): string | undefined {
   return useDenial("ACL_WORKFLOW", "REPAIR", workflow);
 }
 
-export function useMayReadAccess(): boolean {
-  return OF_CLUSTER.map((resource) => useAllowed(resource, READING)).includes(true);
+/** Whether the caller can see objects of at least one of these kinds. */
+export function maySee(caller: Caller | undefined, resources: ACLResource[]): boolean {
+  return resources.some((resource) =>
+    isAllowed(caller, resource, resource === "ACL_USER_TASK" ? [...READING, ...OF_FORMS] : READING),
+  );
 }

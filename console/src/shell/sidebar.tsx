@@ -1,8 +1,10 @@
 /** The navigation. */
 
 import type { ComponentChildren } from "preact";
-import { useMayReadAccess } from "../api/permissions";
+import { useContext } from "preact/hooks";
+import { CurrentCaller, maySee } from "../api/permissions";
 import { Icon, type IconName } from "../components/icons";
+import type { ACLResource } from "../contract";
 import { runsIn, useIncidents } from "../pages/incidents/counts";
 import { link } from "../routes";
 
@@ -10,6 +12,8 @@ export interface Entry {
   path: string;
   title: string;
   icon: IconName;
+  /** The menu has the page only for a caller who can see one of these. */
+  shows?: ACLResource[];
 }
 
 /** A line separates the `groups`. The children follow them. */
@@ -19,7 +23,7 @@ export function Sidebar(props: {
   search?: ComponentChildren;
   children?: ComponentChildren;
 }) {
-  const showsAccess = useMayReadAccess();
+  const caller = useContext(CurrentCaller);
   return (
     <header class="sidebar">
       <div>
@@ -32,7 +36,7 @@ export function Sidebar(props: {
             <>
               {index > 0 && <hr />}
               {entries
-                .filter(({ path }) => path !== "access" || showsAccess)
+                .filter(({ shows }) => !shows || maySee(caller, shows))
                 .map(({ path, title, icon }) => (
                   <a href={link(path)} aria-current={path === props.current ? "page" : undefined}>
                     <Icon name={icon} /> {title}

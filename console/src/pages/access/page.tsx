@@ -1,9 +1,9 @@
 /** The page for tenants, groups, principals and quotas. */
 
-import { useMemo } from "preact/hooks";
+import { useContext, useMemo } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useEach, useEveryPage } from "../../api/hooks";
-import { READING, useAllowed, useDenial, useMayReadAccess } from "../../api/permissions";
+import { CurrentCaller, maySee, OF_CLUSTER, useDenial } from "../../api/permissions";
 import { requireVersion } from "../../api/upgrade";
 import { Action, Fields } from "../../components/dialog";
 import { Empty, Header, Panel, Trouble } from "../../components/layout";
@@ -18,13 +18,16 @@ import { Grant, Revoke } from "./roles";
 const PAGE_ROWS = 50;
 
 export function Access() {
+  const caller = useContext(CurrentCaller);
   return (
     <main>
       <Header title="Access" description="Tenants, the permissions of groups and principals, and quotas." />
-      {!useMayReadAccess() && <Empty icon="access" title="This page needs permissions that apply everywhere." />}
-      {useAllowed("ACL_TENANT", READING) && <Tenants />}
-      {useAllowed("ACL_PRINCIPAL", READING) && <GroupsAndPrincipals />}
-      {useAllowed("ACL_QUOTA", READING) && <Quotas />}
+      {!maySee(caller, OF_CLUSTER) && (
+        <Empty icon="access" title="This page needs permissions that apply everywhere." />
+      )}
+      {maySee(caller, ["ACL_TENANT"]) && <Tenants />}
+      {maySee(caller, ["ACL_PRINCIPAL"]) && <GroupsAndPrincipals />}
+      {maySee(caller, ["ACL_QUOTA"]) && <Quotas />}
     </main>
   );
 }

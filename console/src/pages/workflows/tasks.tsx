@@ -2,6 +2,7 @@
 
 import { call } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
+import { READING, useAllowed } from "../../api/permissions";
 import { Panel, Trouble } from "../../components/layout";
 import { duration } from "../../components/time";
 import type { TaskTimes, WfSpec } from "../../contract";
@@ -18,16 +19,19 @@ export function Tasks({ spec }: { spec: WfSpec }) {
   const names = [
     ...new Set(nodes.map((node) => node.task?.taskDefId?.name).filter((name) => name !== undefined)),
   ].sort();
+  const seesWorkers = useAllowed("ACL_TASK_WORKER_GROUP", READING);
   const found = useCurrent(
     () =>
       Promise.all(
         names.map(async (name) => {
-          const group = call("littlehorse.LittleHorse/GetTaskWorkerGroup", { name }).catch(() => ({ taskWorkers: {} }));
+          const group = seesWorkers
+            ? call("littlehorse.LittleHorse/GetTaskWorkerGroup", { name }).catch(() => undefined)
+            : undefined;
           const times = call("konik.v1.Overview/GetTaskTimes", { name });
           const waiting = call("littlehorse.LittleHorse/CountTaskRun", { taskDefName: name, status: "TASK_SCHEDULED" });
           return {
             name,
-            workers: Object.keys((await group).taskWorkers ?? {}).length,
+            workers: Object.keys((await group)?.taskWorkers ?? {}).length,
             waiting: (await waiting).value ?? "0",
             times: await times,
           };
@@ -55,7 +59,13 @@ export function Tasks({ spec }: { spec: WfSpec }) {
             <tr key={task.name}>
               <td>{task.name}</td>
               <td class="number">
-                {task.workers ? <a href={link("workers")}>{task.workers}</a> : <span class="trouble">none</span>}
+                {task.workers ? (
+                  <a href={link("workers")}>{task.workers}</a>
+                ) : seesWorkers ? (
+                  <span class="trouble">none</span>
+                ) : (
+                  "–"
+                )}
               </td>
               <td class="number">{task.waiting}</td>
               <td class="number">{lasted(task.times, task.times.waited?.p50Ms)}</td>
