@@ -205,7 +205,11 @@ def test_a_schedule_is_edited_and_shown_in_its_own_zone(browser, cluster, client
         dialog.get_by_label("Jitter").fill("soon")
         expect_refusal(dialog, "Jitter: soon is not a duration")
         button(dialog, "Close").click()
-        answer(page, "Edit", {"End": "2090-07-01T12:00", "Skipped": "", "region": "south"})
+        dialog = ask(page, "Edit")
+        dialog.get_by_label(re.compile("^End")).press_sequentially("070120901200P")
+        dialog.get_by_label("Skipped").fill("")
+        dialog.get_by_label(re.compile("^region")).fill("south")
+        confirm(dialog)
     status = schedule.status
     assert (status.end.isoformat(), status.skip, status.jitter) == ("2090-07-01T10:00:00+00:00", (), timing["jitter"])
     schedule.trigger().result(30)

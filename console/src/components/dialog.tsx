@@ -17,8 +17,6 @@ interface OpenerProps {
   isDangerous?: boolean;
   /** Whether it is the page's main action. */
   isPrimary?: boolean;
-  opened?: () => void;
-  closed?: () => void;
 }
 
 /** The values in an open dialog. `Fields` takes a draft of strings as its props. */
@@ -97,7 +95,7 @@ export function Opener(props: OpenerProps & { children: ComponentChildren }) {
         aria-haspopup="dialog"
         aria-disabled={!!obstacle}
         title={obstacle}
-        onClick={() => (open({ wasPossible: !obstacle, kept: new Set() }), props.opened?.())}
+        onClick={() => open({ wasPossible: !obstacle, kept: new Set() })}
       >
         {name}
       </button>
@@ -106,7 +104,7 @@ export function Opener(props: OpenerProps & { children: ComponentChildren }) {
           ref={dialog}
           aria-label={name}
           class={props.isWide ? "wide" : ""}
-          onClose={() => (discard(), open(undefined), props.closed?.())}
+          onClose={() => (discard(), open(undefined))}
         >
           <Opening.Provider value={{ ...props, close }}>
             <KeptKeys.Provider value={opening.kept}>

@@ -1,6 +1,6 @@
 /** The caller's name and tenant, the logout, and the choice of a user on `konik dev`. */
 
-import { useContext, useState } from "preact/hooks";
+import { useContext } from "preact/hooks";
 import { useEveryPage, useLoaded } from "../api/hooks";
 import { allowsVisitors, logOut } from "../api/login";
 import { CurrentCaller, useAllowed, useLoginName } from "../api/permissions";
@@ -69,18 +69,17 @@ const VISITOR: Asked[] = [
 
 function VisitorChoice() {
   const { name = "", groups = [] } = session.visitor ?? {};
-  const [texts, change] = useState<Record<string, string>>({ name, groups: groups.join(", ") });
-  const pick = async () => {
-    const groups = texts.groups!.split(",").map((each) => each.trim());
-    visit({ name: texts.name!.trim(), groups: groups.filter(Boolean) });
-  };
+  const initial = { name, groups: groups.join(", ") };
+  const pick = async ({ name, groups }: typeof initial) =>
+    visit({ name, groups: groups.split(",").flatMap((group) => group.trim() || []) });
   return (
     <Action
       name="Try as a user"
       question="This tab then shows what that person would see after a login. Only konik dev allows this."
-      act={pick}
+      initial={initial}
+      act={(_, { values }) => pick(values)}
     >
-      <Fields of={VISITOR} values={texts} set={change} />
+      {(draft) => <Fields of={VISITOR} {...draft} />}
     </Action>
   );
 }

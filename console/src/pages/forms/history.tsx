@@ -1,7 +1,6 @@
 /** A form's history, with its comments. */
 
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
 import { call } from "../../api/calls";
 import { useCommand } from "../../api/hooks";
 import { Action } from "../../components/dialog";
@@ -71,7 +70,6 @@ function Comment({ task, user, mayComment, added }: Props & { added: UserTaskEve
     (each) => (each.commentAdded ?? each.commentEdited ?? each.commentDeleted)?.userCommentId === userCommentId,
   )!;
   const text = (latest.commentEdited ?? latest.commentAdded)?.comment ?? "";
-  const [comment, write] = useState(text);
   const id = { userTaskRunId: task.id, userCommentId, userId: user };
   return (
     <>
@@ -85,10 +83,12 @@ function Comment({ task, user, mayComment, added }: Props & { added: UserTaskEve
           <Action
             name="Edit"
             question="The earlier text stays in the form's record."
-            opened={() => write(text)}
-            act={() => call("littlehorse.LittleHorse/EditUserTaskRunComment", { ...id, comment })}
+            initial={{ comment: text }}
+            act={async (_, { changes: { comment } }) =>
+              comment === undefined || call("littlehorse.LittleHorse/EditUserTaskRunComment", { ...id, comment })
+            }
           >
-            <CommentField text={comment} changed={write} />
+            {({ values, set }) => <CommentField text={values.comment} changed={(comment) => set({ comment })} />}
           </Action>
           <Action
             name="Delete"

@@ -1,5 +1,6 @@
 /** The table of queues, and its excerpt for the first page. */
 
+import { READING, useAllowed } from "../../api/permissions";
 import { Fact, Panel } from "../../components/layout";
 import { Status } from "../../components/status";
 import { duration, Elapsed } from "../../components/time";
@@ -82,6 +83,10 @@ export function UnservedTile({ of }: { of: Queue[] }) {
 
 /** Shows nothing while all is well, or if the caller may not read the queues. */
 export function Backlogs() {
+  return useAllowed("ACL_TASK_WORKER_GROUP", READING) ? <BacklogPanel /> : null;
+}
+
+function BacklogPanel() {
   const queues = useQueues().queues.filter((each) => conditionOf(each) && total([each], "queued", "limited", "paused"));
   if (queues.length === 0) return null;
   return (
