@@ -54,7 +54,9 @@ class _Selection(NamedTuple):
 @query("GetForm", GetFormRequest, _READ, "user_task_run_id", traits=Traits(alternatives=(ANSWER, SUPERVISE)))
 def get_form(reader: Reader, request: GetFormRequest) -> Form:
     """Raises NOT_FOUND or PERMISSION_DENIED."""
-    task = form_successors.latest(reader, require_form(reader, request))
+    task = require_form(reader, request)
+    if task.status != DONE or request.as_voter:  # An answer stays readable after a rewind of its vote.
+        task = form_successors.latest(reader, task)
     user = request.user_id or reader.principal
     is_vote = request.as_voter and siblings.is_seat(task)
     if is_vote:

@@ -6,6 +6,7 @@ class, the data that it shows, and its branch. After a rescue, a rewind or a mig
 as its successor, so that a link still works.
 
 The title and the notes may differ, unless the loop variables differ too: a title is often all that names the item.
+An answered seat of a rewound vote passes on only its link and its comments, which are those of the whole vote.
 
 What a migration that changes an option does to an open form:
 
@@ -24,11 +25,11 @@ from typing import Final
 
 from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.internal_pb2 import ClosedForm
-from konik.api.pb.user_task_pb2 import CANCELLED, FirstForm, UserTaskRun
+from konik.api.pb.user_task_pb2 import CANCELLED, DONE, FirstForm, UserTaskRun
 from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import four_eyes, step_places, user_tasks, wf_runs
+from konik.statemachine.runs import four_eyes, siblings, step_places, user_tasks, votes, wf_runs
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.step_places import Placement, Step
@@ -54,18 +55,35 @@ def on_closed(at: At, form: UserTaskRun) -> None:
     """Call it when the engine cancels an open form."""
     if not version.REOPENED_FORMS.is_active(at.run.context.txn):
         return _legacy_on_closed(at, form)
-    paths = list(step_places.paths(at.run, form.node_run_id))
+    own, *above = step_places.paths(at.run, form.node_run_id)
     # A rewind starts a child workflow again as another run, so the rewound run keeps the row.
-    rewound = [path for path in paths if path[0].run.wf_run.HasField("rewind")]
-    for path in rewound[-1:] or paths[:1]:
-        row = ClosedForm(id=form.id, loop_items=_loop_items(path))
-        at.run.context.txn.put(_key(path, form), row.SerializeToString(deterministic=True))
+    rewound = [path for path in (own, *above) if path[0].run.wf_run.HasField("rewind")]
+    _leave_row(path := rewound[-1] if rewound else own, form)
+    if rewound and siblings.is_seat(form) and _is_last_open_seat(at.run.context, form):
+        for seat in votes.seats(at.run.context, form):
+            if seat.status == DONE and (place := _path_like(path, at.run, seat)) is not None:
+                _leave_row(place, seat)
+
+
+def _is_last_open_seat(reader: Reader, form: UserTaskRun) -> bool:
+    return all(seat.id == form.id for seat in siblings.of_users(reader, form, None))
+
+
+def _leave_row(path: list[Step], form: UserTaskRun) -> None:
+    row = ClosedForm(id=form.id, loop_items=_loop_items(path))
+    path[0].run.context.txn.put(_key(path, form), row.SerializeToString(deterministic=True))
+
+
+def _path_like(model: list[Step], run: Run, form: UserTaskRun) -> list[Step] | None:
+    """Returns the form's path from the run in which `model` starts."""
+    paths = step_places.paths(run, form.node_run_id)
+    return next((path for path in paths if path[0].run.prefix == model[0].run.prefix), None)
 
 
 def on_dropped(run: Run, form: UserTaskRun) -> None:
     """Call it while the form's NodeRun is stored."""
     _legacy_on_dropped(run.context, form)
-    if form.status == CANCELLED and version.REOPENED_FORMS.is_active(run.context.txn):
+    if (form.status == CANCELLED or siblings.is_seat(form)) and version.REOPENED_FORMS.is_active(run.context.txn):
         for path in step_places.paths(run, form.node_run_id):
             run.context.txn.delete(_key(path, form))
 
@@ -82,6 +100,9 @@ def inherit(at: At, form: UserTaskRun) -> None:
     if earlier.id.wf_run_id != form.id.wf_run_id:
         earlier.successor_run_id.CopyFrom(form.id.wf_run_id)
     user_tasks.save(context, earlier)
+    if earlier.status == DONE:
+        form.events.extend(filter(votes.is_comment, earlier.events))
+        return user_tasks.save(context, form)
     for event in earlier.events:
         if event.WhichOneof("event") in _WORK:
             form.events.append(event)
@@ -119,9 +140,8 @@ def _take_from(path: list[Step], at: At, form: UserTaskRun) -> UserTaskRun | Non
 
 
 def _place(context: Context, earlier: UserTaskRun, path: list[Step]) -> Placement:
-    if (run := wf_runs.find(context, earlier.id.wf_run_id)) is None:
-        return Placement.OTHER
-    old = next((old for old in step_places.paths(run, earlier.node_run_id) if len(old) == len(path)), None)
+    run = wf_runs.find(context, earlier.id.wf_run_id)
+    old = None if run is None else _path_like(path, run, earlier)
     return Placement.OTHER if old is None else step_places.compare(old, path)
 
 

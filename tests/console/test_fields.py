@@ -4,7 +4,7 @@ import asyncio
 import re
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import date
+from datetime import date, timedelta
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated
@@ -12,13 +12,14 @@ from typing import Annotated
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk import Client, File, Masked, SyncClient, Total, ask, reveal, workflow
+from konik.sdk import Client, File, Masked, SyncClient, Total, ask, reveal, sleep, workflow
 from konik.sdk.admin import roles
 from konik.server.cli.dev import HTTP_PORT_OFFSET
 from tests.console.browsing import answer, refusal
 from tests.console.documents import SEEN
-from tests.console.forms import button, expect_error, field, look_at_both_widths
+from tests.console.forms import button, expect_error, field, fill, look_at_both_widths
 from tests.console.test_forms import opened, port
+from tests.polling import eventually
 
 __all__ = ["port"]
 
@@ -79,13 +80,19 @@ def reviewing(name, title):
     return review
 
 
+@workflow
+def vote() -> list[str]:
+    sleep(timedelta())
+    return [given.value.note for given in ask.several(Review, group="clerks", count=2)]
+
+
 REVIEW = reviewing("review", "Assess")
 
 
 @pytest.fixture(scope="module")
 def client(port):
     with SyncClient(f"127.0.0.1:{port}") as client:
-        client.deploy(check_bill, collect, REVIEW)
+        client.deploy(check_bill, collect, vote, REVIEW)
         yield client
 
 
@@ -241,6 +248,22 @@ def test_typing_outlasts_a_rewind_and_a_reload_under_either_link(page, client):
         expect(field(page, "Note")).to_have_value("not saved")
     button(page, "Answer").click()
     assert run.result(30) == ["not saved", None]
+
+
+def test_a_voter_keeps_her_typing_when_the_vote_is_rewound(page, client):
+    run = client.start(vote)
+    link = eventually(lambda: client.forms(run), "the vote is open")[0].id
+    client.answer(run, Review("by bob"), "bob", id=link)
+    page.goto(f"/#/forms/{link}")
+    fill(page, {"I am": "ada", "Note": "not saved"})
+    run.rewind("sleep", accept=["discard:review"])
+    expect(page).not_to_have_url(re.compile(link))
+    page.reload()
+    expect(field(page, "Note")).to_have_value("not saved")
+    button(page, "Answer").click()
+    expect(answer_form(page)).to_have_count(0)
+    client.answer(run, Review("again"), "bob", id=link)
+    assert run.result(30) == ["not saved", "again"]
 
 
 def test_a_lead_who_may_not_answer_is_told_why(page, client, port):

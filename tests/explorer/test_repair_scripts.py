@@ -42,7 +42,7 @@ SCRIPTS = {
         "[OnInterrupt('calls'), Repairable(), Catch([Form()]), Form()],"
         " [Interrupt('calls'), Start(), Work(), Fail(0), Rewind(0, False)]"
     ),
-    "corrected-vote": "[Repairable(), Votes()], [Start(), Work()]",
+    "corrected-vote": "[Repairable(), Votes()], [Start(), Work(), Rewind(0, False)]",
     "reminder-of-an-ended-branch": (
         "[Repairable(), First([Wait()], [Form()]), Sleep()], [Start(), Send('a'), Migrate(), Time()]"
     ),

@@ -351,6 +351,29 @@ def test_each_voter_keeps_her_seat_and_her_draft(repair):
     assert run.result == ["by bob", "by cy", "by ada"]
 
 
+@pytest.mark.parametrize("repair", ["rewind", "migration"])
+def test_a_vote_keeps_its_comments_and_its_link_if_its_first_seat_has_answered(repair):
+    kit = Cluster(flow := voting("Aprove"))
+    run = kit.start(flow)
+    vote = kit.forms()[0]
+    kit.comment_on_form(vote.id, "the plumber confirms it", user="ada")
+    kit.answer(Review("by bob"), "bob", id=vote.id)
+    kit.save_form(vote.id, DRAFT, user="ada")
+    if repair == "rewind":
+        for _ in range(2):
+            run.rewind(fetch, accept=["discard:review"])
+    else:
+        migrate(kit, voting("Approve"))
+    own = kit.form(vote.id, user="ada")
+    assert (own.status, own.user, own.values, len(own.comments)) == ("open", *KEPT)
+    assert kit.form(vote.id, user="cy").values == {}
+    request = GetFormRequest(user_task_run_id=FormId.parse(vote.id).task)
+    assert kit.engine.get("GetForm", request, Form).user_task_run.results["note"].str == "by bob"
+    for user, answer in [("bob", Review("by bob"))] * (repair == "rewind") + [("ada", {}), ("cy", Review("by cy"))]:
+        kit.answer(answer, user, id=own.id)
+    assert run.result == ["by bob", DRAFT["note"], "by cy"]
+
+
 def failing(title):
     @workflow(name="settle")
     def settle() -> None:
