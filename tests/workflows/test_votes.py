@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from uuid import uuid4
 
 import pytest
 
@@ -16,6 +17,7 @@ from konik.api.pb.user_task_pb2 import (
     UserTaskRun,
 )
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.programs.steps.forms import SEATS
 from konik.sdk import (
     Answer,
     Assignment,
@@ -30,13 +32,17 @@ from konik.sdk import (
     parallel,
     reassign,
     task,
+    wait_until,
     workflow,
 )
 from konik.sdk.admin import roles
 from konik.sdk.client.open_forms import FormId
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster, rehearse
+from tests.earlier_versions import sdk_of_any_version
+from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.json_routes.harness import Gateway
+from tests.workflows.test_language_versions import activate, cluster_of_version
 
 DAY = timedelta(days=1)
 withdrawn = Event("withdrawn", str)
@@ -495,3 +501,75 @@ def test_the_masked_fields_of_the_answers_stay_masked():
 
     with pytest.raises(WorkflowSyntaxError, match="masked"):
         Cluster(leaking)
+
+
+# The command line, and live runs
+
+
+def test_the_command_line_shows_and_answers_a_vote_as_one_form(monkeypatch):
+    kit, run, id = opened()
+    connect(monkeypatch, kit)
+    konik("form", "save", id, "remark=mine", "--user", "ada")
+    konik("form", "save", id, "is_approved=true", "--user", "bob")
+    konik("answer", id, "--user", "bob")
+    assert konik("form", "list").stdout.count("(1 of 3 answered)") == 1
+    shown = konik("form", "show", id, "--user", "eve").stdout
+    assert "open, 1 of 3 answered" in shown and "is_approved=true" in shown and "mine" not in shown
+    konik("answer", id, "is_approved=false", "--user", "ada")
+    assert answers(kit, id, "eve")["ada"] == {"is_approved": False, "remark": "mine"} and len(run.result) == 2
+
+
+def test_a_live_vote_does_not_change_its_secrecy_unasked():
+    def asking(secret):
+        @workflow(name="ballot")
+        def ballot() -> None:
+            ask.several(Plain, group="board", count=2, secret=secret)
+
+        return ballot
+
+    kit, run, id = opened(asking(True))
+    kit.answer(Plain(True), "ada")
+    kit.deploy(asking(False))
+    assert not run.migrate().moved and answers(kit, id, "bob") == {"ada": None}
+
+
+def several_of_0_7(form, *, count, group, until, deadline, reminders, escalate, _has_deadline, exclude=()):
+    answers, key = [], SEATS + uuid4().hex
+
+    def take_seat():
+        answers.append(ask.answer(form, group=group, deadline=deadline, exclude=exclude, distinct=key))
+
+    def ask_all():
+        for _ in parallel(range(count)):
+            take_seat()
+
+    first(lambda: ask_all(), lambda: wait_until(lambda: len(answers) > 0 and until(answers)))
+    return answers
+
+
+def test_a_vote_of_0_7_becomes_one_thing_and_migrates_to_code_that_counts_its_answers(monkeypatch):
+    @workflow(name="poll")
+    def earlier() -> list[object]:
+        ask.several(Plain, group="board", count=5, until=lambda votes: False, deadline=3 * DAY)
+        return []
+
+    kit = cluster_of_version(7)
+    with monkeypatch.context() as patch, sdk_of_any_version("-old"):
+        patch.setattr("konik.sdk.language.votes.several", several_of_0_7)
+        kit.deploy(earlier)
+    run = kit.start(earlier)
+    for seat, user in zip(kit.forms(), ("ana", "ben"), strict=False):
+        comment = PutUserTaskRunCommentRequest(user_task_run_id=FormId.parse(seat.id).task, user_id=user, comment=user)
+        kit.engine.call("PutUserTaskRunComment", comment)
+    kit.answer(Plain(True), "ana")
+
+    activate(kit, 8)
+    ((id, *count),) = rows(kit, "open")
+    assert count == [1, 5] and [comment.text for comment in kit.form(id).comments] == ["ana", "ben"]
+    kit.deploy(poll)
+    report = run.migrate()
+    assert report.moved, str(report)
+    kit.answer(Plain(False), "ben", id=id)
+    assert rows(kit, "open") == [(id, 2, 5)]
+    kit.skip(4 * DAY)
+    assert run.result[:2] == [1, ["ana", "ben"]]
