@@ -31,6 +31,7 @@ def several(
     due=None,
     comments=False,
     secret=False,
+    _has_deadline,
 ):
     if count < 1:
         raise ValueError(NO_SEATS)
@@ -60,14 +61,20 @@ def several(
         for _ in parallel(range(count)):
             take_seat()
 
-    try:
+    def collect():
         if until is None:
             ask_all()
         else:
             first(lambda: ask_all(), lambda: wait_until(lambda: len(answers) > 0 and until(answers)))
-    except NotInTime as error:
-        keep_answers(error, answers)
-        raise
+
+    if _has_deadline:  # The compiler sets it, so that only one of the two branches is compiled.
+        try:
+            collect()
+        except NotInTime as error:
+            keep_answers(error, answers)
+            raise
+    else:
+        collect()
     return answers
 
 

@@ -133,4 +133,4 @@ def _keyword_hint(signature: inspect.Signature, arguments: Arguments) -> str:
     takes_any = any(each.kind is each.VAR_KEYWORD for each in parameters)
     if takes_any or not known or set(arguments.keywords) <= set(known):
         return ""
-    return f"; its keywords are {', '.join(known)}"
+    return f"; its keywords are {', '.join(name for name in known if not name.startswith('_'))}"

@@ -205,6 +205,7 @@ def several(node: ast.Call, to: Translator) -> Operand:
     for name in ("reminders", "escalate"):
         if isinstance(listed := arguments.keywords.get(name, Known(())), Known):
             arguments.keywords[name] = Known(_Listed(listed.value))
+    arguments.keywords["_has_deadline"] = Known(not is_none(arguments.keywords.get("deadline", NONE)))
     votes = functions.call_function(cast(FunctionType, vote_code.several), arguments, node, to)
     kind = _answer_class(arguments.keywords.get("comments", NONE))
     item = generic(kind, form.value if isinstance(form, Known) else None)
@@ -263,6 +264,9 @@ def _add_excluded(step: ir.Step, names: Operand, node: ast.AST, to: Translator) 
         raise to.refuse(node, "exclude takes a list of names. Write exclude=[name]")
     if names != Known(()):
         to.show(code := to.code(names, node), None, node, "the names that the form excludes")
+        if class_of(type_of(names)) is tuple:
+            # A tuple's class is encoded from language version 8 on, so a live run would seem to have other arguments.
+            code = ir.call("list", code)
         to.argument(step, step.node.user_task.excluded, code, "any")
 
 
