@@ -21,6 +21,8 @@ export const PATHS = {
 
 export type Timing = Record<keyof typeof PATHS, string>;
 
+const PERIODS: Record<string, string> = { 3600: "Start those of the last hour", 86400: "Start those of the last day" };
+
 function durationText(seconds = "0"): string {
   const total = Number(seconds);
   const counts = { d: total / 86_400, h: (total / 3600) % 24, m: (total / 60) % 60, s: total % 60 };
@@ -90,7 +92,9 @@ function restrictsBothDays(cron: string): boolean {
 /** A select also offers the value of `initial`, which code may have chosen. */
 export function TimingFields({ values, set, initial }: Draft<Timing> & { initial: Timing }) {
   const { zone } = values;
-  const catchUps = new Map([...CATCH_UPS, initial.catchUp].map((seconds) => [catchUpText(seconds), seconds]));
+  const catchUps = new Map(
+    [...CATCH_UPS, initial.catchUp].map((seconds) => [PERIODS[seconds] ?? catchUpText(seconds), seconds]),
+  );
   return (
     <>
       <div class="fields">
