@@ -56,7 +56,7 @@ def test_a_held_branch_does_not_count_as_running(page, id, completed):
     expect(page.get_by_role("region", name="Why it is held")).to_contain_text("3 branches are held")
     page.get_by_role("region", name="Graph").get_by_role("button", name=re.compile(r"^for .*held\b")).click()
     expect(page.get_by_role("group", name="Items").locator(".legend")).to_have_text(f"3 held {completed} completed")
-    expect(step(page, "task copy-page, held")).to_be_visible()
+    expect(step(page, f"task copy-page, {completed + 3}×, held")).to_be_visible()
     look(page, f"held-branches-{id}")
 
 

@@ -13,13 +13,13 @@ from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree
 from konik.api.programs.walker import children
+from konik.statemachine import version
 from konik.statemachine.moves.analysis.rounds.carry import Remark
 from konik.statemachine.moves.analysis.rounds.code import shape
 from konik.statemachine.moves.analysis.rounds.graph import Point, expressions_in, with_branches
 from konik.statemachine.moves.analysis.rounds.loops import Loop, Version
 from konik.statemachine.plan.clauses import undo_calls
 from konik.statemachine.programs.class_changes import includes
-from konik.statemachine.version import SEPARATE_UNDOS
 
 _FIRST_ARGUMENT: Final = 3
 _ENTRY: Final = tree.Local("%entry")
@@ -101,7 +101,7 @@ class Compensations:
 
     def _pushed_like(self, heir: str, keys: Iterable[str]) -> list[tuple[str, list[tree.Expression]]]:
         """Returns the entries of each `undo` with the heir's options, since an owed one may stem from any of them."""
-        if not SEPARATE_UNDOS.is_in(self._new.version.plan.programs.module.definitions.language):
+        if not version.SEPARATE_UNDOS.is_in(self._new.version.plan.programs.module.definitions.language):
             return self._pushed[heir]
         policy = policy_of(self._news[heir].task)
         return [entry for key in keys if policy_of(self._news[key].task) == policy for entry in self._pushed[key]]
