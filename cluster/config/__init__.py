@@ -96,7 +96,8 @@ class MemberConfig(_Settings):
     peer: HostPort = Field(description="the address at which other nodes reach it")
     client: HostPort = Field(description="the address at which clients reach it")
     http: HostPort | None = Field(
-        None, description="its `http` address, if it runs on this machine; the console links to it during an outage"
+        default=None,
+        description="its `http` address, if it runs on this machine; the console links to it during an outage",
     )
 
     @field_validator("peer", "client")

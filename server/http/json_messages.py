@@ -117,7 +117,7 @@ def _wrong_field(document: dict[str, Any], descriptor: Any) -> str | None:
         elif field.is_repeated:
             if not isinstance(content, list):
                 return f"{name} is not valid; write a list"
-            parts = cast(list[Any], content)
+            parts = content
         if field.message_type in (None, Timestamp.DESCRIPTOR):
             if not _parses({key: content}, descriptor):
                 return f"{name} {_advice(field)}"
