@@ -12,7 +12,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ExternalEvent(_message.Message):
-    __slots__ = ("id", "created_at", "content", "thread_run_number", "node_run_position", "claimed", "handler_thread_number", "dropped_reason", "outlives_run")
+    __slots__ = ("id", "created_at", "content", "thread_run_number", "node_run_position", "claimed", "handler_thread_number", "dropped_reason", "outlives_run", "caller", "sending_run")
     ID_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -22,6 +22,8 @@ class ExternalEvent(_message.Message):
     HANDLER_THREAD_NUMBER_FIELD_NUMBER: _ClassVar[int]
     DROPPED_REASON_FIELD_NUMBER: _ClassVar[int]
     OUTLIVES_RUN_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
+    SENDING_RUN_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.ExternalEventId
     created_at: _timestamp_pb2.Timestamp
     content: _values_pb2.VariableValue
@@ -31,7 +33,9 @@ class ExternalEvent(_message.Message):
     handler_thread_number: int
     dropped_reason: str
     outlives_run: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., claimed: bool = ..., handler_thread_number: _Optional[int] = ..., dropped_reason: _Optional[str] = ..., outlives_run: bool = ...) -> None: ...
+    caller: str
+    sending_run: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., claimed: bool = ..., handler_thread_number: _Optional[int] = ..., dropped_reason: _Optional[str] = ..., outlives_run: bool = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ...) -> None: ...
 
 class ExternalEventDef(_message.Message):
     __slots__ = ("id", "created_at", "retention_policy", "type_information", "correlated_event_config", "hides_content", "strict_readers", "declared")
@@ -72,7 +76,7 @@ class CorrelatedEventConfig(_message.Message):
     def __init__(self, ttl_seconds: _Optional[int] = ..., delete_after_first_correlation: bool = ..., queue_limit: _Optional[int] = ...) -> None: ...
 
 class CorrelatedEvent(_message.Message):
-    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated", "content_differs", "may_be_doubled")
+    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated", "content_differs", "may_be_doubled", "caller", "sending_run")
     ID_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -83,6 +87,8 @@ class CorrelatedEvent(_message.Message):
     REPEATED_FIELD_NUMBER: _ClassVar[int]
     CONTENT_DIFFERS_FIELD_NUMBER: _ClassVar[int]
     MAY_BE_DOUBLED_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
+    SENDING_RUN_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     created_at: _timestamp_pb2.Timestamp
     content: _values_pb2.VariableValue
@@ -93,7 +99,9 @@ class CorrelatedEvent(_message.Message):
     repeated: bool
     content_differs: bool
     may_be_doubled: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: bool = ..., content_differs: bool = ..., may_be_doubled: bool = ...) -> None: ...
+    caller: str
+    sending_run: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: bool = ..., content_differs: bool = ..., may_be_doubled: bool = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ...) -> None: ...
 
 class ExternalEventRetentionPolicy(_message.Message):
     __slots__ = ("seconds_after_put",)

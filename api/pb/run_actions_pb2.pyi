@@ -13,7 +13,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class RunAction(_message.Message):
-    __slots__ = ("wf_run_id", "time", "kind", "caller", "user", "reason", "detail", "via", "via_id", "form", "changes")
+    __slots__ = ("wf_run_id", "time", "kind", "caller", "user", "reason", "detail", "via", "via_id", "form", "changes", "event")
     class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STARTED: _ClassVar[RunAction.Kind]
@@ -35,6 +35,11 @@ class RunAction(_message.Message):
         DELETED: _ClassVar[RunAction.Kind]
         STAGE: _ClassVar[RunAction.Kind]
         NOTIFICATION_FAILED: _ClassVar[RunAction.Kind]
+        SENT: _ClassVar[RunAction.Kind]
+        INTERRUPTED: _ClassVar[RunAction.Kind]
+        REQUESTED: _ClassVar[RunAction.Kind]
+        ESCALATED: _ClassVar[RunAction.Kind]
+        TIMED_OUT: _ClassVar[RunAction.Kind]
     STARTED: RunAction.Kind
     ANSWERED: RunAction.Kind
     ASSIGNED: RunAction.Kind
@@ -54,6 +59,11 @@ class RunAction(_message.Message):
     DELETED: RunAction.Kind
     STAGE: RunAction.Kind
     NOTIFICATION_FAILED: RunAction.Kind
+    SENT: RunAction.Kind
+    INTERRUPTED: RunAction.Kind
+    REQUESTED: RunAction.Kind
+    ESCALATED: RunAction.Kind
+    TIMED_OUT: RunAction.Kind
     class Via(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         DIRECT: _ClassVar[RunAction.Via]
@@ -63,6 +73,7 @@ class RunAction(_message.Message):
         CHILD: _ClassVar[RunAction.Via]
         SWITCH_RULE: _ClassVar[RunAction.Via]
         MIGRATION_PLAN: _ClassVar[RunAction.Via]
+        RUN: _ClassVar[RunAction.Via]
     DIRECT: RunAction.Via
     BULK_JOB: RunAction.Via
     SCHEDULE: RunAction.Via
@@ -70,6 +81,7 @@ class RunAction(_message.Message):
     CHILD: RunAction.Via
     SWITCH_RULE: RunAction.Via
     MIGRATION_PLAN: RunAction.Via
+    RUN: RunAction.Via
     class Change(_message.Message):
         __slots__ = ("name", "old_value", "new_value")
         NAME_FIELD_NUMBER: _ClassVar[int]
@@ -90,6 +102,7 @@ class RunAction(_message.Message):
     VIA_ID_FIELD_NUMBER: _ClassVar[int]
     FORM_FIELD_NUMBER: _ClassVar[int]
     CHANGES_FIELD_NUMBER: _ClassVar[int]
+    EVENT_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     time: _timestamp_pb2.Timestamp
     kind: RunAction.Kind
@@ -101,19 +114,22 @@ class RunAction(_message.Message):
     via_id: str
     form: _ids_pb2.UserTaskRunId
     changes: _containers.RepeatedCompositeFieldContainer[RunAction.Change]
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., kind: _Optional[_Union[RunAction.Kind, str]] = ..., caller: _Optional[str] = ..., user: _Optional[str] = ..., reason: _Optional[str] = ..., detail: _Optional[str] = ..., via: _Optional[_Union[RunAction.Via, str]] = ..., via_id: _Optional[str] = ..., form: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., changes: _Optional[_Iterable[_Union[RunAction.Change, _Mapping]]] = ...) -> None: ...
+    event: _ids_pb2.ExternalEventId
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., kind: _Optional[_Union[RunAction.Kind, str]] = ..., caller: _Optional[str] = ..., user: _Optional[str] = ..., reason: _Optional[str] = ..., detail: _Optional[str] = ..., via: _Optional[_Union[RunAction.Via, str]] = ..., via_id: _Optional[str] = ..., form: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., changes: _Optional[_Iterable[_Union[RunAction.Change, _Mapping]]] = ..., event: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ...) -> None: ...
 
 class ListRunActionsRequest(_message.Message):
-    __slots__ = ("bookmark", "limit", "wf_run_id", "with_details")
+    __slots__ = ("bookmark", "limit", "wf_run_id", "with_details", "with_events")
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     WITH_DETAILS_FIELD_NUMBER: _ClassVar[int]
+    WITH_EVENTS_FIELD_NUMBER: _ClassVar[int]
     bookmark: bytes
     limit: int
     wf_run_id: _ids_pb2.WfRunId
     with_details: bool
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., with_details: bool = ...) -> None: ...
+    with_events: bool
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., with_details: bool = ..., with_events: bool = ...) -> None: ...
 
 class RunActionList(_message.Message):
     __slots__ = ("results", "bookmark", "has_dropped_steps", "has_hidden_forms", "is_childless")

@@ -33,16 +33,16 @@ class RunAction:
 
     time: datetime
     kind: str
-    """Such as "started", "answered", "stage", "paused" or "notification_failed"."""
+    """Such as "started", "answered", "stage", "paused", "sent", "requested", "escalated" or "timed_out"."""
     caller: str
     """The authenticated caller that did or ordered it."""
     user: str
     """For an answer: the name that the caller gave."""
     reason: str
     detail: str
-    """For display, such as a form's title or the new version."""
+    """For display, such as a form's title, an event's name or the new version."""
     via: str
-    """One of "direct", "bulk_job", "schedule", "parent", "child", "switch_rule" and "migration_plan"."""
+    """One of "direct", "bulk_job", "schedule", "parent", "child", "switch_rule", "migration_plan" and "run"."""
     via_id: str
     """The id of that bulk job, schedule, run or plan."""
     run: str = field(default="", compare=False)
@@ -64,7 +64,8 @@ class RunHistory:
 
 async def read(client: "Caller", id: WfRunId) -> pb.RunActionList:
     """Returns the actions on a run as one page."""
-    found, request = pb.RunActionList(), pb.ListRunActionsRequest(wf_run_id=id, limit=_PAGE, with_details=True)
+    found = pb.RunActionList()
+    request = pb.ListRunActionsRequest(wf_run_id=id, limit=_PAGE, with_details=True, with_events=True)
     async for page in pages(client, "ListRunActions", request, pb.RunActionList):
         found.MergeFrom(page)
     _put_in_order(found)

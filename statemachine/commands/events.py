@@ -54,13 +54,16 @@ from konik.statemachine.values.value import ancestors
 
 
 @command("PutExternalEvent", PutExternalEventRequest, (ACL_EXTERNAL_EVENT, RUN), "external_event_def_id")
-def put_external_event(context: Context, request: PutExternalEventRequest, *, may_refuse: bool = True) -> StoredAnswer:
+def put_external_event(
+    context: Context, request: PutExternalEventRequest, *, may_refuse: bool = True, sending_run: str = ""
+) -> StoredAnswer:
     """Stores an event for a WfRun, which need not exist yet. Returns the event as it is after the run has advanced.
 
     Without `may_refuse`, it also stores an event that no run can take, as workflows of earlier versions expect.
     """
     event_def = _require_def(context, request.external_event_def_id.name)
     event = ExternalEvent()
+    _sign(context, event, sending_run)
     event.id.wf_run_id.CopyFrom(request.wf_run_id)
     event.id.external_event_def_id.CopyFrom(request.external_event_def_id)
     event.id.guid = request.guid if request.HasField("guid") else context.new_id()
@@ -97,7 +100,7 @@ def put_external_event(context: Context, request: PutExternalEventRequest, *, ma
     traits=Traits(adds_work=True),
 )
 def put_correlated_event(
-    context: Context, request: PutCorrelatedEventRequest, *, may_refuse: bool = True
+    context: Context, request: PutCorrelatedEventRequest, *, may_refuse: bool = True, sending_run: str = ""
 ) -> CorrelatedEvent:
     """Stores an event under a correlation key, and forwards it to every NodeRun that waits for that key.
 
@@ -111,6 +114,7 @@ def put_correlated_event(
     if not event_def.HasField("correlated_event_config"):
         raise invalid(f"ExternalEventDef {event_def.id.name} has no correlated_event_config; put it with one first")
     event = CorrelatedEvent(guid=request.guid)
+    _sign(context, event, sending_run)
     event.id.key = id.key
     event.id.external_event_def_id.CopyFrom(request.external_event_def_id)
     event.content.CopyFrom(_content(context, event_def, request.content))
@@ -168,6 +172,12 @@ def delete_correlated_event(context: Context, request: DeleteCorrelatedEventRequ
     elif (event := context.load(CORRELATED_EVENTS, correlated_event_key(context.tenant, id))) is not None:
         correlation.remove(context, event)
     return Empty()
+
+
+def _sign(context: Context, event: ExternalEvent | CorrelatedEvent, sending_run: str) -> None:
+    if version.COMPLETE_HISTORY.is_active(context.txn):
+        event.caller = context.principal
+        event.sending_run = sending_run
 
 
 def _remembering_run(context: Context, id: ExternalEventId) -> Run | None:

@@ -5,6 +5,7 @@ from konik.api.pb.internal_pb2 import EventReceipt, SentEvent
 from konik.statemachine.commands import events
 from konik.statemachine.context import Context
 from konik.statemachine.runs.events import sends, uuid_keys
+from konik.statemachine.storage import keys
 
 
 def _on_refused(context: Context, sent: SentEvent, reason: str) -> None:
@@ -25,7 +26,8 @@ def _on_sent(context: Context, sent: SentEvent) -> None:
     context.send(sends.RECEIPT, sent.receipt)
     if not sends.admit(context, sent):
         return
+    sender = keys.wf_run_text(sent.receipt.sender.wf_run_id)
     if sent.HasField("to_key"):
-        events.put_correlated_event(context, sent.to_key, may_refuse=sent.expects_refusal)
+        events.put_correlated_event(context, sent.to_key, may_refuse=sent.expects_refusal, sending_run=sender)
     else:
-        events.put_external_event(context, sent.to_run, may_refuse=sent.expects_refusal)
+        events.put_external_event(context, sent.to_run, may_refuse=sent.expects_refusal, sending_run=sender)

@@ -175,6 +175,7 @@ def escalate(at: At, task: UserTaskRun) -> bool:
     """Carries out the escalations that are due, and returns whether they have assigned the task."""
     if (assignee := escalations.advance(at, task)) is not None:
         hand_over(at, task, *assignee)
+        task.events[-1].assigned.is_escalation = version.COMPLETE_HISTORY.is_active(at.run.context.txn)
     save(at.run.context, task)
     return assignee is not None
 

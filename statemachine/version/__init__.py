@@ -594,6 +594,8 @@ PACKED_STATE: Final = Change(8)
 """A replica stores its state in compressed blocks. No entry's result changes, but earlier releases cannot read them."""
 INDEXED_WORDS: Final = Change(8)
 """The later words of indexed inputs and variables are indexed, and so is the own id of a child."""
+COMPLETE_HISTORY: Final = Change(8)
+"""An event records its sender, and the assignment of a form that an escalation has made it."""
 RECORDED_OUTAGES: Final = Change(8)
 """An entry can state when an outage has ended, and no lease ends within a full period after that."""
 DISOWNED_ATTEMPTS: Final = Change(8)

@@ -107,10 +107,9 @@ ACTIONS = [
     ("ResolveIncident", 1, "dismissed", lambda c, run: (run.abort(), in_bulk("abort_incident")(c, run))),
 ]
 WITH_OWN_TESTS = """RunWf CompleteUserTaskRun DeleteWfRun CreateBulkJob PutSwitchRule ApplyWorkflowMigrationPlan
-    ControlWfRuns MigrateWfSpec TriggerSchedule BackfillSchedule"""
+    ControlWfRuns MigrateWfSpec TriggerSchedule BackfillSchedule PutExternalEvent PutCorrelatedEvent PutRequest"""
 ONLY_IN_THE_FORM = "SaveUserTaskRunProgress PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment"
-DATA_FOR_THE_CODE = """PutExternalEvent PutCorrelatedEvent DeleteCorrelatedEvent PutRequest ReportTask CompleteTask
-RenewLease
+DATA_FOR_THE_CODE = """DeleteCorrelatedEvent ReportTask CompleteTask RenewLease
     PutCheckpoint AcquireTaskPermit ReleaseTaskPermit"""
 OF_NO_RUN = """PutTenant PutPrincipal DeletePrincipal PutQuota DeleteQuota PutLimit OverrideLimit DeleteLimit
     CancelBulkJob DeleteBulkJob PauseQueues PutRetention PutWfSpec DeleteWfSpec PutStandaloneTask RegisterTaskWorker

@@ -53,6 +53,7 @@ def record_expired(run: Run, event: ExternalEvent) -> None:
     """Leaves a record without the content. It has a guid of its own, so that the event can be sent again."""
     context, reason = run.context, f"{external_events.EXPIRED}; its id was {event.id.guid}"
     record = ExternalEvent(id=event.id, created_at=event.created_at, claimed=True, dropped_reason=reason)
+    record.MergeFrom(ExternalEvent(**external_events.sender_of(event)))
     record.id.guid = context.new_id()
     context.create(EXTERNAL_EVENTS, key := external_event_key(context.tenant, record.id), record)
     if (oldest := memory.append(context, run.prefix + keys.PART_EXPIRED_EVENT, key)) is not None:

@@ -2,7 +2,7 @@
 
 from itertools import islice, product
 from operator import itemgetter
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, CorrelatedEventConfig, ExternalEvent, ExternalEventDef
 from konik.api.pb.ids_pb2 import NodeRunId
@@ -47,9 +47,14 @@ def wait_request(node_run: NodeRun) -> CorrelationWait:
     )
 
 
+def sender_of(event: ExternalEvent | CorrelatedEvent) -> dict[str, Any]:
+    """Returns the fields that name the sender, which every copy of an event keeps."""
+    return {"caller": event.caller, "sending_run": event.sending_run}
+
+
 def addressed_copy(context: Context, event: CorrelatedEvent, to: NodeRunId) -> ExternalEvent:
     """Returns a new ExternalEvent with the content of a correlated one. Only that NodeRun may claim it."""
-    copy = ExternalEvent(content=event.content)
+    copy = ExternalEvent(content=event.content, **sender_of(event))
     copy.id.wf_run_id.CopyFrom(to.wf_run_id)
     copy.id.external_event_def_id.CopyFrom(event.id.external_event_def_id)
     copy.id.guid = context.new_id()

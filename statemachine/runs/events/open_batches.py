@@ -6,7 +6,7 @@ each returns to the front of its queue, and the key offers nothing before the ea
 
 from typing import Final
 
-from konik.api.pb.external_event_pb2 import ExternalEvent
+from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.internal_pb2 import BatchedEvent
 from konik.statemachine.context import Context
 from konik.statemachine.runs import dispatch
@@ -26,15 +26,19 @@ def size(at: At) -> int:
 def add(at: At, taken: ExternalEvent, arrival: bytes) -> None:
     """Call it before the NodeRun answers its offer."""
     waiting, row = at.node_run.external_event, BatchedEvent(number=size(at))
+    sender = external_events.sender_of(taken)
     event = row.event
     event.arrival, event.id.key = arrival, waiting.correlation_key
     event.id.external_event_def_id.CopyFrom(waiting.external_event_def_id)
     if taken.id.guid == waiting.offered_guid:
         event.guid = waiting.sent_guid
+        event.MergeFrom(CorrelatedEvent(**sender))
         event.content.CopyFrom(taken.content)
         set_timestamp(event.created_at, external_events.time_of(arrival))
     else:
-        row.for_run.CopyFrom(ExternalEvent(id=taken.id, content=taken.content, outlives_run=taken.outlives_run))
+        row.for_run.CopyFrom(
+            ExternalEvent(id=taken.id, content=taken.content, outlives_run=taken.outlives_run, **sender)
+        )
     key = _prefix(at) + keys.number(_NUMBER_MAX - row.number)
     at.run.context.txn.put(key, row.SerializeToString(deterministic=True))
 

@@ -48,7 +48,11 @@ def starter_of(run: Run) -> str:
 def left_by(run: Run) -> list[ExternalEvent]:
     """Returns the events that a finished run leaves to its successor, oldest first."""
     unclaimed = external_events.unclaimed_of(run, limits.REPLACED_KEYS_MAX) if run.wf_run.may_have_successor else []
-    return [ExternalEvent(id=event.id, content=event.content) for event in unclaimed if event.outlives_run]
+    return [
+        ExternalEvent(id=event.id, content=event.content, **external_events.sender_of(event))
+        for event in unclaimed
+        if event.outlives_run
+    ]
 
 
 def inherit(run: Run, request: RunWfRequest, events: list[ExternalEvent]) -> None:

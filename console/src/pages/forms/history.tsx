@@ -56,6 +56,7 @@ function eventText(event: UserTaskEvent, task: UserTaskRun): string {
 
 function assignmentText(assigned: UserTaskEvent_UTEAssigned, caller?: string): string {
   const { oldUserId, oldUserGroup, newUserId: userId, newUserGroup: userGroup } = assigned;
+  if (assigned.isEscalation) return `escalated to ${assigneeOf({ userId, userGroup })}`;
   if (caller && userGroup === oldUserGroup) {
     if (userId === caller && !oldUserId) return `claimed by ${caller}`;
     if (oldUserId === caller && !userId) return `released by ${caller}`;

@@ -8,8 +8,17 @@ import { isReceivedMasked } from "../../api/masking";
 import { Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
 import { Linked } from "../../components/linked";
 import { runStatus, Status } from "../../components/status";
-import { Time } from "../../components/time";
-import type { Form, RunAction, UserTaskRun, VariableValue, WfRun, WfRunId } from "../../contract";
+import { Deadline, Time } from "../../components/time";
+import type {
+  ExternalEvent,
+  ExternalEventId,
+  Form,
+  RunAction,
+  UserTaskRun,
+  VariableValue,
+  WfRun,
+  WfRunId,
+} from "../../contract";
 import { documentOf } from "../../fields/documents";
 import { FileRoutes, filesAt } from "../../fields/files";
 import { schemasOf } from "../../fields/inputs";
@@ -54,6 +63,11 @@ export function Case({ run }: { run: WfRun }) {
             {[...Map.groupBy(open, (each) => `${titleOf(each)} (${assigneeOf(each)})`)].map(([text, [first]]) => (
               <div>
                 <a href={formLink(first!.id, first!.scheduledTime)}>{text}</a>
+                {first!.dueTime && (
+                  <span class="detail">
+                    due <Deadline of={first!.dueTime} />
+                  </span>
+                )}
               </div>
             ))}
           </Fact>
@@ -121,7 +135,7 @@ async function recordsOf(run: WfRun) {
   const read = async (wfRunId: WfRunId) => {
     const [own, actions, forms, events] = await Promise.all([
       call("littlehorse.LittleHorse/GetWfRun", wfRunId).catch(unlessDenied),
-      everyPage("konik.v1.Runs/ListRunActions", { wfRunId, withDetails: true }).catch(unlessDenied),
+      everyPage("konik.v1.Runs/ListRunActions", { wfRunId, withDetails: true, withEvents: true }).catch(unlessDenied),
       everyPage("littlehorse.LittleHorse/ListUserTaskRuns", { wfRunId }).catch(unlessDenied),
       everyPage("littlehorse.LittleHorse/ListExternalEvents", { wfRunId }).catch(unlessDenied),
     ]);
@@ -176,32 +190,43 @@ function entriesOf({
 }: Awaited<ReturnType<typeof recordsOf>>["runs"][0]): Entry[] {
   const answerTo = ({ form }: RunAction) =>
     answers.find((each) => each?.userTaskRun?.id?.userTaskGuid === form?.userTaskGuid);
+  const byId = new Map(events.map((event) => [eventKey(event.id), event]));
   const entries = [
     ...actions
       .filter(({ kind = "STARTED" }) => !isChild || kind !== "STARTED")
-      .map((each) => ({ time: each.time!, content: <ActionEntry of={each} form={answerTo(each)} /> })),
-    ...forms.filter((each) => !each.successor).flatMap(commentsOf),
-    ...events.map(({ id, createdAt, content, droppedReason, handlerThreadNumber }) => {
-      const reply = handlerThreadNumber
-        ? run?.threadRuns?.find((each) => each.number === handlerThreadNumber)?.output
-        : undefined;
-      return {
-        time: createdAt!,
+      .map((action) => ({
+        time: action.time!,
         content: (
           <>
-            Received <b>{id?.externalEventDefId?.name}</b>
-            {droppedReason && `, which had no effect: ${droppedReason}`} <Untyped of={content} />
-            {reply && documentOf(reply) !== null && (
-              <>
-                Replied <Untyped of={reply} />
-              </>
-            )}
+            <ActionEntry of={action} form={answerTo(action)} />
+            {action.event && <Content of={byId.get(eventKey(action.event))} run={run} />}
           </>
         ),
-      };
-    }),
+      })),
+    ...forms.filter((form) => !form.successor).flatMap(commentsOf),
   ];
   return entries.map((each, index) => ({ ...each, key: `${idText(run?.id)}/${each.time}/${index}` }));
+}
+
+function eventKey(id?: ExternalEventId): string {
+  return `${id?.externalEventDefId?.name}/${id?.guid}`;
+}
+
+/** An event's content, if the caller may read it, and the reply to a request. */
+function Content({ of: event, run }: { of?: ExternalEvent; run?: WfRun }) {
+  const handler = event?.handlerThreadNumber;
+  const reply = handler ? run?.threadRuns?.find(({ number }) => number === handler)?.output : undefined;
+  return (
+    <>
+      {" "}
+      {event && documentOf(event.content) !== null && <Untyped of={event.content} />}{" "}
+      {reply && documentOf(reply) !== null && (
+        <>
+          Replied <Untyped of={reply} />
+        </>
+      )}
+    </>
+  );
 }
 
 function Untyped({ of }: { of?: VariableValue }) {
@@ -234,8 +259,9 @@ function ActionEntry({ of: action, form }: { of: RunAction; form?: Form }) {
         Stage: <b>{detail}</b>
       </>
     ) : null;
-  const who = user ? actorText(user, caller) : caller === "anonymous" ? "" : caller;
-  const verb = kind.toLowerCase().replace("_", " ");
+  const sender = action.via === "RUN" ? `The run ${action.viaId}` : caller === "anonymous" ? "" : caller;
+  const who = user ? actorText(user, caller) : sender;
+  const verb = kind === "TIMED_OUT" ? "timed out:" : kind.toLowerCase().replace("_", " ");
   return (
     <>
       {who && <b>{who} </b>}

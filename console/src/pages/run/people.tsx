@@ -1,4 +1,4 @@
-/** Who started a run, acted on its forms, or controlled or repaired it. */
+/** Who started a run, sent it events, acted on its forms, or controlled or repaired it. */
 
 import { fullPage } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
@@ -18,6 +18,7 @@ const ROUTES: Record<Exclude<RunAction_Via, "DIRECT">, { name: string; page?: st
   CHILD: { name: "child run", page: "runs" },
   SWITCH_RULE: { name: "deploy from now on" },
   MIGRATION_PLAN: { name: "migration plan" },
+  RUN: { name: "run", page: "runs" },
 };
 
 export function People({ run }: { run: WfRun }) {
@@ -27,6 +28,7 @@ export function People({ run }: { run: WfRun }) {
       fullPage("konik.v1.Runs/ListRunActions", {
         wfRunId: run.id,
         withDetails: true,
+        withEvents: true,
         limit: PAGE_ACTIONS,
         bookmark: pages.bookmark,
       }),
