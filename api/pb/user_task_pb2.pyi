@@ -295,16 +295,18 @@ class UserTaskEvent(_message.Message):
         results: _containers.MessageMap[str, _values_pb2.VariableValue]
         def __init__(self, user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ...) -> None: ...
     class UTEAssigned(_message.Message):
-        __slots__ = ("old_user_id", "old_user_group", "new_user_id", "new_user_group")
+        __slots__ = ("old_user_id", "old_user_group", "new_user_id", "new_user_group", "is_escalation")
         OLD_USER_ID_FIELD_NUMBER: _ClassVar[int]
         OLD_USER_GROUP_FIELD_NUMBER: _ClassVar[int]
         NEW_USER_ID_FIELD_NUMBER: _ClassVar[int]
         NEW_USER_GROUP_FIELD_NUMBER: _ClassVar[int]
+        IS_ESCALATION_FIELD_NUMBER: _ClassVar[int]
         old_user_id: str
         old_user_group: str
         new_user_id: str
         new_user_group: str
-        def __init__(self, old_user_id: _Optional[str] = ..., old_user_group: _Optional[str] = ..., new_user_id: _Optional[str] = ..., new_user_group: _Optional[str] = ...) -> None: ...
+        is_escalation: bool
+        def __init__(self, old_user_id: _Optional[str] = ..., old_user_group: _Optional[str] = ..., new_user_id: _Optional[str] = ..., new_user_group: _Optional[str] = ..., is_escalation: bool = ...) -> None: ...
     class UTECommented(_message.Message):
         __slots__ = ("user_comment_id", "user_id", "comment")
         USER_COMMENT_ID_FIELD_NUMBER: _ClassVar[int]

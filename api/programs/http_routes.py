@@ -55,7 +55,10 @@ _LISTING: Final[Mapping[str, Schema]] = {
 }
 _SEARCHING: Final[Mapping[str, Schema]] = {
     "workflow": _text("Only runs of this workflow, or of a job as `task:NAME`.", minLength=1),
-    "status": _text("Only runs with this status.", enum=["running", "paused", "completed", "failed"]),
+    "status": _text(
+        "Only runs with this status. `running` and `paused` include held runs.",
+        enum=["running", "paused", "held", "completed", "failed"],
+    ),
     "stage": _text("Only runs of the named workflow that are at this stage.", minLength=1),
     "since": _text("Only runs that started then or later.", format="date-time"),
     "until": _text("Only runs that started then or earlier.", format="date-time"),

@@ -41,8 +41,8 @@ export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
 export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR" | "MOVE";
 export type Retention_Source = "BUILT_IN" | "TENANT" | "CODE" | "OVERRIDE";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
-export type RunAction_Kind = "STARTED" | "ANSWERED" | "ASSIGNED" | "CANCELLED" | "PAUSED" | "RESUMED" | "ABORTED" | "TERMINATED" | "RESCUED" | "SKIPPED" | "FAILED" | "DISMISSED" | "REWOUND" | "SET" | "MIGRATED" | "MOVED" | "DELETED" | "STAGE" | "NOTIFICATION_FAILED";
-export type RunAction_Via = "DIRECT" | "BULK_JOB" | "SCHEDULE" | "PARENT" | "CHILD" | "SWITCH_RULE" | "MIGRATION_PLAN";
+export type RunAction_Kind = "STARTED" | "ANSWERED" | "ASSIGNED" | "CANCELLED" | "PAUSED" | "RESUMED" | "ABORTED" | "TERMINATED" | "RESCUED" | "SKIPPED" | "FAILED" | "DISMISSED" | "REWOUND" | "SET" | "MIGRATED" | "MOVED" | "DELETED" | "STAGE" | "NOTIFICATION_FAILED" | "SENT" | "INTERRUPTED" | "REQUESTED" | "ESCALATED" | "TIMED_OUT";
+export type RunAction_Via = "DIRECT" | "BULK_JOB" | "SCHEDULE" | "PARENT" | "CHILD" | "SWITCH_RULE" | "MIGRATION_PLAN" | "RUN";
 export type RunMatch_Source = "ID" | "INPUT" | "VARIABLE";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
 export type Split_Phase = "PREPARING" | "STARTING" | "CLEANING" | "DONE" | "ROLLED_BACK";
@@ -525,6 +525,8 @@ export interface CorrelatedEvent {
   repeated?: boolean;
   contentDiffers?: boolean;
   mayBeDoubled?: boolean;
+  caller?: string;
+  sendingRun?: string;
 }
 
 export interface CorrelatedEventConfig {
@@ -761,6 +763,8 @@ export interface ExternalEvent {
   handlerThreadNumber?: number;
   droppedReason?: string;
   outlivesRun?: boolean;
+  caller?: string;
+  sendingRun?: string;
 }
 
 export interface ExternalEventDef {
@@ -1439,6 +1443,7 @@ export interface ListRunActionsRequest {
   limit?: number;
   wfRunId?: WfRunId;
   withDetails?: boolean;
+  withEvents?: boolean;
 }
 
 export interface ListRunRowsRequest {
@@ -2500,6 +2505,7 @@ export interface RunAction {
   viaId?: string;
   form?: UserTaskRunId;
   changes?: RunAction_Change[];
+  event?: ExternalEventId;
 }
 
 export interface RunActionList {
@@ -3674,6 +3680,7 @@ export interface UserTaskEvent_UTEAssigned {
   oldUserGroup?: string;
   newUserId?: string;
   newUserGroup?: string;
+  isEscalation?: boolean;
 }
 
 export interface UserTaskEvent_UTECancelled {

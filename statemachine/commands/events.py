@@ -175,8 +175,9 @@ def delete_correlated_event(context: Context, request: DeleteCorrelatedEventRequ
 
 
 def _sign(context: Context, event: ExternalEvent | CorrelatedEvent, sending_run: str) -> None:
+    """The caller of the entry that has moved a sending run has not sent the event."""
     if version.COMPLETE_HISTORY.is_active(context.txn):
-        event.caller = context.principal
+        event.caller = "" if sending_run else context.principal
         event.sending_run = sending_run
 
 

@@ -12,7 +12,7 @@ import pytest
 from openpyxl import load_workbook
 from playwright.sync_api import expect
 
-from konik.sdk import Event, Request, SyncClient, ask, interrupt, reassign, stage, workflow
+from konik.sdk import Event, Request, SyncClient, ask, interrupt, reassign, stage, task, workflow
 from tests.console.clusters import working
 from tests.console.forms import button, field
 from tests.unit.sdk.cli.terminal import konik
@@ -50,6 +50,11 @@ def claim() -> None:
     ask(Expense, group="a", title="Sign", deadline=timedelta(days=2))
 
 
+@task
+def idle() -> None:
+    pass  # A worker needs a task.
+
+
 async def begin(client):
     await client.start(claim.options(id="claim"))
     for number in range(EXPENSES):
@@ -59,7 +64,7 @@ async def begin(client):
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with working(tmp_path_factory.mktemp("cluster"), 1, (expense, claim), (), begin) as cluster:
+    with working(tmp_path_factory.mktemp("cluster"), 1, (expense, claim), (idle,), begin) as cluster:
         yield cluster
 
 

@@ -290,6 +290,19 @@ def test_the_json_route_lists_runs_by_filter_and_page(kit):
     assert http.get("/v1/runs").status == http.get("/v1/runs?workflow=buy").status == 403
 
 
+@workflow(hold_failures=timedelta(days=1))
+def share(count: int) -> int:
+    return 120 // count
+
+
+def test_the_json_route_lists_held_runs(kit):
+    kit.deploy(share)
+    kit.start(share.options(id="held"), 0)
+    kit.start(expense)
+    runs = Gateway(kit.engine).get("/v1/runs?status=held").json["runs"]
+    assert [(run["id"], run["status"]) for run in runs] == [("held", "held")]
+
+
 def reader_of(kit, name):
     acls = {"acls": [{"resources": ["ACL_WORKFLOW"], "allowed_actions": ["READ"], "name": name}]}
     kit.engine.call("PutPrincipal", PutPrincipalRequest(id="reader", per_tenant_acls={"default": acls}))

@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from konik.api.pb.run_actions_pb2 import ListRunActionsRequest, RunAction, RunActionList
-from konik.sdk import Event, Request, ask, interrupt, reassign, sleep, timeout, vote, wait_until, workflow
+from konik.sdk import Event, Request, ask, interrupt, reassign, sleep, timeout, wait_until, workflow
 from konik.statemachine.queries import derived_actions
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
@@ -95,7 +95,7 @@ def test_an_event_keeps_its_caller_when_a_batch_gives_it_back_and_a_window_is_no
     first.terminate()
     second = cluster.start(batch)
     cluster.skip(2 * HOUR)
-    assert (second.result(), told(second)) == (["pen"], [("sent", "item", "shop")])
+    assert (second.result, told(second)) == (["pen"], [("sent", "item", "shop")])
 
 
 @workflow(deadline=10 * HOUR)
@@ -107,7 +107,9 @@ def late() -> None:
     with suppress(TimeoutError), timeout(HOUR):
         sleep(5 * HOUR)
     with suppress(TimeoutError):
-        vote(Approval, group="b", of=3, title="Vote", escalate=[reassign(HOUR, group="board")], deadline=2 * HOUR)
+        ask.several(
+            Approval, count=3, group="b", title="Vote", escalate=[reassign(HOUR, group="board")], deadline=2 * HOUR
+        )
     sleep(9 * HOUR)
 
 

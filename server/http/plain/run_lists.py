@@ -41,7 +41,8 @@ def _search(given: Mapping[str, str]) -> SearchWfRunRequest:
     search = SearchWfRunRequest(
         wf_spec_name=given.get("workflow"),
         id_prefix=given.get("id_prefix"),
-        statuses=_STATUSES[given["status"]] if "status" in given else (),
+        statuses=_STATUSES.get(given.get("status", ""), ()),
+        held_only=given.get("status") == "held",
         earliest_start=_timestamp(given, "since"),
         latest_start=_timestamp(given, "until"),
         roots_only="workflow" not in given and given.get("children", "").lower() != "true",

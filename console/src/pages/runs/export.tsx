@@ -16,7 +16,7 @@ export function RunsExport({ search, spec }: { search: Search; spec?: WfSpec }) 
   const names = parts.map(({ name }) => name);
   const chosen = names.filter((name) => !leftOut.includes(name));
   return (
-    <details class="runs-export">
+    <details>
       <summary>Export all matching runs</summary>
       <div class="filters" role="group" aria-label="Exported inputs">
         {names.map((name) => (

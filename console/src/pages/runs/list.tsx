@@ -18,6 +18,7 @@ import { Jobs, useJobs, workflowOf } from "../jobs";
 import { Backlogs } from "../queues/table";
 import { Chosen } from "./bulk_actions";
 import { LastHour } from "./chart";
+import { RunsExport } from "./export";
 import { FilterFields } from "./filters";
 import { NO_FILTERS, orderOf, searchFor, useRunPage } from "./search";
 import { keyOf, type Selection, useSelection } from "./selection";
@@ -61,6 +62,7 @@ export function Runs({ workflow }: { workflow?: string }) {
       />
       <Table runs={runs} selection={selection} />
       <Pager of={pages} next={next} label="Runs" isByTime={isByTime} />
+      {search && <RunsExport key={name} search={search} spec={spec.answer} />}
     </>
   );
   if (workflow) return <Panel title="Runs">{content}</Panel>;
