@@ -5,6 +5,7 @@ import struct
 from collections import Counter
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterator
 from contextlib import closing, contextmanager
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
 from typing import IO, Any, Final
@@ -91,7 +92,7 @@ class Export:
             case ExportRequest.CSV:
                 await _in_turns(csv_file.write(file, headings, self._stored()))
             case ExportRequest.XLSX:
-                workbook = XlsxFile(file, self._scratch)
+                workbook = await _in_thread(partial(XlsxFile, file, self._scratch))  # It imports the library.
                 await _in_turns(workbook.write(headings, self._stored()))
                 await _in_thread(workbook.close)
             case _:
@@ -122,10 +123,10 @@ async def _in_turns(steps: Generator[object]) -> None:
             await asyncio.sleep(0)
 
 
-async def _in_thread(work: Callable[[], None]) -> None:
+async def _in_thread[Result](work: Callable[[], Result]) -> Result:
     """Waits for the thread even after a cancellation, because it uses files that the caller deletes."""
     working = asyncio.ensure_future(asyncio.to_thread(work))
     try:
-        await asyncio.shield(working)
+        return await asyncio.shield(working)
     finally:
         await asyncio.wait([working])

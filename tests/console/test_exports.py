@@ -3,6 +3,7 @@
 import csv
 import io
 import re
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -19,7 +20,7 @@ from tests.unit.sdk.cli.terminal import konik
 
 pytestmark = pytest.mark.slow
 
-EXPENSES = 110
+EXPENSES = 105
 """More than a page of an export."""
 SECOND = timedelta(seconds=1)
 paid = Event("paid", str)
@@ -79,7 +80,8 @@ def cells(content):
 
 
 def command(cluster, file, *arguments):
-    konik(*arguments, "--to", str(file), "--server", cluster.addresses[0])
+    with ThreadPoolExecutor() as pool:  # The browser has this thread's event loop.
+        pool.submit(konik, *arguments, "--to", str(file), "--server", cluster.addresses[0]).result()
     return file.read_bytes()
 
 
@@ -117,7 +119,6 @@ def test_the_runs_of_the_filter_are_exported_with_the_chosen_inputs(page, cluste
     assert [row["inputs.budget"] for row in rows] == [str(number) for number in range(EXPENSES - 1, 0, -1)]
     assert {(row["stage"], row["status"], row["result"]) for row in rows} == {("Review", "completed", "19.90")}
     assert len(cells(download(page, "XLSX"))) == EXPENSES
-    page.screenshot(path="/tmp/export-runs.png")
 
 
 def test_an_export_that_breaks_off_saves_no_file(page):
@@ -132,17 +133,16 @@ def test_an_export_that_breaks_off_saves_no_file(page):
 
 
 def test_the_case_page_has_everything_that_changed_the_course_of_a_run(page, cluster):
-    page.goto("/#/runs/claim")
+    page.goto("/#/runs/claim/case")
     entries = page.get_by_role("region", name="What has happened").get_by_role("listitem")
     expected = ["Started", "Escalated Check to leads", "Timed out: Check"]
     expect(entries).to_contain_text(expected)
     with SyncClient(cluster.addresses) as client:
         client.send(paid, "claim", "by card")
         expect(entries.last).to_contain_text(re.compile("Sent paid.*by card"))
-        client.request("claim", ask_status, "Ada")
+        client.run(claim, "claim").request(ask_status, "Ada")
     expect(entries.last).to_contain_text(re.compile("Requested ask-status.*Ada.*Replied.*in review"))
     expect(entries).to_have_count(5)
     expect(page.locator(".facts")).to_contain_text(re.compile(r"Sign \(.*due"))
-    page.screenshot(path="/tmp/export-case.png")
     entries.get_by_role("link", name="Check", exact=True).click()
     expect(page.get_by_role("region", name="History")).to_contain_text("escalated to")

@@ -130,6 +130,7 @@ def test_an_auditor_sees_who_approved_and_what_they_saw(visit, history, images):
     headings, cells = csv.reader(lines)
     assert headings[0].startswith("\ufeff") and bank.REASONING in "".join(cells)
     assert not any(cell.startswith("-") for cell in cells)
+    assert cells[headings.index("values.amount")] == "7000.00"
     expect_no_action_or_error(page)
     look_at_both_widths(page, images / "answers.png")
 
