@@ -9,7 +9,7 @@ import { Pager, usePages } from "../../components/pager";
 import { RunLinkById } from "../../components/run_link";
 import { Time } from "../../components/time";
 import type { FormList, ListFormsRequest_Box as Box, UserTaskRun } from "../../contract";
-import { link, useQuery } from "../../routes";
+import { link, PAGE, useQuery } from "../../routes";
 import { Answers } from "./answers";
 import { MoveForms, useLedGroups, useMayAssign } from "./assignment";
 import { assigneeOf, Due, formLink, isSameUser, titleOf, turnoutText, useUser } from "./parts";
@@ -57,7 +57,13 @@ export function Inbox({ tab }: { tab?: string }) {
     () => counts && (boxes.find((box) => box !== "ANSWERED" && counts.get(box)?.count) ?? boxes[0]),
     [!counts, user, tab],
   );
-  const current = isAudit ? undefined : (boxes.find((box) => box.toLowerCase() === tab) ?? first);
+  const [query, change] = useQuery({ ...NO_FILTERS, box: "", [PAGE]: "" });
+  const current = isAudit ? undefined : (boxes.find((box) => box.toLowerCase() === (tab ?? query.box)) ?? first);
+  // Without their box in the address, a reload could apply the filters and the page to another one.
+  const needsBox = !tab && !query.box && Object.values(query).some(Boolean);
+  useEffect(() => {
+    if (needsBox && current) change({ box: current.toLowerCase(), [PAGE]: query[PAGE] });
+  }, [needsBox, current]);
   return (
     <main class="forms">
       <Header title="Forms">
@@ -96,11 +102,6 @@ function Forms({ box, userId, total }: { box: Box; userId?: string; total?: Form
   const search = JSON.stringify(filters);
   const pages = usePages();
   const isReader = useAllowed("ACL_USER_TASK", READING);
-  // Without its box in the address, a reload could apply the filters and the page to another one.
-  useEffect(() => {
-    const query = location.hash.split("?")[1];
-    if (query) location.replace(`${link("forms", box.toLowerCase())}?${query}`);
-  }, [search, pages.bookmark]);
   const { answer, trouble } = useCurrent(() => {
     const { title, name, user, group } = filters;
     const due = DUE.find(({ name }) => name === filters.due);
