@@ -34,13 +34,13 @@ class UnknownInput(ValueError):
 
 
 @contextmanager
-def opened(request: ExportRequest, directory: Path | None = None) -> Generator["Export"]:
+def opened(request: ExportRequest, directory: Path | None = None) -> Generator["SpooledExport"]:
     """Keeps the export's temporary files in `directory`, and deletes them afterwards."""
     with TemporaryDirectory(dir=directory) as scratch, TemporaryFile(dir=scratch) as spool:
-        yield Export(request, Path(scratch), spool)
+        yield SpooledExport(request, Path(scratch), spool)
 
 
-class Export:
+class SpooledExport:
     """Call `read` and then `write`. Both raise ExportTooLarge, and both leave the event loop to others between rows."""
 
     def __init__(self, request: ExportRequest, scratch: Path, spool: IO[bytes]) -> None:

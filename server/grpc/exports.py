@@ -44,7 +44,7 @@ class NodeExports:
         self._serving = serving
         self._directory = data_dir / "exports"
         self._reserve_bytes = reserve_bytes
-        self._open: set[export.Export] = set()
+        self._open: set[export.SpooledExport] = set()
         shutil.rmtree(self._directory, ignore_errors=True)  # A crash leaves users' values behind.
 
     def handlers(self, listener: Listener) -> Handlers:
@@ -71,7 +71,7 @@ class NodeExports:
                 self._open.remove(opened)
         return ok()
 
-    async def _read(self, opened: export.Export, by: Caller, context: RpcContext) -> None:
+    async def _read(self, opened: export.SpooledExport, by: Caller, context: RpcContext) -> None:
         async def query(method: str, request: Message, kind: type[Message], last_first: bool) -> Message:
             call = Call(method, by.tenant, by.principal, last_first=last_first)
             checked = admission.canonical(type(request), request.SerializeToString())
@@ -82,14 +82,14 @@ class NodeExports:
                 self._require_space(opened)
                 await write(context, ExportPiece(rows=opened.rows))
 
-    def _require_space(self, opened: export.Export) -> None:
+    def _require_space(self, opened: export.SpooledExport) -> None:
         if opened.rows_bytes > ROWS_BYTES_MAX:
             raise ExportTooLarge(f"a node exports at most {ROWS_BYTES_MAX >> 20} MiB of rows. {_ELSEWHERE}")
         spare = shutil.disk_usage(self._directory).free - self._reserve_bytes() - SPARE_BYTES
         if _DISK_FACTOR * sum(other.rows_bytes for other in self._open) > spare:
             raise ExportTooLarge(f"the node has too little disk space for this export. {_ELSEWHERE}")
 
-    async def _write(self, opened: export.Export, context: RpcContext) -> None:
+    async def _write(self, opened: export.SpooledExport, context: RpcContext) -> None:
         with TemporaryFile(dir=self._directory) as file:
             await opened.write(file)
             file.seek(0)

@@ -147,4 +147,5 @@ async def finish(client):
         for id, run in runs.items():
             assert_equal((id, await run.result()), (id, RESULTS[id][1]))
     actions = [(each.kind, each.reason) for each in (await runs["scored"].history()).actions]
+    actions = [action for action in actions if action != ("sent", "")]  # From 0.8.0 on, the history has the event too.
     assert_equal(actions, [("started", ""), ("paused", "ticket 7"), ("resumed", "solved")])
