@@ -30,6 +30,7 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest, Sche
 from konik.api.pb.step_times_pb2 import GetStepTimesRequest
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from konik.api.pb.task_run_pb2 import LHTaskError
+from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.encoding import set_timestamp
@@ -59,6 +60,10 @@ def order(thread: WorkflowThread) -> None:
 def order_with_place(thread: WorkflowThread) -> None:
     order(thread)
     thread.add_variable("place", VariableType.STR).searchable()
+
+
+def review(thread: WorkflowThread) -> None:
+    thread.assign_user_task("approval", user_group="sales")
 
 
 class Shop:
@@ -120,9 +125,22 @@ class Shop:
             self.call(
                 "RegisterTaskWorker", RegisterTaskWorkerRequest(task_worker_id=worker, task_def_id={"name": "ship"})
             )
+        self._answer_forms()
         self._split(self.random.randrange(2), finish=False)
         for _ in range(5):
             self._start()
+
+    def _answer_forms(self) -> None:
+        """Runs of its own have the answers, so that the other forms stay open."""
+        for cluster in self._definers:
+            cluster.put_workflow(review, "review")
+        self.wait(0)
+        for number in range(4):
+            self.call("RunWf", RunWfRequest(wf_spec_name="review", id=f"review-{number}"))
+            listing = queries.ListUserTaskRunRequest(wf_run_id={"id": f"review-{number}"})
+            (form,) = self.single.get("ListUserTaskRuns", listing, queries.UserTaskRunList).results
+            self.call("CompleteUserTaskRun", CompleteUserTaskRunRequest(user_task_run_id=form.id, user_id="ada"))
+            self.wait(0.05)
 
     def _split(self, parent: int, *, finish: bool) -> None:
         self.wait(0)

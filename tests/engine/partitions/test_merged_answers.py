@@ -10,6 +10,7 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from konik.api.pb import forms_pb2, limits_pb2, overview_pb2, runs_pb2, service_pb2
+from konik.api.pb.export_rows_pb2 import ListRunRowsRequest
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.retention_pb2 import ListRetentionChangesRequest
 from konik.cluster.replica.frontend import Call
@@ -91,6 +92,8 @@ def is_filtered(request: Any) -> bool:
     """Whether the search may skip candidates. Its bookmark can then be any key before the next result."""
     if isinstance(request, ListRetentionChangesRequest):
         return True
+    if isinstance(request, ListRunRowsRequest):
+        return is_filtered(request.search)
     if isinstance(request, SearchWfRunRequest):
         return bool(request.variable_filters or request.statuses or request.id_prefix)
     return isinstance(request, overview_pb2.ListSchedulesRequest) and bool(request.wf_spec_name)
