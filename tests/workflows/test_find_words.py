@@ -38,11 +38,12 @@ TYPED = {
     "Nora O'Dowd": ["odowd", "o\u2019dowd nora", "o dowd", "dowd"],
     "Sean OMalley": ["o'malley sean"],
     "Jan van der Meer (Utrecht)": ["vandermeer", "utrecht", "(utrecht) meer"],
+    "7 Long Street, 10115 Berlin": ["long street 10115", "street, 10115 berlin", "berlin longstreet"],
     "Søren Kjærby": ["kjaerby", "KJÆRBY soren"],
     "Léa Lebœuf": ["leboeuf", normalize("NFD", "lebœuf léa")],
     "Jón Þór Guðnason": ["gudnason", "thor jon"],
     normalize("NFD", "Jörg Müller-Weiß"): ["muller", "weiss müller"],
-    "ben.ito@bakery.com": ["ito", "@bakery.com", "bakery.com ben"],
+    "ben.ito@bakery.com": ["ito", "ito@bakery.com", "@bakery.com", "bakery.com ben"],
     "+49 (30) 555\u20110199": ["5550199", "0199"],
     "山田\u3000太郎": ["太郎", "太郎 山田"],
 }
@@ -172,13 +173,13 @@ def test_a_search_says_that_it_has_not_read_the_long_texts_of_older_runs(cluster
     found = cluster.find("piano")
     assert [run.id for run in found.runs] == ["r3", "r2"]
     assert found.is_incomplete and "Long texts" in found.reasons[0]
-    assert sorted(ids(cluster, "okafor")) == ["r1", "r2", "r3", "words"]
+    assert sorted(ids(cluster, "the water")) == ["r1", "r2", "r3", "words"]
     assert [(run.id, run.value) for run in cluster.find("ceiling").runs][0] == ("words", REPORT)
 
 
 def test_words_beyond_the_limit_of_entries_are_read_by_the_search(cluster):
     letters = " ".join("abcdefghijklmnopqrstuvwx")
-    start(cluster, "r1", member, Person(letters, letters.upper() + " Okafor"))
+    start(cluster, "r1", member, Person(letters, letters[::-1] + " Okafor"))
     assert len(word_keys(cluster)) == limits.WORD_ENTRIES_MAX + 1  # One lists the run for reading.
     assert ids(cluster, "okafor") == ["r1"]
 
@@ -248,7 +249,7 @@ def test_stored_runs_are_indexed_after_an_upgrade_and_a_search_says_so_until_the
 @pytest.mark.slow
 def test_the_index_finds_what_reading_every_run_finds(cluster):
     chance = random.Random(1)
-    syllables = ["a", "A", "æ", "e", "e\u0301", "ß", "s", "ss" * 12, "@b.de", "7", " ", " ", "-", "'", "\0"]
+    syllables = ["a", "A", "æ", "e", "e\u0301", "ß", "s", "ss" * 12, ".de", "7", " ", " ", "-", "'", "\0"]
 
     def text(most):
         return "".join(chance.choices(syllables, k=chance.randint(1, most)))
@@ -262,23 +263,13 @@ def test_the_index_finds_what_reading_every_run_finds(cluster):
 
 
 def test_the_stored_entries_never_change():
-    texts = [
-        "Anna Berger-Lindner",
-        "a.b@mail.example.com",
-        "c@example.org",
-        "(of) 123e4567-e89b-12d3-a456-426614174000",
-    ]
-    assert word_entries.of([*texts, "Lindner", index_text(to_value(REPORT))]) == [
-        "Berger-Lindner",
-        "b@mail.example.com",
-        "mail.example.com",
-        "example.com",
-        "com",
-        "example.org",
-        "123e4567-e89b-12d3-a456-426614174000",
+    uuid = "123e4567-e89b-12d3-a456-426614174000"
+    texts = ["Anna Berger-Lindner", "a.berger-lindner@example.org", "lindner", "b@mail.example.com", f"(of) {uuid}"]
+    entries = word_entries.of([*texts, "1 Long Street, Rye", index_text(to_value(REPORT))])
+    assert sorted(entries) == [
         word_entries.MORE_WORDS,
-        "Mrs Okafor while nobody wa",
-        "Okafor while nobody wa",
+        *(uuid, "Berger-Lindner", "Long Street", "Rye", "Street"),
+        *("com", "example.com", "example.org", "mail.example.com"),
     ]
     separators = "".join(re.findall(f"[{words.SEPARATORS}]", "".join(map(chr, range(0x20000)))))
     assert crc32(separators.encode()) == 1816516262

@@ -22,11 +22,14 @@ _UUID: Final = "[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}"
 _WORD: Final = re.compile(rf"({_UUID}|(?<=@){_LETTER}+\.[a-z]{{2,3}}(?!{_LETTER}|\.{_LETTER})|{_LETTER}+)")
 """Nobody searches for the middle of a UUID, or for the `com` of an email address, and each would cost an entry."""
 
+_CLAUSE_END: Final = re.compile(", |(?=@)")
+
 
 def split(text: str) -> list[str]:
     return _WORD.findall(text)
 
 
 def tails(text: str) -> list[str]:
-    """Returns the rest of the text from each word on, except from the first."""
-    return [text[word.start() :] for word in _WORD.finditer(text)][1:]
+    """Returns the rest of the clause from each word on, except from the text's first. A comma or an @ ends a clause."""
+    clauses = _CLAUSE_END.split(text)
+    return [clause[word.start() :] for clause in clauses for word in _WORD.finditer(clause)][1:]
