@@ -253,6 +253,9 @@ benchmark-corners: setup ## Measure unchanged deploys, lists of forms, HTTP comp
 benchmark-disk: setup ## Compare the state's size, and the speed on a large state, with the last release; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_disk $(OPTIONS)
 
+benchmark-words: setup ## Measure what the index of words costs in disk and instructions, and what a search costs
+	$(V)/python -m scripts.benchmark_words $(OPTIONS)
+
 benchmark-encryption: setup ## Compare the CPU time of encrypted and plain backups; OPTIONS=--help
 	$(V)/python -m scripts.benchmark_encryption $(OPTIONS)
 
