@@ -188,6 +188,23 @@ def test_each_error_goes_when_its_field_is_corrected(page, client):
     assert run.result(30) == 6
 
 
+STORED_BYTES = """async () => {
+  const resultOf = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+  const uploads = (await resultOf(indexedDB.open("uploads"))).transaction("uploads").objectStore("uploads");
+  const [{ content }] = await resultOf(uploads.getAll());
+  return [...new Uint8Array(await new Blob([content]).arrayBuffer())];
+}"""
+
+
+def test_the_browser_stores_no_readable_copy_of_an_upload(page, client):
+    opened(page, client, collect)
+    field(page, "Front").set_input_files(PICTURE)
+    expect(page.get_by_role("img", name=PICTURE.name)).to_be_visible()
+    stored = bytes(page.evaluate(STORED_BYTES))
+    assert len(stored) >= PICTURE.stat().st_size
+    assert PICTURE.read_bytes()[:32] not in stored
+
+
 def test_an_upload_has_its_preview_after_a_reload_whether_or_not_it_is_saved(page, client):
     opened(page, client, collect)
     preview = page.get_by_role("img", name=PICTURE.name)

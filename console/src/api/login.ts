@@ -10,7 +10,6 @@ import {
 } from "oauth4webapi";
 import { overNetwork } from "./connection";
 import { session, store, stored, type Tokens } from "./session";
-import { discardUploads } from "./uploads";
 
 const REVOCATION_TIMEOUT_MS = 3000;
 /** The hosts of Entra ID's issuers: v2 and v1 tokens, in each of Microsoft's clouds, and external tenants. */
@@ -77,7 +76,6 @@ export async function logOut(): Promise<void> {
   const { refresh_token, id_token } = session.tokens ?? {};
   const provider = stored<Provider>(PROVIDER_KEY);
   sessionStorage.clear();
-  await discardUploads();
   if (provider) localStorage.setItem(LOGGED_OUT_KEY, "true");
   const signal = AbortSignal.timeout(REVOCATION_TIMEOUT_MS);
   if (refresh_token)

@@ -1,15 +1,21 @@
 /**
- * The browser's copies of its uploads, by their ids. They outlast a reload, as typed text does.
+ * The browser's copies of its uploads, by their ids. Like typed text, they outlast a reload, but no logout or closed tab.
  *
- * The node serves a file only when a draft or an answer has it, and session storage is too small for files.
+ * The node serves a file only when a draft or an answer has it. Session storage is too small for files, so it has only
+ * the key of each copy, and the browser's database has the encrypted bytes.
  */
+
+import { store, stored } from "./session";
 
 const NAME = "uploads";
 const KEPT_MS = 24 * 3_600_000;
+/** Each key encrypts one file, so the nonce can be fixed. */
+const CIPHER = { name: "AES-GCM", length: 256, iv: new Uint8Array(12) };
 
 interface Upload {
   id: string;
-  content: Blob;
+  content: ArrayBuffer;
+  type: string;
   time: number;
 }
 
@@ -20,31 +26,27 @@ function resultOf<T>(request: IDBRequest<T>): Promise<T> {
   });
 }
 
-/** Removes the expired copies first. */
-async function openStore(): Promise<IDBObjectStore> {
+async function openUploads(): Promise<IDBObjectStore> {
   const opening = indexedDB.open(NAME);
-  opening.onupgradeneeded = () => opening.result.createObjectStore(NAME, { keyPath: "id" });
-  const store = (await resultOf(opening)).transaction(NAME, "readwrite").objectStore(NAME);
-  for (const { id, time } of await resultOf<Upload[]>(store.getAll()))
-    if (time < Date.now() - KEPT_MS) store.delete(id);
-  return store;
+  opening.onupgradeneeded = () => opening.result.createObjectStore(NAME, { keyPath: "id" }).createIndex("time", "time");
+  return (await resultOf(opening)).transaction(NAME, "readwrite").objectStore(NAME);
 }
 
-/** A browser may refuse the storage. The file then has no preview until it is saved. */
-function attempt<T>(request: (store: IDBObjectStore) => IDBRequest<T>): Promise<T | undefined> {
-  return openStore()
-    .then((store) => resultOf(request(store)))
-    .catch(() => undefined);
-}
-
-export async function keepUpload(id: string, content: Blob): Promise<void> {
-  await attempt((store) => store.put({ id, content, time: Date.now() } satisfies Upload));
+/** Also removes the expired copies. */
+export async function keepUpload(id: string, file: Blob): Promise<void> {
+  const key = await crypto.subtle.generateKey(CIPHER, true, ["encrypt"]);
+  const content = await crypto.subtle.encrypt(CIPHER, key, await file.arrayBuffer());
+  const uploads = await openUploads();
+  const expired = await resultOf(uploads.index("time").getAllKeys(IDBKeyRange.upperBound(Date.now() - KEPT_MS)));
+  for (const old of expired) uploads.delete(old);
+  await resultOf(uploads.put({ id, content, type: file.type, time: Date.now() } satisfies Upload));
+  store(`${NAME}/${id}`, [...new Uint8Array(await crypto.subtle.exportKey("raw", key))]);
 }
 
 export async function keptUpload(id: string): Promise<Blob | undefined> {
-  return (await attempt<Upload | undefined>((store) => store.get(id)))?.content;
-}
-
-export async function discardUploads(): Promise<void> {
-  await attempt((store) => store.clear());
+  const secret = stored<number[]>(`${NAME}/${id}`);
+  const upload = secret && (await resultOf<Upload | undefined>((await openUploads()).get(id)));
+  if (!upload) return undefined;
+  const key = await crypto.subtle.importKey("raw", new Uint8Array(secret), CIPHER, false, ["decrypt"]);
+  return new Blob([await crypto.subtle.decrypt(CIPHER, key, upload.content)], { type: upload.type });
 }

@@ -41,7 +41,7 @@ async function problemOf(response: Response): Promise<Error> {
 const INLINE = /^(image\/(png|jpeg|webp|gif)|application\/pdf)$/;
 
 async function contentOf(route: string | undefined, id: string, signal: AbortSignal): Promise<Blob | undefined> {
-  const uploaded = await keptUpload(id);
+  const uploaded = await keptUpload(id).catch(() => undefined);
   if (uploaded || !route) return uploaded;
   const options = { signal: AbortSignal.any([signal, untilOutage()]) };
   const send = (headers: Record<string, string>) =>
@@ -128,7 +128,8 @@ async function upload(route: string, file: File, progress: (share: number) => vo
   if (!response.ok) throw await problemOf(response);
   const value = parseJson(await response.text());
   const { id, mediaType } = fileOf(value)!;
-  await keepUpload(id, file.slice(0, file.size, INLINE.test(mediaType) ? mediaType : "application/octet-stream"));
+  const copy = file.slice(0, file.size, INLINE.test(mediaType) ? mediaType : "application/octet-stream");
+  await keepUpload(id, copy).catch(() => {}); // If the browser refuses it, the file has no preview until it is saved.
   return value;
 }
 
