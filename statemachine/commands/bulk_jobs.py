@@ -29,10 +29,18 @@ from konik.statemachine.queries.calls import union
 from konik.statemachine.queries.shared.pagination import between, created
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import failed_precondition, invalid, not_found
-from konik.statemachine.runs import bulk_migration, bulk_retention, deletion, deliveries, run_actions, wf_runs
+from konik.statemachine.runs import (
+    bulk_control,
+    bulk_migration,
+    bulk_retention,
+    deletion,
+    deliveries,
+    run_actions,
+    wf_runs,
+)
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import bulk_repair, resolution
-from konik.statemachine.runs.jobs import control, progress, queue
+from konik.statemachine.runs.jobs import progress, queue
 from konik.statemachine.runs.queues import actions
 from konik.statemachine.security import carriers
 from konik.statemachine.security.subject import wf_spec_of_job
@@ -133,7 +141,7 @@ def _on_batch_due(context: Context, work: BulkWork, created_ms: int) -> None:
 def _start_batch(context: Context, job: BulkJob, work: BulkWork, repair: BulkRepair | None) -> None:
     """Runs the batch, or asks its partition to run it."""
     if job.HasField("bulk_control"):
-        control.run_batch(context, job, work)
+        bulk_control.run_batch(context, job, work)
     elif work.partition != routing.own_number(context.txn):
         batch = BulkBatch(job=job, work=work, repair=repair)
         if job.HasField("bulk_migration"):
