@@ -75,9 +75,8 @@ class SpooledExport:
             seen = set[str]()
             async for page in _each_page(query, "ListRunRows", runs, RunRowList, is_latest_first(search)):
                 yield [row for row in page.results if row.run not in seen]
-                if (
-                    search.call_state or search.held_only
-                ):  # A run with several calls or failures can be on several pages.
+                # A run with several calls or failures can be on several pages.
+                if search.call_state or search.held_only:
                     seen.update(row.run for row in page.results)
         else:
             answers = ListAnswersRequest()

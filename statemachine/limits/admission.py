@@ -137,6 +137,7 @@ _FIELDS_BY_LIMIT: Final = {
         PreviewMigrationRequest.bookmark ListLimitsRequest.bookmark ListLimitKeysRequest.bookmark
         ListCallsRequest.bookmark ListFormsRequest.bookmark ListFormsRequest.user_id GetFormRequest.user_id
         ListAnswersRequest.bookmark ListAnswersRequest.user_id ListRunRowsRequest.bookmark
+        ListFormsRequest.assignee ConvertAnswerRequest.user_id
         ListSchemasRequest.bookmark
         FindRunsRequest.bookmark FindRunsRequest.text
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value

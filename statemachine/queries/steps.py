@@ -61,9 +61,8 @@ def added_up(wf_runs: Sequence[Iterable[StepCount]], bookmark: bytes | None) -> 
     """Returns the page for the counts of some WfRuns. It changes these counts."""
     totals = dict[_Node, StepCount]()
     for count in chain.from_iterable(wf_runs):
-        if (
-            total := totals.setdefault((count.thread_spec_name, count.node_name, count.step.place), count)
-        ) is not count:
+        node = count.thread_spec_name, count.node_name, count.step.place
+        if (total := totals.setdefault(node, count)) is not count:
             total.waiting += count.waiting
             total.retrying += count.retrying
             total.failed += count.failed

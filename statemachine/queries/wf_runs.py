@@ -103,8 +103,8 @@ def find[Page: Results](reader: Reader, request: SearchWfRunRequest, page: Page,
             looks_up=True,
         )
     if request.held_only and not is_narrow:
-        held = [each for each in incidents.stored(reader, request.wf_spec_name) if each.state == Incident.HELD]
-        lists = [records.wf_runs_prefix(reader.tenant, each.wf_spec_name, each.id) for each in held]
+        held = [found for found in incidents.stored(reader, request.wf_spec_name) if found.state == Incident.HELD]
+        lists = [records.wf_runs_prefix(reader.tenant, incident.wf_spec_name, incident.id) for incident in held]
         holding = _pick(reader, filters, _each_run_once(IncidentRun), request)
         return add(everything(calls.common_prefix(reader)), holding, calls.union(reader, lists), looks_up=True)
     if request.id_prefix and not request.input_filters and not request.HasField("parent_wf_run_id"):

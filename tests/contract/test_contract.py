@@ -77,6 +77,7 @@ EXTENSION_MESSAGES = {
     "DeclaredEvent",
     "FailureEdge",
     "FailureHold",
+    "FirstForm",
     "GroupRun",
     "Header",
     "IndexedInput",

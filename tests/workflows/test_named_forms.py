@@ -58,10 +58,14 @@ def test_a_repeated_answer_does_nothing_and_another_is_refused(cluster, pending)
     assert (cluster.calls, [each.notes for each in client.forms()]) == ([("refund", 5)], ["refund 5000"])
 
 
+FIRST_FORM = 1
+"""Its position in the history."""
+DISCARD = "discard:tool-approval"
+
 ENDINGS = {
     "deadline": lambda cluster: cluster.skip(timedelta(days=2)),
     "abort": lambda cluster: cluster.abort("a_1"),
-    "rewind": lambda cluster: cluster.sync_client().run(support, "a_1").rewind(refund),
+    "rewind": lambda cluster: cluster.sync_client().run(support, "a_1").rewind(FIRST_FORM, accept=[DISCARD]),
     "replace": lambda cluster: (asked(cluster, 1, 5000, if_exists="replace"), cluster.answer(YES)),
 }
 
@@ -74,6 +78,14 @@ def test_the_id_of_a_form_that_has_gone_names_no_other(cluster, ending):
     with pytest.raises((FailedPrecondition, NotFound), match=r"was cancelled|no longer exists"):
         cluster.answer(YES, id=seen.id)
     assert set(cluster.calls) == {("refund", 1)}
+
+
+def test_the_id_of_a_form_leads_to_the_same_question_after_a_rewind(cluster):
+    cluster.answer(YES, id=asked(cluster, 1, 5).id)
+    (seen,) = cluster.forms()
+    cluster.sync_client().run(support, "a_1").rewind(refund)
+    cluster.answer(YES, id=seen.id)
+    assert cluster.calls == [("refund", 1), ("refund", 1), ("refund", 5)]
 
 
 def test_an_id_must_fit_the_run_and_the_class(cluster):

@@ -102,7 +102,7 @@ def test_a_model_omits_the_fields_that_it_leaves_to_their_defaults():
 
 
 def test_none_replaces_a_proposal_even_if_the_caller_cannot_read_the_form(monkeypatch):
-    async def denied(client, id):
+    async def denied(client, id, user):
         raise PermissionDenied("GetForm", grpc.StatusCode.PERMISSION_DENIED, "no")
 
     cluster = Cluster(claim)

@@ -145,7 +145,7 @@ def test_a_built_workflow_has_the_fields_of_its_struct_defs():
     [
         ("TASK RUN price", "", ""),
         ("WORKFLOW RUN cart", "abortRun startCart", "CartInputs"),
-        ("WORKFLOW READ save-card", "getRun getSaveCardRun", "Card SaveCardRun"),
+        ("WORKFLOW READ save-card", "getRun getSaveCardRun listRuns", "Card SaveCardRun"),
         ("WORKFLOW RUN task:price", "", ""),
         ("WORKFLOW RUN task:price, TASK RUN price", "abortRun startPriceJob", "Line PriceJobInputs Size"),
         ("EXTERNAL_EVENT RUN paid", "sendPaidEvent sendPaidEventByKey", ""),

@@ -23,6 +23,7 @@ SERVICES = [
     "grpc.reflection.v1alpha.ServerReflection",
     "konik.v1.Changes",
     "konik.v1.Cluster",
+    "konik.v1.Exports",
     "konik.v1.Forms",
     "konik.v1.Limits",
     "konik.v1.Overview",
