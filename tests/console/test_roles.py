@@ -224,7 +224,7 @@ def prepare(page, served, role):
 
 
 @pytest.mark.sampled(3)
-@pytest.mark.parametrize("role", sorted(ROLES.keys() - {"support", "auditor"}, key=lambda role: role != "operator"))
+@pytest.mark.parametrize("role", ["operator", *sorted(ROLES.keys() - {"operator", "support", "auditor"})])
 def test_a_role_sees_its_pages_and_can_do_what_they_enable(visit, served, role):
     """It comes last, because it adds runs. The two roles that only read have their own test."""
     page = visit("robin", role)
