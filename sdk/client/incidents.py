@@ -72,6 +72,12 @@ class Incident:
     queue: str | None = None
 
 
+class CountedIncident(Incident):
+    """An incident whose count a person confirms. An action leaves out the runs that have joined it since."""
+
+    __slots__ = ()
+
+
 @dataclass(frozen=True, slots=True)
 class Resolution:
     """The progress of a bulk job that acts on the runs of an incident, or on the calls of a queue.
@@ -284,6 +290,8 @@ async def repair(
 
 
 def _request(incident: Incident, action: Any, reason: str, **more: Any) -> pb.ResolveIncidentRequest:
+    if isinstance(incident, CountedIncident):
+        more["confirmed"] = pb.ConfirmedRuns(wf_runs=incident.runs, until=incident.latest_time)
     return pb.ResolveIncidentRequest(
         wf_spec_name=incident.workflow, id=incident.id, action=action, reason=reason, **more
     )

@@ -29,7 +29,7 @@ from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.cli.values import moment
 from konik.sdk.client import incidents
 from konik.sdk.client.async_client import Client
-from konik.sdk.client.incidents import Incident, OnProgress, Resolution
+from konik.sdk.client.incidents import CountedIncident, Incident, OnProgress, Resolution
 from konik.sdk.errors import KonikError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.registration.specs import version_text
@@ -302,7 +302,7 @@ async def _find(client: Client, id: str, workflow: str | None) -> Incident:
         raise UsageError(f"there is no incident {id!r}; `konik incidents` lists the current ones")
     if len(found) > 1:
         raise UsageError(f"{len(found)} incidents have an id that starts with {id}; write more of it")
-    return found[0]
+    return CountedIncident(**asdict(found[0]))
 
 
 def follow_job(

@@ -11,6 +11,7 @@ from typer.testing import CliRunner
 
 from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
 from konik.sdk import Finding, InvalidArgument, MigrationGroup, MigrationReport, Var, sleep, workflow
+from konik.sdk.cli import previews
 from konik.sdk.cli.main import app
 from konik.testing import Cluster
 from tests.samples import sample
@@ -191,6 +192,19 @@ def test_business_errors_are_listed_last_and_not_as_failed(monkeypatch):
     assert shown.index("held") < shown.index("business") and "failed" not in shown
     assert [each.is_business_error for each in desk.incidents()] == [True, False]
     assert "dismiss 2 runs of share with a business error?" in konik("incidents", "abort", id, answer="n\n").stdout
+
+
+def test_a_run_that_joins_an_incident_during_the_question_is_left_out(monkeypatch):
+    desk, id = desk_with(monkeypatch, incidents.old_total, 1, 1)
+
+    def confirm_late(question):
+        desk.skip(timedelta(seconds=1))
+        desk.start(incidents.old_total.options(id="late"), 1)
+        return question.startswith("dismiss 2 ")
+
+    monkeypatch.setattr(previews, "confirmed", confirm_late)
+    konik("incidents", "abort", id)
+    assert [(incident.runs, incident.latest_run) for incident in desk.incidents()] == [(1, "late")]
 
 
 def test_a_deploy_names_the_failed_runs_that_it_leaves(monkeypatch):
