@@ -90,7 +90,7 @@ def generated_sources():
     """Takes fixed seeds for each campaign of `make fuzz`."""
     for part in bounds.FRESH:
         if not isinstance(getattr(part, "plain", part), Exhaustive):
-            yield from (IMPORTS + Program(part.workflow(seed)).source for seed in range(12))
+            yield from (IMPORTS + Program(part.workflow(seed)).source for seed in range(24))
     yield from map(written, range(30))
 
 

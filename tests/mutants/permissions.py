@@ -7,6 +7,7 @@ MATRIX = PEOPLE_TESTS + "test_each_caller_may_do_what_the_matrix_says"
 FALLBACK = PEOPLE_TESTS + "test_with_groups_nobody_falls_back_to_anonymous_or_to_a_group_of_their_name"
 INBOX_TESTS = "workflows/test_inbox.py::"
 OPTION_TESTS = "workflows/test_form_options.py::"
+BULK_TESTS = "workflows/test_bulk_control.py::"
 
 PEOPLE, COMMANDS = "konik.statemachine.runs.people", "konik.statemachine.commands.user_tasks"
 ACCESS = "konik.statemachine.security.access"
@@ -80,7 +81,7 @@ MUTANTS = (
     Mutant(
         "a person reads no foreign form",
         QUERIES,
-        "    people.require_visible(reader, task)\n",
+        "    people.require_visible(reader, votes.visible_seat(reader, task) if is_foreign_seat else task)\n",
         "",
         INBOX_TESTS + "test_a_person_cannot_read_the_forms_of_others",
     ),
@@ -122,8 +123,29 @@ MUTANTS = (
     Mutant(
         "keep_steps frees no signer",
         "konik.statemachine.runs.four_eyes",
-        "if _counted_answer(context, form, name) is None:",
+        "if counted_answer(context, form, name) is None:",
         "if True:",
         OPTION_TESTS + "test_an_answer_outlasts_its_dropped_step_only_while_it_counts",
+    ),
+    Mutant(
+        "listed runs: each workflow needs its permission",
+        "konik.statemachine.commands.bulk_control",
+        "context.require((ACL_WORKFLOW, needed), selection.wf_spec_name)",
+        "pass",
+        BULK_TESTS + "test_the_caller_needs_the_permission_for_every_run_or_no_job_starts",
+    ),
+    Mutant(
+        "listed runs: a run belongs to the named workflow",
+        "konik.statemachine.runs.bulk_control",
+        "wf_run.wf_spec_id.name == order.wf_spec_name and ",
+        "",
+        BULK_TESTS + "test_a_run_is_not_reached_under_the_name_of_another_workflow",
+    ),
+    Mutant(
+        "a secret ballot hides the values of others",
+        "konik.statemachine.runs.form_secrets",
+        "    votes.keep_only_values_of(form, reader.principal)\n",
+        "",
+        "workflows/test_votes.py::test_no_voter_reads_anothers_secret_answer_or_draft",
     ),
 )
