@@ -254,6 +254,20 @@ def test_an_answer_to_the_earlier_title_is_refused_and_all_typing_is_kept(page, 
     assert run.result(30) == ["saved, and more", "1234"]
 
 
+def test_a_page_whose_title_has_changed_under_the_users_eyes_refuses_the_first_answer(page, client):
+    client.deploy(mistyped := reviewing("followed", "Asess"))
+    run = opened(page, client, mistyped)
+    field(page, "Note").fill("typed")
+    field(page, "Pin").fill("1234")
+    client.deploy(reviewing("followed", "Assess"), migrate=True, accept=["again:review"])
+    expect(answer_form(page)).to_contain_text("It is now “Assess”")
+    button(page, "Answer").click()
+    expect(answer_form(page).get_by_role("alert")).to_contain_text("this answer has no effect")
+    assert len(client.forms(run)) == 1
+    button(page, "Answer").click()
+    assert run.result(30) == ["typed", "1234"]
+
+
 def test_typing_outlasts_a_rewind_and_a_reload_under_either_link(page, client):
     run = opened(page, client, REVIEW)
     field(page, "Note").fill("not saved")

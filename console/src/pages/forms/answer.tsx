@@ -137,6 +137,10 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
       return complete(Object.fromEntries(present));
     });
   const submit = async (results: Values) => {
+    // The cluster cannot tell that a live page has shown the earlier title, which may be the only one that was read.
+    const wasRefused = command.trouble instanceof Refusal && command.trouble.code === "failed_precondition";
+    if (isReworded && !wasRefused)
+      throw new Refusal("failed_precondition", "The form has changed, so this answer has no effect. Answer it again.");
     await sendComment();
     await answer({ ...masks, ...results });
     give({ ...masks, ...results });
