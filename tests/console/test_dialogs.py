@@ -39,8 +39,9 @@ def ship(order: str) -> str:
 
 
 @workflow
-def split(seats: int) -> int:
-    subscriptions.open_account("Ada")
+def split(seats: int, rounds: int = 1) -> int:
+    for _ in range(rounds):
+        subscriptions.open_account("Ada")
     return 120 // seats
 
 
@@ -284,6 +285,14 @@ def test_a_variable_is_set_only_if_it_was_changed_and_the_run_can_read_it(page):
     assert "repairsMade" not in call(page, "GetWfRun", id=id)
     answer(page, "Abort", {})
     assert "was aborted" in refusal(page, "Set a variable")
+
+
+def test_a_long_run_that_would_fail_again_in_its_code_is_not_offered_a_rescue(page):
+    """Its dry run takes several calls."""
+    id = begin(page, "split", seats={"int": 0}, rounds={"int": 250})
+    eventually(lambda: call(page, "GetWfRun", id=id)["status"] == "ERROR", "the failure")
+    page.goto(f"/#/runs/{id}")
+    assert "fails again with ZeroDivisionError" in refusal(page, "Rescue")
 
 
 @pytest.mark.parametrize(("name", "inputs"), [("split", {}), ("share", {"customer": {"str": "Grace"}})])

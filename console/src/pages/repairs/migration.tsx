@@ -31,11 +31,11 @@ interface DryRun {
   trouble?: Error;
 }
 
-/** Judges `runs`, or all runs of the workflow. */
-function useDryRun(migrate: RepairAction_Migrate, runs?: WfRunId[]): DryRun & { stop: () => void } {
+/** Judges `runs`, or all runs of the workflow. It starts again when `migrate` or `occasion` changes. */
+export function useDryRun(migrate: RepairAction_Migrate, runs?: WfRunId[], occasion?: unknown) {
   const [known, tell] = useState<DryRun & { asked?: string }>({ lines: [], state: "running" });
   const stop = useRef(() => {});
-  const asked = JSON.stringify(migrate);
+  const asked = JSON.stringify([migrate, occasion]);
   useEffect(() => {
     let [lines, isOver]: [Line[], boolean] = [[], false];
     const report = (state: DryRun["state"], trouble?: Error) => isOver || tell({ asked, lines, state, trouble });
@@ -57,7 +57,8 @@ function useDryRun(migrate: RepairAction_Migrate, runs?: WfRunId[]): DryRun & { 
     stop.current = () => (report("stopped"), (isOver = true));
     return () => void (isOver = true);
   }, [asked]);
-  return { ...(known.asked === asked ? known : { lines: [], state: "running" }), stop: () => stop.current() };
+  const current: DryRun = known.asked === asked ? known : { lines: [], state: "running" };
+  return { ...current, stop: () => stop.current() };
 }
 
 interface Props {
