@@ -113,12 +113,25 @@ def test_after_clearing_all_matching_runs_one_tick_is_one_run(page, client, clea
     assert runs[3].history().actions[-1].reason == "audit"
 
 
+def test_ticks_last_while_the_user_turns_the_pages(page, client):
+    start(client, "turned", 26)
+    page.goto("/#/runs?id=turned")
+    page.get_by_label("Choose turned-00").check()
+    page.get_by_role("button", name="Next").click()
+    page.get_by_label("Choose turned-25").check()
+    expect(rows(page)).to_contain_text(["turned-25", "Not on this page, and still selected"])
+    page.get_by_role("button", name="Previous").click()
+    expect(rows(page)).to_have_count(26)
+    expect(page.get_by_label("Choose turned-00")).to_be_checked()
+    expect(selected(page)).to_have_text("2 selected")
+
+
 def test_a_selected_run_that_leaves_the_live_page_stays_visible_and_other_filters_drop_it(page, client):
     leaving, _ = start(client, "live", 2)
     page.goto("/#/runs?id=live&state=running")
     page.get_by_label("Choose live-00").check()
     leaving.pause()
-    expect(rows(page).last).to_contain_text(re.compile("live-00.*No longer on this page, and still selected"))
+    expect(rows(page).last).to_contain_text(re.compile("live-00.*Not on this page, and still selected"))
     expect(page.get_by_label("Choose live-00")).to_be_checked()
     look(page, "selection")
     for state in ("paused", "running"):

@@ -39,7 +39,7 @@ export function Runs({ workflow }: { workflow?: string }) {
   const found = useRunPage(search, pages.bookmark, !workflow);
   const runs = found.answer?.results ?? [];
   const next = found.answer?.bookmark;
-  const selection = useSelection(search, pages.bookmark, runs);
+  const selection = useSelection(search, runs);
   const jobs = useJobs((job) => job.bulkControl && (!workflow || workflowOf(job) === workflow));
   const openRun = () => {
     const id = runs.length === 1 ? idText(runs[0]!.id) : filters.id.trim();
@@ -87,7 +87,7 @@ function NoRuns({ isFiltered, isPartial }: { isFiltered: boolean; isPartial: boo
   );
 }
 
-/** A ticked run that leaves the live page keeps its row, so that no action reaches a run that the user cannot see. */
+/** A ticked run that is not on this page keeps its row, so that no action reaches a run that the user cannot see. */
 function Table({ runs, selection }: { runs: RunSummary[]; selection: Selection }) {
   const mayAct = !useContext(IsReadOnly);
   const left = selection.spansPages ? [] : selection.elsewhere;
@@ -139,7 +139,7 @@ function Table({ runs, selection }: { runs: RunSummary[]; selection: Selection }
               <Progress of={run} />
             ) : (
               <td colSpan={4} class="faint">
-                No longer on this page, and still selected
+                Not on this page, and still selected
               </td>
             )}
           </tr>

@@ -9,11 +9,10 @@ import { everyRun, type Search } from "./search";
 const RUNS_MAX = 20_000;
 
 interface State {
-  /** The search and the page on which the runs were ticked. */
+  /** The search in which the runs were ticked. */
   search?: string;
-  bookmark?: string;
   ticked: ReadonlyMap<string, RunSummary>;
-  /** Set by "Select all matching". Such a selection lasts while the user turns the pages. */
+  /** Set by "Select all matching". */
   spansPages?: boolean;
   isCounting?: boolean;
   trouble?: Error;
@@ -33,12 +32,12 @@ function byKey(runs: RunSummary[]): Map<string, RunSummary> {
 }
 
 /** `shown` has the runs of the current page. */
-export function useSelection(request: Search | undefined, bookmark: string | undefined, shown: RunSummary[]) {
+export function useSelection(request: Search | undefined, shown: RunSummary[]) {
   const search = JSON.stringify(request);
   const [stored, store] = useState(NONE);
-  const isCurrent = stored.search === search && (stored.spansPages || stored.bookmark === bookmark);
+  const isCurrent = stored.search === search;
   const { ticked, spansPages, isCounting, trouble } = isCurrent ? stored : NONE;
-  const set = (state: State) => store({ ...state, search, bookmark });
+  const set = (state: State) => store({ ...state, search });
   useEffect(() => {
     if (!isCurrent) store(NONE);
   }, [isCurrent]);
