@@ -41,6 +41,7 @@ TYPED = {
     "7 Long Street, 10115 Berlin": ["long street 10115", "street, 10115 berlin", "berlin longstreet"],
     "Søren Kjærby": ["kjaerby", "KJÆRBY soren"],
     "Léa Lebœuf": ["leboeuf", normalize("NFD", "lebœuf léa")],
+    "محمّد حسن": ["محمد", "حسن محمد"],
     "Jón Þór Guðnason": ["gudnason", "thor jon"],
     normalize("NFD", "Jörg Müller-Weiß"): ["muller", "weiss müller"],
     "ben.ito@bakery.com": ["ito", "ito@bakery.com", "@bakery.com", "bakery.com ben"],

@@ -12,7 +12,10 @@ from unicodedata import is_normalized, normalize
 
 from konik.statemachine.values.text import latin_ascii, words
 
-_ACCENTS: Final = r"\u0300-\u036f\u1ab0-\u1aff\u1dc0-\u1dff\u20d0-\u20ff\ufe20-\ufe2f"
+_ACCENTS: Final = (
+    r"\u0300-\u036f\u1ab0-\u1aff\u1dc0-\u1dff\u20d0-\u20ff\ufe20-\ufe2f"
+    r"\u0591-\u05bd\u05bf\u05c1\u05c2\u05c7\u0640\u064b-\u065f\u0670"  # The vowels of Hebrew and Arabic.
+)
 _INVISIBLE: Final = r"\xad\u200c-\u200f\u202a-\u202e\u2060-\u2069\ufe00-\ufe0f\ufeff"
 _IGNORED: Final = re.compile(f"[{words.SEPARATORS}{_ACCENTS}{_INVISIBLE}]")
 """The separators include the control characters with which keys escape."""
