@@ -34,7 +34,7 @@ class Expense:
 
 
 @workflow
-def expense(region: str, budget: Decimal) -> Decimal:
+def expense(region: str, budget: Expense) -> Decimal:
     stage("Review")
     return ask(Expense, group="accounts").amount
 
@@ -59,7 +59,8 @@ def idle() -> None:
 async def begin(client):
     await client.start(claim.options(id="claim"))
     for number in range(EXPENSES):
-        run = await client.start(expense.options(id=f"e-{number}"), "east" if number else "west", Decimal(number))
+        budget = Expense(Decimal(number), "planned")
+        run = await client.start(expense.options(id=f"e-{number}"), "east" if number else "west", budget)
         await client.answer(run.id, Expense(Decimal("19.90"), "- one\n=two"), user="mia" if number else "noa")
 
 
@@ -112,11 +113,13 @@ def test_the_runs_of_the_filter_are_exported_with_the_chosen_inputs(page, cluste
     field(page, "Where").fill("region=east")
     field(page, "Where").press("Enter")
     page.get_by_text("Export all matching runs").click()
-    page.get_by_role("group", name="Exported inputs").get_by_label("region").uncheck()
+    for path in ("region", "budget.remark"):
+        page.get_by_role("group", name="Exported inputs").get_by_label(path).uncheck()
     content = download(page, "CSV")
-    assert content == command(cluster, tmp_path / "r.csv", "list", "expense", "--where=region=east", "--input=budget")
+    same = "list", "expense", "--where=region=east", "--input=budget.amount"
+    assert content == command(cluster, tmp_path / "r.csv", *same)
     rows = list(csv.DictReader(io.StringIO(content.decode("utf-8-sig"))))
-    assert [row["inputs.budget"] for row in rows] == [str(number) for number in range(EXPENSES - 1, 0, -1)]
+    assert [row["inputs.budget.amount"] for row in rows] == [str(number) for number in range(EXPENSES - 1, 0, -1)]
     assert {(row["stage"], row["status"], row["result"]) for row in rows} == {("Review", "completed", "19.90")}
     assert len(cells(download(page, "XLSX"))) == EXPENSES
 
