@@ -266,7 +266,7 @@ def test_lists_show_the_arguments_and_neither_they_nor_searches_reveal_a_secret(
     assert listed(cluster, "sign") == [shown | {"text": "x" * 63 + "…"}]
     assert not listed(cluster, "sign", **{"login.password": "secret"})
     assert not any(b"secret" in key for key in cluster.engine.view.pairs)
-    assert [len(cluster.find(text).runs) for text in ("secret", "{", "XX")] == [0, 0, 1]
+    assert [len(cluster.find(text).runs) for text in ("secret", "{$sealed", "XX")] == [0, 0, 1]
     for name, reason in (("pin", "is masked"), ("note", "is Sealed")):
         with pytest.raises(InvalidArgument, match=reason):
             cluster.runs(sign, where={name: "secret"})
