@@ -255,10 +255,12 @@ class WaitForConditionRun(_message.Message):
     def __init__(self) -> None: ...
 
 class UserTaskNodeRun(_message.Message):
-    __slots__ = ("user_task_run_id",)
+    __slots__ = ("user_task_run_id", "first_asked_time")
     USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    FIRST_ASKED_TIME_FIELD_NUMBER: _ClassVar[int]
     user_task_run_id: _ids_pb2.UserTaskRunId
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ...) -> None: ...
+    first_asked_time: _timestamp_pb2.Timestamp
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., first_asked_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class EntrypointRun(_message.Message):
     __slots__ = ()

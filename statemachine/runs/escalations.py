@@ -11,7 +11,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import four_eyes, siblings, votes
 from konik.statemachine.runs.form_options import invalid_option, string
-from konik.statemachine.runs.node_type import At
+from konik.statemachine.runs.node_type import At, start_ms
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import user_task_run_key
@@ -39,7 +39,7 @@ def _evaluated(at: At, given: UserTaskEscalationDef) -> UserTaskEscalation:
     user, group = checked_escalation((string(at, name) for name in (given.user_id, given.user_group)), invalid_option)
     found = UserTaskEscalation(user_id=user, user_group=group)
     delay_ms = max(evaluate(given.delay_seconds, Scope(at.run, at.thread)).int, 0) * 1000
-    set_timestamp(found.time, min(milliseconds(at.node_run.arrival_time) + delay_ms, limits.TIME_MS_MAX))
+    set_timestamp(found.time, min(start_ms(at.node_run) + delay_ms, limits.TIME_MS_MAX))
     return found
 
 

@@ -6,6 +6,7 @@ class, the data that it shows, and its branch. After a rescue, a rewind or a mig
 as its successor, so that a link still works.
 
 The title and the notes may differ, unless the loop variables differ too: a title is often all that names the item.
+After a migration, the times of the new form count from when the question was first asked.
 An answered seat of a rewound vote passes on only its link and its comments, which are those of the whole vote.
 
 What a migration that changes an option does to an open form:
@@ -21,10 +22,12 @@ What a migration that changes an option does to an open form:
 
 from hashlib import blake2b
 from itertools import islice
-from typing import Final
+from typing import Final, NamedTuple
 
+from konik.api.pb.enums_pb2 import HALTED
 from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.internal_pb2 import ClosedForm
+from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, FirstForm, UserTaskRun
 from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
@@ -40,6 +43,14 @@ from konik.statemachine.values.value import MASK
 
 _WORK: Final = ("saved", "comment_added", "comment_edited", "comment_deleted")
 _ROWS_MAX: Final = 64
+
+
+class Predecessor(NamedTuple):
+    form: UserTaskRun
+    row: bytes
+    """The key of its row."""
+    migrated_step: NodeRun | None
+    """Its NodeRun, if a migration has closed the form and no rewind has followed."""
 
 
 def has_work(form: UserTaskRun) -> bool:
@@ -88,10 +99,12 @@ def on_dropped(run: Run, form: UserTaskRun) -> None:
             run.context.txn.delete(_key(path, form))
 
 
-def inherit(at: At, form: UserTaskRun) -> None:
-    """Gives a new form the work of its predecessor, if it has one."""
+def inherit(at: At, form: UserTaskRun, found: Predecessor | None) -> None:
+    """Gives a new form the work of its predecessor, if it has one. `found` is the result of `predecessor`."""
     context = at.run.context
-    if (earlier := _take_predecessor(at, form) or _legacy_take_predecessor(at, form)) is None:
+    if found is not None:
+        context.txn.delete(found.row)
+    if (earlier := found.form if found else _legacy_take_predecessor(at, form)) is None:
         return
     if version.REOPENED_FORMS.is_active(context.txn):
         own = FirstForm(id=earlier.id, scheduled_time=earlier.scheduled_time, distinct=earlier.distinct)
@@ -115,14 +128,14 @@ def inherit(at: At, form: UserTaskRun) -> None:
     user_tasks.save(context, form)
 
 
-def _take_predecessor(at: At, form: UserTaskRun) -> UserTaskRun | None:
+def predecessor(at: At, form: UserTaskRun) -> Predecessor | None:
     if not version.REOPENED_FORMS.is_active(at.run.context.txn) or not at.run.plan.semantics.has_codec:
         return None
-    found = (_take_from(path, at, form) for path in step_places.paths(at.run, form.node_run_id))
+    found = (_search(path, at, form) for path in step_places.paths(at.run, form.node_run_id))
     return next(filter(None, found), None)
 
 
-def _take_from(path: list[Step], at: At, form: UserTaskRun) -> UserTaskRun | None:
+def _search(path: list[Step], at: At, form: UserTaskRun) -> Predecessor | None:
     """Searches the rows of the path's first run. It removes those of forms that the code itself has asked again."""
     context = at.run.context
     prefix = _prefix(path, form)
@@ -134,9 +147,18 @@ def _take_from(path: list[Step], at: At, form: UserTaskRun) -> UserTaskRun | Non
         elif place is Placement.OTHER:
             continue
         elif _has_wording_of(at, form, earlier) or (place is Placement.SAME and _has_items_of(path, row)):
-            context.txn.delete(key)
-            return earlier
+            return Predecessor(earlier, key, _migrated_step(at.run, earlier))
     return None
+
+
+def _migrated_step(run: Run, earlier: UserTaskRun) -> NodeRun | None:
+    """Only a migration or a rewind halts a step. A failure cancels it."""
+    if earlier.id.wf_run_id != run.wf_run.id:
+        return None
+    path = next(step_places.paths(run, earlier.node_run_id))
+    top = path[0].node_run.id
+    is_rewound = not top.thread_run_number and four_eyes.is_rewound(run.context, run.prefix, top.position)
+    return path[-1].node_run if path[-1].node_run.status == HALTED and not is_rewound else None
 
 
 def _place(context: Context, earlier: UserTaskRun, path: list[Step]) -> Placement:

@@ -65,14 +65,15 @@ def counted_answer(reader: Reader, form: UserTaskRun, name: str) -> DistinctAnsw
         return None
     answer, prefix = DistinctAnswer.FromString(raw), keys.wf_run(reader.tenant, form.id.wf_run_id)
     wf_run = reader.load(WF_RUNS, prefix + keys.PART_WF_RUN)
-    if wf_run is None or wf_run.restarts != answer.restarts or _is_rewound(reader, prefix, answer.main_position):
+    if wf_run is None or wf_run.restarts != answer.restarts or is_rewound(reader, prefix, answer.main_position):
         return None
     step = reader.load(NODE_RUNS, prefix + node_run_part(answer.thread, answer.position))
     is_unread = step is not None and (step.status == HALTED or (step.failures and not step.keeps_result))
     return None if is_unread else answer
 
 
-def _is_rewound(reader: Reader, prefix: bytes, position: int) -> bool:
+def is_rewound(reader: Reader, prefix: bytes, position: int) -> bool:
+    """Returns whether a rewind has abandoned this position of the run's thread 0."""
     stored = prefix + keys.PART_KEPT_REPAIR
     repairs = (KeptRepair.FromString(raw) for _, raw in reader.txn.scan(stored, keys.after(stored)))
     return position > 0 and any(each.abandoned_from <= position <= each.abandoned_through for each in repairs)

@@ -42,6 +42,12 @@ class At:
     """For a wait that replaces one of an earlier version: how long that had lasted. Its timers count this time."""
 
 
+def start_ms(node_run: NodeRun) -> int:
+    """Returns the time from which a step's timers count."""
+    form = node_run.user_task
+    return milliseconds(form.first_asked_time if form.HasField("first_asked_time") else node_run.arrival_time)
+
+
 def at_node(context: Context, id: NodeRunId) -> At | None:
     """Returns the thread at that NodeRun. None if it has left the node, or if the WfRun or the thread is gone."""
     run = wf_runs.find(context, id.wf_run_id)

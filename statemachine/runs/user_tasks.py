@@ -15,7 +15,7 @@ from konik.statemachine.plan.compiled import fresh_task_run
 from konik.statemachine.rejection import Rejection, not_found
 from konik.statemachine.runs import dispatch, escalations, siblings, votes, wf_runs
 from konik.statemachine.runs.failures import NodeFailure
-from konik.statemachine.runs.node_type import At, at_node
+from konik.statemachine.runs.node_type import At, at_node, start_ms
 from konik.statemachine.runs.tasks import changes, creation, task_runs
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.storage import keys
@@ -78,6 +78,14 @@ def correct_assignee(context: Context, task: UserTaskRun, user_id: str | None, u
         task.epoch = FIRST_EPOCH
 
 
+def is_part_of_answer(form: UserTaskRun, number: int) -> bool:
+    """An answer first assigns the form to its user."""
+    event, following = form.events[number], form.events[number + 1 : number + 2]
+    return not event.reason and any(
+        later.HasField("completed") and (later.time, later.caller) == (event.time, event.caller) for later in following
+    )
+
+
 def cancel(context: Context, task: UserTaskRun) -> None:
     """Ends the task without a result. Its graph node fails when the thread next runs."""
     task.status = CANCELLED
@@ -101,6 +109,13 @@ def schedule_actions(at: At, task: UserTaskRun, delays: Iterable[tuple[int, int]
         if at.waited_ms and delay_ms <= at.waited_ms:
             continue  # It was due for the form that this one replaces.
         _start_action(at, task, number, task.epoch, at.run.now_ms - at.waited_ms + delay_ms)
+
+
+def resume_actions(at: At, task: UserTaskRun, delays: Iterable[tuple[int, int]], closed_ms: int) -> None:
+    """Like `schedule_actions`, for a form that continues one which was closed then. Overdue actions happen at once."""
+    for number, delay_ms in delays:
+        if (due_ms := start_ms(at.node_run) + delay_ms) > closed_ms:
+            _start_action(at, task, number, FIRST_EPOCH, due_ms)
 
 
 def move_reminders(at: At, old_ms: Mapping[int, int], new_ms: Mapping[int, int]) -> None:

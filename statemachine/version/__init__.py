@@ -551,7 +551,9 @@ MASKED_DESCENDANTS: Final = Change(8)
 KEPT_PROPOSALS: Final = Change(8)
 """In this language version, a field that an answer omits has the value that its form shows."""
 REOPENED_FORMS: Final = Change(8)
-"""Work passes to the form of the same step, branch and round, also after a rewind and with another title."""
+"""Work passes to the form of the same step, branch and round, also after a rewind and with another title.
+
+After a migration, so do the times."""
 EMPTY_SECRETS: Final = Change(8)
 """A secret field that a draft or a proposal leaves empty has no mask."""
 SEPARATE_UNDOS: Final = Change(8)

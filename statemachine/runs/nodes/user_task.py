@@ -1,15 +1,17 @@
 """USER_TASK: waits until a person has completed a form."""
 
 from collections.abc import Iterable
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from konik.api.pb.expressions_pb2 import UTActionTrigger
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.forms import Assignee
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.runs import escalations, form_options, form_successors, four_eyes, user_tasks
 from konik.statemachine.runs.failures import NodeFailure
+from konik.statemachine.runs.form_successors import Predecessor
 from konik.statemachine.runs.node_type import At, NodeType, register
 from konik.statemachine.runs.user_tasks import OPEN, text
 from konik.statemachine.runs.variables import Scope
@@ -31,8 +33,19 @@ def _arguments(at: At) -> tuple[str | None, str | None, str | None]:
     return user_id, user_group, notes
 
 
+class Question(NamedTuple):
+    """A form that has its content, and is not stored yet."""
+
+    task: UserTaskRun
+    assignee: Assignee
+
+
 def _arrive(at: At) -> None:
-    node, context = at.plan.node.user_task, at.run.context
+    open_form(at, question(at), None)
+
+
+def question(at: At) -> Question:
+    node = at.plan.node.user_task
     user_id, user_group, notes = _arguments(at)
     task = UserTaskRun(node_run_id=at.node_run.id, notes=notes)
     task.id.wf_run_id.CopyFrom(at.run.wf_run.id)
@@ -41,17 +54,42 @@ def _arrive(at: At) -> None:
     task.user_task_def_id.version = node.user_task_def_version
     set_timestamp(task.scheduled_time, at.run.now_ms)
     form_options.fill(at, task)
-    four_eyes.of(context, task).check_user(user_id, form_options.invalid_option)
+    four_eyes.of(at.run.context, task).check_user(user_id, form_options.invalid_option)
+    return Question(task, (user_id, user_group))
+
+
+def open_form(at: At, asked: Question, earlier: Predecessor | None) -> None:
+    """Opens a form whose times start now."""
+    task = asked.task
     escalations.plan(at, task)
     delays = _delays(at)
-    user_tasks.hand_over(at, task, user_id, user_group)
+    user_tasks.hand_over(at, task, *asked.assignee)
     user_tasks.escalate(at, task)
     user_tasks.schedule_actions(at, task, delays)
+    _store(at, task, earlier)
+    user_tasks.notify(at, task)
+
+
+def continue_form(at: At, asked: Question, earlier: Predecessor, closed_ms: int) -> None:
+    """Opens a form whose times continue those of its predecessor. Programs must see the time `start_ms`."""
+    task = asked.task
+    task.scheduled_time.CopyFrom(earlier.form.scheduled_time)
+    task.escalations.extend(escalation for escalation in earlier.form.escalations if escalation.is_done)
+    escalations.plan(at, task)
+    delays = _delays(at)
+    user_tasks.hand_over(at, task, *asked.assignee)
+    user_tasks.resume_actions(at, task, delays, closed_ms)
+    _store(at, task, earlier)
+    user_tasks.escalate(at, task)  # An overdue escalation replaces the inherited claim.
+    user_tasks.notify(at, task)
+
+
+def _store(at: At, task: UserTaskRun, earlier: Predecessor | None) -> None:
+    context = at.run.context
     context.create(USER_TASK_RUNS, user_task_run_key(context.tenant, task.id), task)
     at.node_run.user_task.user_task_run_id.CopyFrom(task.id)
     at.run.save_node_run(at.node_run)
-    form_successors.inherit(at, task)
-    user_tasks.notify(at, task)
+    form_successors.inherit(at, task, earlier)
 
 
 def _delays(at: At) -> Iterable[tuple[int, int]]:

@@ -22,6 +22,11 @@ def _work(form):
     return [value.str for value in form.results.values()], comments
 
 
+def _times(form):
+    times = form.scheduled_time, form.due_time, *(escalation.time for escalation in form.escalations)
+    return [time.ToMilliseconds() for time in times]
+
+
 @rule
 def work_stays_with_its_call(t):
     """Only a repair or a rescue opens a second form for one call."""
@@ -41,7 +46,7 @@ def work_stays_with_its_call(t):
 
 
 @rule
-def corrected_title_keeps_the_work_and_refuses_an_earlier_answer(t):
+def corrected_title_keeps_the_work_and_times_and_refuses_an_earlier_answer(t):
     """It migrates a fork, so that the other laws see only equivalent versions."""
     if isinstance(t.stimulus, Work):
         with t.cluster.fork():
@@ -68,6 +73,8 @@ def _violations_of_correction(t, cluster):
             continue
         if (new.user_id, _work(new)) != (old.user_id, _work(old)):
             yield f"{step.site} has the work {_work(new)} of {new.user_id!r}"
+        if _times(new) != _times(old):
+            yield f"{step.site} has the times {_times(new)} instead of {_times(old)}"
         answer = CompleteUserTaskRunRequest(user_task_run_id=old.id, scheduled_time=old.scheduled_time)
         answer.user_id = old.user_id or step.call
         try:

@@ -55,8 +55,7 @@ def on_waiting(at: At) -> None:
 
 def reset(at: At, deadline_ms: int | None, timeout_ms: int | None) -> None:
     """Gives a waiting node other time limits. One that has passed cancels the node in the next log entry."""
-    if (due_ms := node_runs.due_ms(at.node_run)) is not None:
-        timers.stop(at.run.context, max(due_ms, 0), node_runs.timer_owner(at))
+    node_runs.stop_timer(at)
     for field, time_ms in (("deadline", deadline_ms), ("timeout", timeout_ms)):
         if time_ms is None:
             at.node_run.ClearField(field)

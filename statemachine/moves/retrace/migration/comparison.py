@@ -12,7 +12,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import failure_holds
 from konik.statemachine.moves.retrace.failures import child_holds, cleanups, held_failures, late_code
 from konik.statemachine.moves.retrace.migration import failed_compensations
-from konik.statemachine.moves.retrace.steps import arguments, matching, open_steps, reordering
+from konik.statemachine.moves.retrace.steps import arguments, form_times, matching, open_steps, reordering
 from konik.statemachine.moves.retrace.tracing import findings, history, outcomes, passes, readers
 from konik.statemachine.moves.retrace.tracing.history import PastStep, Untraceable
 from konik.statemachine.moves.retrace.tracing.passes import Pass
@@ -178,10 +178,12 @@ class VersionComparison(Pass):
         end_ms = milliseconds(step.end_time) if step.status in TERMINAL else self.run.now_ms
         own, new = ([each for each in cursor.alarms if each.due_ms <= end_ms] for cursor in cursors)
         is_whole = version.WHOLE_REQUESTS.is_active(self.run.context.txn)
-        if _effects(own) != _effects(new) if is_whole else own != new:
+        if form_times.effects(own) != form_times.effects(new) if is_whole else own != new:
             self.add(findings.timing(node))
             if is_whole and step.status not in TERMINAL:
-                self.add_all(open_steps.repeated_reminders(self.own, self.new, thread.number))
+                before = form_times.Timed(self.own.node(cursors[0]), cursors[0].alarms)
+                after = form_times.Timed(node, cursors[1].alarms)
+                self.add_all(form_times.repeated_reminders(before, after, end_ms))
         elif step.status not in TERMINAL:
             self.add(findings.change(findings.OTHER_TIMER, findings.place_of(node)))
 
@@ -216,11 +218,6 @@ class VersionComparison(Pass):
     @staticmethod
     def _is_shielded(tracer: Tracer, record: PastStep, step: NodePlan) -> bool:
         return step.node.shielded or tracer.holds(record.thread.number, step.node.shielded_if) is True
-
-
-def _effects(alarms: list[TraceCursor.Alarm]) -> list[tuple[int, int, bytes]]:
-    """The place of a reminder in its list matters only among those that are due together."""
-    return [(each.due_ms, each.kind, each.call) for each in sorted(alarms, key=lambda each: each.due_ms)]
 
 
 class HandlerKind(NamedTuple):

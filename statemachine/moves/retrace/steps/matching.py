@@ -13,7 +13,7 @@ from konik.statemachine.engines.python.kernel import requests
 from konik.statemachine.engines.python.kernel.requests import Request
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.engines.python.live.steps import task
-from konik.statemachine.moves.retrace.steps import alignment, arguments, open_steps
+from konik.statemachine.moves.retrace.steps import alignment, arguments, form_times, open_steps
 from konik.statemachine.moves.retrace.steps.alignment import Difference
 from konik.statemachine.moves.retrace.tracing import findings, history, outcomes
 from konik.statemachine.moves.retrace.tracing.history import PastStep, Untraceable
@@ -21,6 +21,7 @@ from konik.statemachine.moves.retrace.tracing.tracer import AT_STEP, FAILED, Tra
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.labels import label
 from konik.statemachine.runs.failures import NodeFailed
+from konik.statemachine.runs.node_type import start_ms
 
 
 def follow(tracer: Tracer, record: PastStep, reference: Request | None = None, *, may_cut: bool = False) -> Turn:
@@ -77,6 +78,7 @@ def _match(
         ):
             if outcomes.has_started(record):
                 turn.findings.append(_given_up(tracer, record, node))
+                turn.findings += form_times.of_reopened(record, node, reference, request)
             cursor.cut.position = cursor.cut.through = record.position
             return True
         elif (
@@ -170,7 +172,9 @@ def _request(tracer: Tracer, record: PastStep, node: NodePlan) -> Request:
                 programs.run_preamble(preamble)
         except NodeFailed as error:
             return Request(list(error.failure.classes[:1]), [], error.failure)
-    request = requests.of(node, programs, record.ms, is_refused=_was_refused(record))
+    if record.node_run.user_task.HasField("first_asked_time"):
+        tracer.host.ms = start_ms(record.node_run)
+    request = requests.of(node, programs, tracer.host.ms, is_refused=_was_refused(record))
     if node.kind == Kind.EXIT and record.thread.number == 0 and request.failure is None:
         request.arguments.clear()  # The result is computed again if the run continues.
     if node.kind == Kind.EXIT and record.thread.aborted:

@@ -294,16 +294,3 @@ def _rank(node: str) -> tuple[int, str]:
     number = node.partition("-")[0]
     # Comparing the length first sorts the digits as numbers.
     return len(number), number
-
-
-def repeated_reminders(own: Tracer, new: Tracer, thread: int) -> Iterator[Finding]:
-    """Finds the reminders of an open form that were sent, and that the new code has yet to send."""
-
-    def tasks(tracer: Tracer, *, is_sent: bool) -> Counter[str]:
-        actions = tracer.node(cursor := tracer.cursors[thread]).node.user_task.actions
-        alarms = (each for each in cursor.alarms if (each.due_ms <= tracer.run.now_ms) == is_sent)
-        return Counter(actions[each.action].task.task.task_def_id.name for each in alarms if each.kind == each.REMINDER)
-
-    early = tasks(own, is_sent=True) - tasks(new, is_sent=True)
-    for name in early & (tasks(new, is_sent=False) - tasks(own, is_sent=False)):
-        yield findings.reminded(new.node(new.cursors[thread]), name)

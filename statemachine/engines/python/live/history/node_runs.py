@@ -53,6 +53,11 @@ def start_timer(at: At, due_ms: int) -> None:
     timers.start(at.run.context, due_ms, timer_owner(at), timer)
 
 
+def stop_timer(at: At) -> None:
+    if (due := due_ms(at.node_run)) is not None:
+        timers.stop(at.run.context, max(due, 0), timer_owner(at))
+
+
 def timer_owner(at: At) -> bytes:
     """Returns the key of the NodeRun's timeout timer, which must differ from that of a sleep."""
     return at.run.prefix + node_run_part(at.thread.number, at.node_run.id.position) + b"timeout"
@@ -62,8 +67,7 @@ def _end(at: At, failure: Failure | None) -> None:
     set_timestamp(at.node_run.end_time, at.run.now_ms)
     at.node_run.ClearField("cancellation")
     at.run.save_node_run(at.node_run)
-    if (due := due_ms(at.node_run)) is not None:
-        timers.stop(at.run.context, max(due, 0), timer_owner(at))
+    stop_timer(at)
     if at.plan.kind == Kind.EXTERNAL_EVENT:
         if at.plan.node.external_event.gives_way and at.node_run.status != COMPLETED:
             _end_batch(at, failure)

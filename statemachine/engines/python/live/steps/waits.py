@@ -1,5 +1,7 @@
 """Steps that wait for time, an event, a person or a condition."""
 
+from collections.abc import Generator
+from contextlib import contextmanager
 from typing import Final
 
 from konik.api.pb.enums_pb2 import HALTED, TASK_RUNNING
@@ -14,13 +16,13 @@ from konik.statemachine.engines.python.live.history import node_runs
 from konik.statemachine.engines.python.live.scheduling import external_events, races, turns, wakeups
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps import answers, batches
-from konik.statemachine.engines.python.live.steps.step import StepType
+from konik.statemachine.engines.python.live.steps.step import StepType, value_of
 from konik.statemachine.plan import further_waits
 from konik.statemachine.programs.storage.cells import HEADER_KEY
 from konik.statemachine.runs import form_successors, user_tasks, wf_runs
 from konik.statemachine.runs.events import external_events as events
 from konik.statemachine.runs.events import key_guards, remote_waits, uuid_keys
-from konik.statemachine.runs.node_type import WARNING, At
+from konik.statemachine.runs.node_type import WARNING, At, start_ms
 from konik.statemachine.runs.nodes import user_task
 from konik.statemachine.runs.nodes.external_event import EXTERNAL_EVENT_NODE
 from konik.statemachine.runs.nodes.sleep import SLEEP_NODE
@@ -28,7 +30,7 @@ from konik.statemachine.runs.nodes.user_task import USER_TASK_NODE
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.variables import Scope
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
-from konik.statemachine.storage.encoding import milliseconds
+from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.values.expressions.evaluate import condition
 from konik.statemachine.values.value import MASK
 
@@ -185,12 +187,39 @@ def _cancel_event(at: At) -> bool:
 
 
 def _open_form(at: At) -> None:
-    USER_TASK_NODE.arrive(at)
+    asked = user_task.question(at)
+    earlier = form_successors.predecessor(at, asked.task)
+    if earlier is None or earlier.migrated_step is None:
+        user_task.open_form(at, asked, earlier)
+    else:
+        with _as_of(at, start_ms(earlier.migrated_step)):
+            _retime(at)
+            user_task.continue_form(at, asked, earlier, milliseconds(earlier.migrated_step.end_time))
     if at.run.masks(at.plan.node.user_task.notes):
         form = user_tasks.require(at.run.context, at.node_run.user_task.user_task_run_id)
         if form.HasField("notes"):
             form.notes = MASK.str
             user_tasks.save(at.run.context, form)
+
+
+@contextmanager
+def _as_of(at: At, asked_ms: int) -> Generator[None]:
+    """Records when the form was first asked, and lets programs see that time."""
+    set_timestamp(at.node_run.user_task.first_asked_time, asked_ms)
+    with evaluator(at.run, at.thread.number) as programs:
+        programs.host.waited_ms = at.run.now_ms - asked_ms
+        try:
+            yield
+        finally:
+            programs.host.waited_ms = at.waited_ms
+
+
+def _retime(at: At) -> None:
+    """The step has got its timeout before its content could show that the form has a predecessor."""
+    if at.node_run.HasField("timeout"):
+        node_runs.stop_timer(at)
+        at.node_run.timeout.CopyFrom(value_of(at, at.plan.node.timeout).utc_timestamp)
+        node_runs.start_timer(at, node_runs.due_ms(at.node_run) or 0)
 
 
 def _change_form(old: At, at: At) -> None:
