@@ -100,7 +100,7 @@ class Form(_message.Message):
     def __init__(self, user_task_run: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., fields: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskField, _Mapping]]] = ..., schema: _Optional[str] = ..., shown_schema: _Optional[str] = ..., refusal: _Optional[str] = ..., json: _Optional[str] = ..., is_seat: bool = ..., failed_events: _Optional[_Iterable[int]] = ..., is_being_validated: bool = ..., asked_again: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., vote: _Optional[_Union[FormVote, _Mapping]] = ...) -> None: ...
 
 class FormVote(_message.Message):
-    __slots__ = ("id", "scheduled_time", "status", "answers", "claimants")
+    __slots__ = ("id", "scheduled_time", "status", "answers", "claimants", "history")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OPEN: _ClassVar[FormVote.Status]
@@ -116,12 +116,14 @@ class FormVote(_message.Message):
     STATUS_FIELD_NUMBER: _ClassVar[int]
     ANSWERS_FIELD_NUMBER: _ClassVar[int]
     CLAIMANTS_FIELD_NUMBER: _ClassVar[int]
+    HISTORY_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.UserTaskRunId
     scheduled_time: _timestamp_pb2.Timestamp
     status: FormVote.Status
     answers: _containers.RepeatedCompositeFieldContainer[_user_task_pb2.UserTaskRun]
     claimants: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[FormVote.Status, str]] = ..., answers: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskRun, _Mapping]]] = ..., claimants: _Optional[_Iterable[str]] = ...) -> None: ...
+    history: _containers.RepeatedCompositeFieldContainer[_user_task_pb2.UserTaskEvent]
+    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., status: _Optional[_Union[FormVote.Status, str]] = ..., answers: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskRun, _Mapping]]] = ..., claimants: _Optional[_Iterable[str]] = ..., history: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskEvent, _Mapping]]] = ...) -> None: ...
 
 class ListAnswersRequest(_message.Message):
     __slots__ = ("since", "until", "user_id", "wf_spec_name", "format", "limit", "bookmark")

@@ -22,13 +22,14 @@ _runtime_version.ValidateProtobufRuntimeVersion(
 _sym_db = _symbol_database.Default()
 
 
+from google.protobuf import empty_pb2 as google_dot_protobuf_dot_empty__pb2
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 from konik.api.pb import enums_pb2 as konik_dot_v1_dot_enums__pb2
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/user_task.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xaf\x01\n\x0bUserTaskDef\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x05\x12\x18\n\x0b\x64\x65scription\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\'\n\x06\x66ields\x18\x04 \x03(\x0b\x32\x17.konik.v1.UserTaskField\x12.\n\ncreated_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampB\x0e\n\x0c_description\"\x95\x01\n\rUserTaskField\x12\x0c\n\x04name\x18\x01 \x01(\t\x12$\n\x04type\x18\x02 \x01(\x0e\x32\x16.konik.v1.VariableType\x12\x18\n\x0b\x64\x65scription\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x0c\x64isplay_name\x18\x04 \x01(\t\x12\x10\n\x08required\x18\x05 \x01(\x08\x42\x0e\n\x0c_description\"\xd7\t\n\x0bUserTaskRun\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x31\n\x10user_task_def_id\x18\x02 \x01(\x0b\x32\x17.konik.v1.UserTaskDefId\x12\x17\n\nuser_group\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07user_id\x18\x04 \x01(\tH\x01\x88\x01\x01\x12\x33\n\x07results\x18\x06 \x03(\x0b\x32\".konik.v1.UserTaskRun.ResultsEntry\x12+\n\x06status\x18\x07 \x01(\x0e\x32\x1b.konik.v1.UserTaskRunStatus\x12\'\n\x06\x65vents\x18\x08 \x03(\x0b\x32\x17.konik.v1.UserTaskEvent\x12\x12\n\x05notes\x18\t \x01(\tH\x02\x88\x01\x01\x12\x32\n\x0escheduled_time\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12(\n\x0bnode_run_id\x18\x0b \x01(\x0b\x32\x13.konik.v1.NodeRunId\x12\r\n\x05\x65poch\x18\x0c \x01(\x05\x12\x0e\n\x05title\x18\xb4\x10 \x01(\t\x12\'\n\x05shown\x18\xb5\x10 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x34\n\x07initial\x18\xb6\x10 \x03(\x0b\x32\".konik.v1.UserTaskRun.InitialEntry\x12\x11\n\x08\x65xcluded\x18\xb7\x10 \x03(\t\x12\x11\n\x08\x64istinct\x18\xb8\x10 \x01(\t\x12-\n\x08\x64ue_time\x18\xb9\x10 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x32\n\x0b\x65scalations\x18\xbe\x10 \x03(\x0b\x32\x1c.konik.v1.UserTaskEscalation\x12\x15\n\x0cwf_spec_name\x18\x92\x13 \x01(\t\x12\x33\n\x0egiven_due_time\x18\x8c\x15 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\rsecret_fields\x18\x8d\x15 \x03(\t\x12\x1a\n\x11\x63hanged_variables\x18\x8e\x15 \x03(\t\x12\x12\n\tsuccessor\x18\x8f\x15 \x01(\t\x12\x1d\n\x14parent_wf_spec_names\x18\xf0\x15 \x03(\t\x12#\n\x05\x66irst\x18\x8e\x16 \x01(\x0b\x32\x13.konik.v1.FirstForm\x12,\n\x10successor_run_id\x18\x8f\x16 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x12\n\tis_secret\x18\xa2\x16 \x01(\x08\x12/\n\rvote_comments\x18\xa3\x16 \x03(\x0b\x32\x17.konik.v1.UserTaskEvent\x12\x0e\n\x05seats\x18\xa4\x16 \x01(\x05\x12\x17\n\x0e\x61nswered_seats\x18\xa5\x16 \x01(\x05\x12\x12\n\thas_draft\x18\xa6\x16 \x01(\x08\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x1aG\n\x0cInitialEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x42\r\n\x0b_user_groupB\n\n\x08_user_idB\x08\n\x06_notes\"v\n\tFirstForm\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x10\n\x08\x64istinct\x18\x03 \x01(\t\"t\n\x12UserTaskEscalation\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x12\n\nuser_group\x18\x03 \x01(\t\x12\x0f\n\x07is_done\x18\x04 \x01(\x08\"\xc0\x01\n\x18\x41ssignUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x16\n\x0eoverride_claim\x18\x02 \x01(\x08\x12\x17\n\nuser_group\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07user_id\x18\x04 \x01(\tH\x01\x88\x01\x01\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\tB\r\n\x0b_user_groupB\n\n\x08_user_id\"\xbe\x02\n\x1a\x43ompleteUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x42\n\x07results\x18\x02 \x03(\x0b\x32\x31.konik.v1.CompleteUserTaskRunRequest.ResultsEntry\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x33\n\x0escheduled_time\x18\xdc\x0b \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x1a\n\x11\x63heck_constraints\x18\xc0\x11 \x01(\x08\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\"\xa2\x03\n\x1eSaveUserTaskRunProgressRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x46\n\x07results\x18\x02 \x03(\x0b\x32\x35.konik.v1.SaveUserTaskRunProgressRequest.ResultsEntry\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12X\n\x06policy\x18\x04 \x01(\x0e\x32H.konik.v1.SaveUserTaskRunProgressRequest.SaveUserTaskRunAssignmentPolicy\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\"Q\n\x1fSaveUserTaskRunAssignmentPolicy\x12\x1c\n\x18\x46\x41IL_IF_CLAIMED_BY_OTHER\x10\x00\x12\x10\n\x0cIGNORE_CLAIM\x10\x01\"^\n\x18\x43\x61ncelUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\"s\n\x1cPutUserTaskRunCommentRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x0f\n\x07\x63omment\x18\x03 \x01(\t\"\x8d\x01\n\x1d\x45\x64itUserTaskRunCommentRequest\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x31\n\x10user_task_run_id\x18\x02 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x0f\n\x07\x63omment\x18\x04 \x01(\t\"~\n\x1f\x44\x65leteUserTaskRunCommentRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x17\n\x0fuser_comment_id\x18\x02 \x01(\x05\x12\x0f\n\x07user_id\x18\x03 \x01(\t\"\xae\x01\n\x18UserTaskTriggerReference\x12(\n\x0bnode_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.NodeRunId\x12\x1e\n\x16user_task_event_number\x18\x02 \x01(\x05\x12\x14\n\x07user_id\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x17\n\nuser_group\x18\x04 \x01(\tH\x01\x88\x01\x01\x42\n\n\x08_user_idB\r\n\x0b_user_group\"\xdf\t\n\rUserTaskEvent\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12@\n\rtask_executed\x18\x02 \x01(\x0b\x32\'.konik.v1.UserTaskEvent.UTETaskExecutedH\x00\x12\x37\n\x08\x61ssigned\x18\x03 \x01(\x0b\x32#.konik.v1.UserTaskEvent.UTEAssignedH\x00\x12\x39\n\tcancelled\x18\x04 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECancelledH\x00\x12\x31\n\x05saved\x18\x05 \x01(\x0b\x32 .konik.v1.UserTaskEvent.UTESavedH\x00\x12=\n\rcomment_added\x18\x06 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECommentedH\x00\x12>\n\x0e\x63omment_edited\x18\x07 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECommentedH\x00\x12\x44\n\x0f\x63omment_deleted\x18\x08 \x01(\x0b\x32).konik.v1.UserTaskEvent.UTECommentDeletedH\x00\x12\x39\n\tcompleted\x18\t \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECompletedH\x00\x12\x0f\n\x06\x63\x61ller\x18\xb4\x10 \x01(\t\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\x1a\x1f\n\x0cUTECancelled\x12\x0f\n\x07message\x18\x01 \x01(\t\x1aR\n\x0fUTETaskExecuted\x12%\n\x08task_run\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x18\n\x0fis_notification\x18\xbe\x10 \x01(\x08\x1a\xa4\x01\n\x08UTESaved\x12\x0f\n\x07user_id\x18\x01 \x01(\t\x12>\n\x07results\x18\x02 \x03(\x0b\x32-.konik.v1.UserTaskEvent.UTESaved.ResultsEntry\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x1a\xd9\x01\n\x0bUTEAssigned\x12\x18\n\x0bold_user_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x1b\n\x0eold_user_group\x18\x02 \x01(\tH\x01\x88\x01\x01\x12\x18\n\x0bnew_user_id\x18\x03 \x01(\tH\x02\x88\x01\x01\x12\x1b\n\x0enew_user_group\x18\x04 \x01(\tH\x03\x88\x01\x01\x12\x16\n\ris_escalation\x18\xc8\x1a \x01(\x08\x42\x0e\n\x0c_old_user_idB\x11\n\x0f_old_user_groupB\x0e\n\x0c_new_user_idB\x11\n\x0f_new_user_group\x1aI\n\x0cUTECommented\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x0f\n\x07\x63omment\x18\x03 \x01(\t\x1a=\n\x11UTECommentDeleted\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x1a\x0e\n\x0cUTECompletedB\x07\n\x05\x65vent*J\n\x11UserTaskRunStatus\x12\x0e\n\nUNASSIGNED\x10\x00\x12\x0c\n\x08\x41SSIGNED\x10\x01\x12\x08\n\x04\x44ONE\x10\x03\x12\r\n\tCANCELLED\x10\x04\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18konik/v1/user_task.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xaf\x01\n\x0bUserTaskDef\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x05\x12\x18\n\x0b\x64\x65scription\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\'\n\x06\x66ields\x18\x04 \x03(\x0b\x32\x17.konik.v1.UserTaskField\x12.\n\ncreated_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.TimestampB\x0e\n\x0c_description\"\x95\x01\n\rUserTaskField\x12\x0c\n\x04name\x18\x01 \x01(\t\x12$\n\x04type\x18\x02 \x01(\x0e\x32\x16.konik.v1.VariableType\x12\x18\n\x0b\x64\x65scription\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x0c\x64isplay_name\x18\x04 \x01(\t\x12\x10\n\x08required\x18\x05 \x01(\x08\x42\x0e\n\x0c_description\"\xd7\t\n\x0bUserTaskRun\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x31\n\x10user_task_def_id\x18\x02 \x01(\x0b\x32\x17.konik.v1.UserTaskDefId\x12\x17\n\nuser_group\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07user_id\x18\x04 \x01(\tH\x01\x88\x01\x01\x12\x33\n\x07results\x18\x06 \x03(\x0b\x32\".konik.v1.UserTaskRun.ResultsEntry\x12+\n\x06status\x18\x07 \x01(\x0e\x32\x1b.konik.v1.UserTaskRunStatus\x12\'\n\x06\x65vents\x18\x08 \x03(\x0b\x32\x17.konik.v1.UserTaskEvent\x12\x12\n\x05notes\x18\t \x01(\tH\x02\x88\x01\x01\x12\x32\n\x0escheduled_time\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12(\n\x0bnode_run_id\x18\x0b \x01(\x0b\x32\x13.konik.v1.NodeRunId\x12\r\n\x05\x65poch\x18\x0c \x01(\x05\x12\x0e\n\x05title\x18\xb4\x10 \x01(\t\x12\'\n\x05shown\x18\xb5\x10 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x34\n\x07initial\x18\xb6\x10 \x03(\x0b\x32\".konik.v1.UserTaskRun.InitialEntry\x12\x11\n\x08\x65xcluded\x18\xb7\x10 \x03(\t\x12\x11\n\x08\x64istinct\x18\xb8\x10 \x01(\t\x12-\n\x08\x64ue_time\x18\xb9\x10 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x32\n\x0b\x65scalations\x18\xbe\x10 \x03(\x0b\x32\x1c.konik.v1.UserTaskEscalation\x12\x15\n\x0cwf_spec_name\x18\x92\x13 \x01(\t\x12\x33\n\x0egiven_due_time\x18\x8c\x15 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\rsecret_fields\x18\x8d\x15 \x03(\t\x12\x1a\n\x11\x63hanged_variables\x18\x8e\x15 \x03(\t\x12\x12\n\tsuccessor\x18\x8f\x15 \x01(\t\x12\x1d\n\x14parent_wf_spec_names\x18\xf0\x15 \x03(\t\x12#\n\x05\x66irst\x18\x8e\x16 \x01(\x0b\x32\x13.konik.v1.FirstForm\x12,\n\x10successor_run_id\x18\x8f\x16 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x12\n\tis_secret\x18\xa2\x16 \x01(\x08\x12/\n\rvote_comments\x18\xa3\x16 \x03(\x0b\x32\x17.konik.v1.UserTaskEvent\x12\x0e\n\x05seats\x18\xa4\x16 \x01(\x05\x12\x17\n\x0e\x61nswered_seats\x18\xa5\x16 \x01(\x05\x12\x12\n\thas_draft\x18\xa6\x16 \x01(\x08\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x1aG\n\x0cInitialEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x42\r\n\x0b_user_groupB\n\n\x08_user_idB\x08\n\x06_notes\"v\n\tFirstForm\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x10\n\x08\x64istinct\x18\x03 \x01(\t\"t\n\x12UserTaskEscalation\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x12\n\nuser_group\x18\x03 \x01(\t\x12\x0f\n\x07is_done\x18\x04 \x01(\x08\"\xc0\x01\n\x18\x41ssignUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x16\n\x0eoverride_claim\x18\x02 \x01(\x08\x12\x17\n\nuser_group\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07user_id\x18\x04 \x01(\tH\x01\x88\x01\x01\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\tB\r\n\x0b_user_groupB\n\n\x08_user_id\"\xbe\x02\n\x1a\x43ompleteUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x42\n\x07results\x18\x02 \x03(\x0b\x32\x31.konik.v1.CompleteUserTaskRunRequest.ResultsEntry\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x33\n\x0escheduled_time\x18\xdc\x0b \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x1a\n\x11\x63heck_constraints\x18\xc0\x11 \x01(\x08\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\"\xa2\x03\n\x1eSaveUserTaskRunProgressRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x46\n\x07results\x18\x02 \x03(\x0b\x32\x35.konik.v1.SaveUserTaskRunProgressRequest.ResultsEntry\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12X\n\x06policy\x18\x04 \x01(\x0e\x32H.konik.v1.SaveUserTaskRunProgressRequest.SaveUserTaskRunAssignmentPolicy\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\"Q\n\x1fSaveUserTaskRunAssignmentPolicy\x12\x1c\n\x18\x46\x41IL_IF_CLAIMED_BY_OTHER\x10\x00\x12\x10\n\x0cIGNORE_CLAIM\x10\x01\"^\n\x18\x43\x61ncelUserTaskRunRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\"s\n\x1cPutUserTaskRunCommentRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x0f\n\x07\x63omment\x18\x03 \x01(\t\"\x8d\x01\n\x1d\x45\x64itUserTaskRunCommentRequest\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x31\n\x10user_task_run_id\x18\x02 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x0f\n\x07\x63omment\x18\x04 \x01(\t\"~\n\x1f\x44\x65leteUserTaskRunCommentRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x17\n\x0fuser_comment_id\x18\x02 \x01(\x05\x12\x0f\n\x07user_id\x18\x03 \x01(\t\"\xae\x01\n\x18UserTaskTriggerReference\x12(\n\x0bnode_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.NodeRunId\x12\x1e\n\x16user_task_event_number\x18\x02 \x01(\x05\x12\x14\n\x07user_id\x18\x03 \x01(\tH\x00\x88\x01\x01\x12\x17\n\nuser_group\x18\x04 \x01(\tH\x01\x88\x01\x01\x42\n\n\x08_user_idB\r\n\x0b_user_group\"\x9d\n\n\rUserTaskEvent\x12(\n\x04time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12@\n\rtask_executed\x18\x02 \x01(\x0b\x32\'.konik.v1.UserTaskEvent.UTETaskExecutedH\x00\x12\x37\n\x08\x61ssigned\x18\x03 \x01(\x0b\x32#.konik.v1.UserTaskEvent.UTEAssignedH\x00\x12\x39\n\tcancelled\x18\x04 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECancelledH\x00\x12\x31\n\x05saved\x18\x05 \x01(\x0b\x32 .konik.v1.UserTaskEvent.UTESavedH\x00\x12=\n\rcomment_added\x18\x06 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECommentedH\x00\x12>\n\x0e\x63omment_edited\x18\x07 \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECommentedH\x00\x12\x44\n\x0f\x63omment_deleted\x18\x08 \x01(\x0b\x32).konik.v1.UserTaskEvent.UTECommentDeletedH\x00\x12\x39\n\tcompleted\x18\t \x01(\x0b\x32$.konik.v1.UserTaskEvent.UTECompletedH\x00\x12*\n\x07\x64\x65\x63ided\x18\xa2\x16 \x01(\x0b\x32\x16.google.protobuf.EmptyH\x00\x12\x0f\n\x06\x63\x61ller\x18\xb4\x10 \x01(\t\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\x1a\x1f\n\x0cUTECancelled\x12\x0f\n\x07message\x18\x01 \x01(\t\x1aR\n\x0fUTETaskExecuted\x12%\n\x08task_run\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x18\n\x0fis_notification\x18\xbe\x10 \x01(\x08\x1a\xa4\x01\n\x08UTESaved\x12\x0f\n\x07user_id\x18\x01 \x01(\t\x12>\n\x07results\x18\x02 \x03(\x0b\x32-.konik.v1.UserTaskEvent.UTESaved.ResultsEntry\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x1a\xd9\x01\n\x0bUTEAssigned\x12\x18\n\x0bold_user_id\x18\x01 \x01(\tH\x00\x88\x01\x01\x12\x1b\n\x0eold_user_group\x18\x02 \x01(\tH\x01\x88\x01\x01\x12\x18\n\x0bnew_user_id\x18\x03 \x01(\tH\x02\x88\x01\x01\x12\x1b\n\x0enew_user_group\x18\x04 \x01(\tH\x03\x88\x01\x01\x12\x16\n\ris_escalation\x18\xc8\x1a \x01(\x08\x42\x0e\n\x0c_old_user_idB\x11\n\x0f_old_user_groupB\x0e\n\x0c_new_user_idB\x11\n\x0f_new_user_group\x1aI\n\x0cUTECommented\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x0f\n\x07\x63omment\x18\x03 \x01(\t\x1a=\n\x11UTECommentDeleted\x12\x17\n\x0fuser_comment_id\x18\x01 \x01(\x05\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x1a \n\x0cUTECompleted\x12\x10\n\x07user_id\x18\xa2\x16 \x01(\tB\x07\n\x05\x65vent*J\n\x11UserTaskRunStatus\x12\x0e\n\nUNASSIGNED\x10\x00\x12\x0c\n\x08\x41SSIGNED\x10\x01\x12\x08\n\x04\x44ONE\x10\x03\x12\r\n\tCANCELLED\x10\x04\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -45,60 +46,60 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_RESULTSENTRY']._serialized_options = b'8\001'
   _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._loaded_options = None
   _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._serialized_options = b'8\001'
-  _globals['_USERTASKRUNSTATUS']._serialized_start=4795
-  _globals['_USERTASKRUNSTATUS']._serialized_end=4869
-  _globals['_USERTASKDEF']._serialized_start=137
-  _globals['_USERTASKDEF']._serialized_end=312
-  _globals['_USERTASKFIELD']._serialized_start=315
-  _globals['_USERTASKFIELD']._serialized_end=464
-  _globals['_USERTASKRUN']._serialized_start=467
-  _globals['_USERTASKRUN']._serialized_end=1706
-  _globals['_USERTASKRUN_RESULTSENTRY']._serialized_start=1525
-  _globals['_USERTASKRUN_RESULTSENTRY']._serialized_end=1596
-  _globals['_USERTASKRUN_INITIALENTRY']._serialized_start=1598
-  _globals['_USERTASKRUN_INITIALENTRY']._serialized_end=1669
-  _globals['_FIRSTFORM']._serialized_start=1708
-  _globals['_FIRSTFORM']._serialized_end=1826
-  _globals['_USERTASKESCALATION']._serialized_start=1828
-  _globals['_USERTASKESCALATION']._serialized_end=1944
-  _globals['_ASSIGNUSERTASKRUNREQUEST']._serialized_start=1947
-  _globals['_ASSIGNUSERTASKRUNREQUEST']._serialized_end=2139
-  _globals['_COMPLETEUSERTASKRUNREQUEST']._serialized_start=2142
-  _globals['_COMPLETEUSERTASKRUNREQUEST']._serialized_end=2460
-  _globals['_COMPLETEUSERTASKRUNREQUEST_RESULTSENTRY']._serialized_start=1525
-  _globals['_COMPLETEUSERTASKRUNREQUEST_RESULTSENTRY']._serialized_end=1596
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST']._serialized_start=2463
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST']._serialized_end=2881
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_RESULTSENTRY']._serialized_start=1525
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_RESULTSENTRY']._serialized_end=1596
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_SAVEUSERTASKRUNASSIGNMENTPOLICY']._serialized_start=2800
-  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_SAVEUSERTASKRUNASSIGNMENTPOLICY']._serialized_end=2881
-  _globals['_CANCELUSERTASKRUNREQUEST']._serialized_start=2883
-  _globals['_CANCELUSERTASKRUNREQUEST']._serialized_end=2977
-  _globals['_PUTUSERTASKRUNCOMMENTREQUEST']._serialized_start=2979
-  _globals['_PUTUSERTASKRUNCOMMENTREQUEST']._serialized_end=3094
-  _globals['_EDITUSERTASKRUNCOMMENTREQUEST']._serialized_start=3097
-  _globals['_EDITUSERTASKRUNCOMMENTREQUEST']._serialized_end=3238
-  _globals['_DELETEUSERTASKRUNCOMMENTREQUEST']._serialized_start=3240
-  _globals['_DELETEUSERTASKRUNCOMMENTREQUEST']._serialized_end=3366
-  _globals['_USERTASKTRIGGERREFERENCE']._serialized_start=3369
-  _globals['_USERTASKTRIGGERREFERENCE']._serialized_end=3543
-  _globals['_USERTASKEVENT']._serialized_start=3546
-  _globals['_USERTASKEVENT']._serialized_end=4793
-  _globals['_USERTASKEVENT_UTECANCELLED']._serialized_start=4128
-  _globals['_USERTASKEVENT_UTECANCELLED']._serialized_end=4159
-  _globals['_USERTASKEVENT_UTETASKEXECUTED']._serialized_start=4161
-  _globals['_USERTASKEVENT_UTETASKEXECUTED']._serialized_end=4243
-  _globals['_USERTASKEVENT_UTESAVED']._serialized_start=4246
-  _globals['_USERTASKEVENT_UTESAVED']._serialized_end=4410
-  _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._serialized_start=1525
-  _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._serialized_end=1596
-  _globals['_USERTASKEVENT_UTEASSIGNED']._serialized_start=4413
-  _globals['_USERTASKEVENT_UTEASSIGNED']._serialized_end=4630
-  _globals['_USERTASKEVENT_UTECOMMENTED']._serialized_start=4632
-  _globals['_USERTASKEVENT_UTECOMMENTED']._serialized_end=4705
-  _globals['_USERTASKEVENT_UTECOMMENTDELETED']._serialized_start=4707
-  _globals['_USERTASKEVENT_UTECOMMENTDELETED']._serialized_end=4768
-  _globals['_USERTASKEVENT_UTECOMPLETED']._serialized_start=4770
-  _globals['_USERTASKEVENT_UTECOMPLETED']._serialized_end=4784
+  _globals['_USERTASKRUNSTATUS']._serialized_start=4886
+  _globals['_USERTASKRUNSTATUS']._serialized_end=4960
+  _globals['_USERTASKDEF']._serialized_start=166
+  _globals['_USERTASKDEF']._serialized_end=341
+  _globals['_USERTASKFIELD']._serialized_start=344
+  _globals['_USERTASKFIELD']._serialized_end=493
+  _globals['_USERTASKRUN']._serialized_start=496
+  _globals['_USERTASKRUN']._serialized_end=1735
+  _globals['_USERTASKRUN_RESULTSENTRY']._serialized_start=1554
+  _globals['_USERTASKRUN_RESULTSENTRY']._serialized_end=1625
+  _globals['_USERTASKRUN_INITIALENTRY']._serialized_start=1627
+  _globals['_USERTASKRUN_INITIALENTRY']._serialized_end=1698
+  _globals['_FIRSTFORM']._serialized_start=1737
+  _globals['_FIRSTFORM']._serialized_end=1855
+  _globals['_USERTASKESCALATION']._serialized_start=1857
+  _globals['_USERTASKESCALATION']._serialized_end=1973
+  _globals['_ASSIGNUSERTASKRUNREQUEST']._serialized_start=1976
+  _globals['_ASSIGNUSERTASKRUNREQUEST']._serialized_end=2168
+  _globals['_COMPLETEUSERTASKRUNREQUEST']._serialized_start=2171
+  _globals['_COMPLETEUSERTASKRUNREQUEST']._serialized_end=2489
+  _globals['_COMPLETEUSERTASKRUNREQUEST_RESULTSENTRY']._serialized_start=1554
+  _globals['_COMPLETEUSERTASKRUNREQUEST_RESULTSENTRY']._serialized_end=1625
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST']._serialized_start=2492
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST']._serialized_end=2910
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_RESULTSENTRY']._serialized_start=1554
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_RESULTSENTRY']._serialized_end=1625
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_SAVEUSERTASKRUNASSIGNMENTPOLICY']._serialized_start=2829
+  _globals['_SAVEUSERTASKRUNPROGRESSREQUEST_SAVEUSERTASKRUNASSIGNMENTPOLICY']._serialized_end=2910
+  _globals['_CANCELUSERTASKRUNREQUEST']._serialized_start=2912
+  _globals['_CANCELUSERTASKRUNREQUEST']._serialized_end=3006
+  _globals['_PUTUSERTASKRUNCOMMENTREQUEST']._serialized_start=3008
+  _globals['_PUTUSERTASKRUNCOMMENTREQUEST']._serialized_end=3123
+  _globals['_EDITUSERTASKRUNCOMMENTREQUEST']._serialized_start=3126
+  _globals['_EDITUSERTASKRUNCOMMENTREQUEST']._serialized_end=3267
+  _globals['_DELETEUSERTASKRUNCOMMENTREQUEST']._serialized_start=3269
+  _globals['_DELETEUSERTASKRUNCOMMENTREQUEST']._serialized_end=3395
+  _globals['_USERTASKTRIGGERREFERENCE']._serialized_start=3398
+  _globals['_USERTASKTRIGGERREFERENCE']._serialized_end=3572
+  _globals['_USERTASKEVENT']._serialized_start=3575
+  _globals['_USERTASKEVENT']._serialized_end=4884
+  _globals['_USERTASKEVENT_UTECANCELLED']._serialized_start=4201
+  _globals['_USERTASKEVENT_UTECANCELLED']._serialized_end=4232
+  _globals['_USERTASKEVENT_UTETASKEXECUTED']._serialized_start=4234
+  _globals['_USERTASKEVENT_UTETASKEXECUTED']._serialized_end=4316
+  _globals['_USERTASKEVENT_UTESAVED']._serialized_start=4319
+  _globals['_USERTASKEVENT_UTESAVED']._serialized_end=4483
+  _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._serialized_start=1554
+  _globals['_USERTASKEVENT_UTESAVED_RESULTSENTRY']._serialized_end=1625
+  _globals['_USERTASKEVENT_UTEASSIGNED']._serialized_start=4486
+  _globals['_USERTASKEVENT_UTEASSIGNED']._serialized_end=4703
+  _globals['_USERTASKEVENT_UTECOMMENTED']._serialized_start=4705
+  _globals['_USERTASKEVENT_UTECOMMENTED']._serialized_end=4778
+  _globals['_USERTASKEVENT_UTECOMMENTDELETED']._serialized_start=4780
+  _globals['_USERTASKEVENT_UTECOMMENTDELETED']._serialized_end=4841
+  _globals['_USERTASKEVENT_UTECOMPLETED']._serialized_start=4843
+  _globals['_USERTASKEVENT_UTECOMPLETED']._serialized_end=4875
 # @@protoc_insertion_point(module_scope)

@@ -962,6 +962,7 @@ export interface FormVote {
   status?: FormVote_Status;
   answers?: UserTaskRun[];
   claimants?: string[];
+  history?: UserTaskEvent[];
 }
 
 export interface Founding {
@@ -3671,6 +3672,7 @@ export interface UserTaskEvent {
   commentEdited?: UserTaskEvent_UTECommented;
   commentDeleted?: UserTaskEvent_UTECommentDeleted;
   completed?: UserTaskEvent_UTECompleted;
+  decided?: Record<string, never>;
   caller?: string;
   reason?: string;
 }
@@ -3699,6 +3701,7 @@ export interface UserTaskEvent_UTECommented {
 }
 
 export interface UserTaskEvent_UTECompleted {
+  userId?: string;
 }
 
 export interface UserTaskEvent_UTESaved {
@@ -3742,6 +3745,7 @@ export interface UserTaskNode {
 
 export interface UserTaskNodeRun {
   userTaskRunId?: UserTaskRunId;
+  firstAskedTime?: string;
 }
 
 export interface UserTaskRun {

@@ -80,7 +80,8 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
         standing = vote_views.Standing(reader, task)
         standing.add_count(form.user_task_run)
         standing.describe(form.vote, user)
-    form.failed_events.extend(number for number, _ in failed_notifications(reader, task))
+    events = form.vote.history if is_vote else task.events
+    form.failed_events.extend(number for number, _ in failed_notifications(reader, events))
     if request.with_json:
         form.json = as_json(reader, task)
     return form

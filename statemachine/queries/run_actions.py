@@ -17,7 +17,7 @@ from konik.statemachine.queries.shared.lookups import get
 from konik.statemachine.queries.shared.notifications import failed_notifications
 from konik.statemachine.queries.shared.pagination import Pair, everything, fill
 from konik.statemachine.registry import query
-from konik.statemachine.runs import siblings
+from konik.statemachine.runs import siblings, user_tasks
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
@@ -126,7 +126,13 @@ class _ActionScan:
                 action = _of_event(form, event, RunAction.ESCALATED)
                 if not (siblings.is_seat(form) and self._is_repeated(action)):
                     yield number, action
-            elif is_built and number and kind is not None and not event.caller and not _is_part_of_answer(form, number):
+            elif (
+                is_built
+                and number
+                and kind is not None
+                and not event.caller
+                and not user_tasks.is_part_of_answer(form, number)
+            ):
                 yield number, _of_event(form, event, kind)
 
     def _of_steps(self, start: bytes) -> Iterator[Pair]:
@@ -184,7 +190,7 @@ def _changes(reader: Reader, wf_run: WfRun, index: int, names: Container[str]) -
 
 
 def _failures(reader: Reader, form: UserTaskRun) -> Iterator[tuple[int, RunAction]]:
-    for number, call in failed_notifications(reader, form):
+    for number, call in failed_notifications(reader, form.events):
         action = RunAction(wf_run_id=form.id.wf_run_id, form=form.id, kind=RunAction.NOTIFICATION_FAILED)
         action.time.CopyFrom(form.events[number].time)
         about = form.title or form.user_task_def_id.name
@@ -208,7 +214,11 @@ def _of_form(form: UserTaskRun) -> Iterator[tuple[int, RunAction]]:
     """Yields the answer, and what callers have assigned or cancelled, each with the number of its event."""
     for number, event in enumerate(form.events):
         kind = _OF_EVENTS.get(event.WhichOneof("event") or "")
-        if kind is None or not (event.caller or kind == RunAction.ANSWERED) or _is_part_of_answer(form, number):
+        if (
+            kind is None
+            or not (event.caller or kind == RunAction.ANSWERED)
+            or user_tasks.is_part_of_answer(form, number)
+        ):
             continue
         yield number, _of_event(form, event, kind)
 
@@ -221,11 +231,3 @@ def _of_event(form: UserTaskRun, event: UserTaskEvent, kind: RunAction.Kind) -> 
     action.user = form.user_id if kind == RunAction.ANSWERED else ""
     action.reason = event.reason
     return action
-
-
-def _is_part_of_answer(form: UserTaskRun, number: int) -> bool:
-    """An answer first assigns the form to its user."""
-    event, following = form.events[number], form.events[number + 1 : number + 2]
-    return not event.reason and any(
-        each.HasField("completed") and (each.time, each.caller) == (event.time, event.caller) for each in following
-    )

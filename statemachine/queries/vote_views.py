@@ -10,6 +10,7 @@ from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskRun
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
+from konik.statemachine.queries import vote_history
 from konik.statemachine.queries.form_masks import FormMasks
 from konik.statemachine.queries.shared import validations
 from konik.statemachine.runs import siblings, votes
@@ -45,7 +46,8 @@ class Standing:
         vote.status = self._status()
         vote.claimants.extend(form.user_id for form in self._forms if form.status in OPEN and form.user_id)
         masks = FormMasks(self._reader)
-        free_bytes = limits.PAGE_BYTES_MAX // 2  # The other half is for the user's own seat.
+        vote.history.extend(vote_history.of(self._reader, self._seat, self._answers, vote.status, user))
+        free_bytes = limits.PAGE_BYTES_MAX // 2 - vote.ByteSize()  # The other half is for the user's own seat.
         for form in sorted(self._answers, key=lambda form: indexes.completion(form).time.ToNanoseconds()):
             answer = _answer(masks, form, user)
             if (free_bytes := free_bytes - answer.ByteSize()) < 0:

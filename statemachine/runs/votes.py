@@ -176,7 +176,7 @@ def comments(reader: Reader, form: UserTaskRun) -> list[UserTaskEvent]:
         for event in map(deepcopy, filter(is_comment, seat.events)):
             getattr(event, event.WhichOneof("event") or "").user_comment_id += number * _COMMENT_IDS
             found.append(event)
-    return sorted(found, key=_time)
+    return sorted(found, key=time_of)
 
 
 def seen_by(reader: Reader, seat: UserTaskRun, user: str) -> UserTaskRun:
@@ -186,7 +186,7 @@ def seen_by(reader: Reader, seat: UserTaskRun, user: str) -> UserTaskRun:
     del shown.events[:]
     del shown.vote_comments[:]
     own = [event for event in seat.events if not is_comment(event) and not _is_foreign_save(event, user)]
-    shown.events.extend(sorted([*own, *comments(reader, seat)], key=_time))
+    shown.events.extend(sorted([*own, *comments(reader, seat)], key=time_of))
     return shown
 
 
@@ -199,5 +199,5 @@ def holder_of(reader: Reader, form: UserTaskRun, comment_id: int) -> tuple[UserT
     return (form, comment_id) if seat is None else (seat, own_id)
 
 
-def _time(event: UserTaskEvent) -> int:
+def time_of(event: UserTaskEvent) -> int:
     return event.time.ToNanoseconds()

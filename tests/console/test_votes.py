@@ -8,7 +8,7 @@ from typing import Annotated
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk import Buttons, Labels, SyncClient, ask, workflow
+from konik.sdk import Buttons, Labels, SyncClient, ask, reassign, workflow
 from konik.server.cli.dev import HTTP_PORT_OFFSET
 from tests.console.browsing import answer, assert_address_keeps_list, assert_unchanged_dialog_changes_nothing, refusal
 from tests.console.documents import SEEN
@@ -44,6 +44,11 @@ def elect(group: str) -> None:
 
 
 @workflow
+def appoint(group: str) -> None:
+    ask.several(Vote, group=group, count=3, escalate=[reassign(timedelta(days=1), user="chair")])
+
+
+@workflow
 def check(group: str, title: str, due: datetime) -> None:
     ask(Check, group=group, title=title, due=due)
 
@@ -51,7 +56,7 @@ def check(group: str, title: str, due: datetime) -> None:
 @pytest.fixture(scope="module")
 def client(port):
     with SyncClient(f"127.0.0.1:{port}") as client:
-        client.deploy(approve, elect, check)
+        client.deploy(approve, elect, appoint, check)
         yield client
 
 
@@ -110,6 +115,20 @@ def test_a_vote_is_one_row_and_its_voters_see_each_answer_and_comment(visit, cli
     expect(tabs).to_have_text(["Mine 1", "My groups 0", "All open 1", "Answered 0"])
     expect(bob.locator("tbody tr .tag")).to_have_text(["1 of 3 answered", "draft"])
     assert bob.locator("tbody a").evaluate("link => link.href") == address
+
+
+def test_a_vote_has_one_history_and_says_what_its_escalation_will_do(visit, client):
+    client.start(appoint, "panel")
+    kim, chair = voters(visit, "panel", "kim", "chair")
+    button(kim, "Save").click()
+    expect(kim.get_by_text("one seat goes to chair")).to_be_visible()
+    expect(region(kim, "History")).to_contain_text("saved by kim")
+    button(chair, "Approve").click()
+    for page, own in ((kim, ["claimed by kim", "saved by kim"]), (chair, [])):
+        entries = ["assigned to anybody in panel", *own, "answered by chair"]
+        expect(region(page, "History").get_by_role("listitem")).to_have_count(len(entries))
+        expect(region(page, "History").get_by_role("listitem")).to_contain_text(entries)
+    expect(kim.get_by_text("goes to chair")).to_have_count(0)
 
 
 def test_two_people_who_answer_together_each_see_their_own_vote(visit, client):

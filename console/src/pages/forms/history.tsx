@@ -7,7 +7,7 @@ import { Action } from "../../components/dialog";
 import { Panel, Trouble } from "../../components/layout";
 import { Linked } from "../../components/linked";
 import { Time } from "../../components/time";
-import type { UserTaskEvent, UserTaskEvent_UTEAssigned, UserTaskRun } from "../../contract";
+import type { FormVote, UserTaskEvent, UserTaskEvent_UTEAssigned, UserTaskRun } from "../../contract";
 import { actorText, assigneeOf, hasExpired } from "./parts";
 
 interface Props {
@@ -23,15 +23,16 @@ interface Typed {
 }
 
 /** `failed` has the numbers of the events whose notification has failed. */
-export function History(props: Props & Typed & { failed?: number[] }) {
+export function History({ vote, failed, ...given }: Props & Typed & { vote?: FormVote; failed?: number[] }) {
+  const props = vote ? { ...given, task: { ...given.task, events: vote.history } } : given;
   return (
     <Panel title="History">
       <ul class="entries history">
         {props.task.events?.map((event, number) => (
           <li>
             <Time of={event.time} />{" "}
-            {event.commentAdded ? <Comment {...props} added={event} /> : eventText(event, props.task)}
-            {props.failed?.includes(number) && <b class="status bad">and has failed</b>}
+            {event.commentAdded ? <Comment {...props} added={event} /> : eventText(event, props.task, vote)}
+            {failed?.includes(number) && <b class="status bad">and has failed</b>}
             {event.reason && <span class="detail">Reason: {event.reason}</span>}
           </li>
         ))}
@@ -41,16 +42,18 @@ export function History(props: Props & Typed & { failed?: number[] }) {
   );
 }
 
-function eventText(event: UserTaskEvent, task: UserTaskRun): string {
+function eventText(event: UserTaskEvent, task: UserTaskRun, vote?: FormVote): string {
   const by = ({ userId }: { userId?: string }) => `by ${actorText(userId, event.caller)}`;
   const caller = event.caller === "anonymous" ? undefined : event.caller;
   if (event.assigned) return assignmentText(event.assigned, caller);
   if (event.saved) return `saved ${by(event.saved)}`;
-  if (event.completed) return `answered ${by(task)}`;
+  if (event.completed) return `answered ${by(vote ? event.completed : task)}`;
+  if (event.decided) return "decided";
   if (event.commentEdited) return `a comment was edited ${by(event.commentEdited)}`;
   if (event.commentDeleted) return `a comment was deleted ${by(event.commentDeleted)}`;
   if (event.taskExecuted) return `a ${event.taskExecuted.isNotification ? "notification" : "reminder"} was queued`;
-  if (event.cancelled) return caller ? `cancelled by ${caller}` : hasExpired(task) ? "timed out" : "cancelled";
+  const isLate = vote ? vote.status === "TIMED_OUT" : hasExpired(task);
+  if (event.cancelled) return caller ? `cancelled by ${caller}` : isLate ? "timed out" : "cancelled";
   return "changed";
 }
 

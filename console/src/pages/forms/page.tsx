@@ -11,7 +11,7 @@ import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/lay
 import { Linked } from "../../components/linked";
 import { Status } from "../../components/status";
 import { Deadline, Time } from "../../components/time";
-import type { Form, GetFormRequest, UserTaskRun } from "../../contract";
+import type { Form, FormVote, GetFormRequest, UserTaskRun } from "../../contract";
 import { documentOf } from "../../fields/documents";
 import { FileRoutes } from "../../fields/files";
 import { parseSchema } from "../../fields/schema";
@@ -112,7 +112,7 @@ export function FormPage({ id }: { id: GetFormRequest }) {
           />
         )}
       </Header>
-      <Summary task={vote && isColleagues ? { ...task, userId: undefined } : task} />
+      <Summary task={vote && isColleagues ? { ...task, userId: undefined } : task} vote={vote} />
       <Trouble of={trouble ?? claiming.trouble ?? (isEditable ? undefined : answering.trouble)} />
       {!isOpen(task) || (vote && isColleagues && !refusal) ? (
         <Outcome form={form} user={user} />
@@ -148,8 +148,7 @@ export function FormPage({ id }: { id: GetFormRequest }) {
             {vote && <Standing form={form} user={user} />}
           </div>
           <History
-            {...{ user, comment, write, sendComment }}
-            task={vote?.status === "DECIDED" ? withoutCancellation(task) : task}
+            {...{ task, vote, user, comment, write, sendComment }}
             failed={form.failedEvents}
             mayComment={mayAnswer}
           />
@@ -162,11 +161,6 @@ export function FormPage({ id }: { id: GetFormRequest }) {
 function statusOf({ userTaskRun: task = {}, vote }: Form): string {
   if (vote) return vote.status ?? "OPEN";
   return hasExpired(task) ? "TIMED_OUT" : (task.status ?? "UNASSIGNED");
-}
-
-/** The cluster cancels the seats that a decided vote no longer needs. */
-function withoutCancellation(task: UserTaskRun): UserTaskRun {
-  return { ...task, events: task.events?.filter((event) => !event.cancelled) };
 }
 
 function linkTo(task?: UserTaskRun): string | undefined {
@@ -193,8 +187,19 @@ function Absent({ id, reason, refusal }: { id: GetFormRequest; reason?: Error; r
   );
 }
 
-function Summary({ task }: { task: UserTaskRun }) {
-  const escalation = task.escalations?.find((each) => !each.isDone && each.time === task.dueTime);
+/** Whom the next escalation will assign. It leaves out a user who cannot answer, and gives nobody a second seat. */
+function escalationText(task: UserTaskRun, vote?: FormVote): string {
+  const { userId, userGroup } = task.escalations?.find(({ isDone, time }) => !isDone && time === task.dueTime) ?? {};
+  const seated = [...(vote?.answers ?? []).map((answer) => answer.userId), ...(vote?.claimants ?? [])];
+  const user = [...(task.excluded ?? []), ...seated].some((name) => isSameUser(name, userId)) ? "" : userId;
+  const group = userGroup && assigneeOf({ userGroup });
+  if (!vote) return user || group || "";
+  const others = group && `the ${userId ? "other " : ""}open seats go to ${group}`;
+  return [user && `one seat goes to ${user}`, others].filter(Boolean).join(", and ");
+}
+
+function Summary({ task, vote }: { task: UserTaskRun; vote?: FormVote }) {
+  const escalation = escalationText(task, vote);
   return (
     <Facts>
       <Fact name="Assignee">
@@ -208,7 +213,7 @@ function Summary({ task }: { task: UserTaskRun }) {
           <Deadline of={task.dueTime} />
         </Fact>
       )}
-      {isOpen(task) && escalation && <Fact name="Then it goes to">{assigneeOf(escalation)}</Fact>}
+      {isOpen(task) && escalation && <Fact name={vote ? "Then" : "Then it goes to"}>{escalation}</Fact>}
     </Facts>
   );
 }
