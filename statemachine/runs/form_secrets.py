@@ -18,6 +18,7 @@ _EMPTY: Final = (NULL, VariableValue(str=""), VariableValue(json_arr="[]"), Vari
 
 def hide(reader: Reader, form: UserTaskRun) -> None:
     """Masks the form in place. An unauthenticated caller could be anybody, so it reads no secret."""
+    _hide_omissions(reader, form)
     hide_ballot(reader, form)
     saves = [each.saved.results for each in form.events if each.HasField("saved")] if form.secret_fields else []
     for name in form.secret_fields:
@@ -29,6 +30,16 @@ def hide(reader: Reader, form: UserTaskRun) -> None:
         for value, author in zip(values, authors, strict=True):
             if author != reader.principal or author == ANONYMOUS:
                 value.CopyFrom(MASK)
+
+
+def _hide_omissions(reader: Reader, form: UserTaskRun) -> None:
+    """That an answer has left a secret field empty is a secret too."""
+    author = next((event.caller for event in form.events if event.HasField("completed")), None)
+    if author is None or not version.EMPTY_SECRETS.is_active(reader.txn):
+        return
+    for name in form.secret_fields:
+        if name not in form.results and (author != reader.principal or author == ANONYMOUS):
+            form.results[name].CopyFrom(MASK)
 
 
 def hide_ballot(reader: Reader, form: UserTaskRun) -> None:

@@ -184,7 +184,7 @@ def test_the_last_seat_passes_on_without_its_draft():
         kit.save_form(id, {"remark": "over it"}, user="bob")
     kit.assign_form(id, user="bob", override_claim=True)
     assert Gateway(kit.engine).post(f"/v1/forms/vote/{id}?user=bob", {"is_approved": True}).status == 204
-    assert answers(kit, id, "bob") == {"bob": {"is_approved": True}}
+    assert answers(kit, id, "bob") == {"bob": {"is_approved": True, "pin": "*****"}}
 
 
 def test_two_claims_get_two_seats_and_nobody_gets_a_second():
@@ -516,7 +516,8 @@ def test_the_command_line_shows_and_answers_a_vote_as_one_form(monkeypatch):
     shown = konik("form", "show", id, "--user", "eve").stdout
     assert "open, 1 of 3 answered" in shown and "is_approved=true" in shown and "mine" not in shown
     konik("answer", id, "is_approved=false", "--user", "ada")
-    assert answers(kit, id, "eve")["ada"] == {"is_approved": False, "remark": "mine"} and len(run.result) == 2
+    assert answers(kit, id, "eve")["ada"] == {"is_approved": False, "remark": "mine", "pin": "*****"}
+    assert len(run.result) == 2
 
 
 def test_a_live_vote_does_not_change_its_secrecy_unasked():
