@@ -25,6 +25,7 @@ from konik.api.inputs.numbers import WrittenFloat
 from konik.api.inputs.quantities import parse_seconds
 from konik.api.inputs.times import parse_duration_or_time
 from konik.sdk.resources import spellings
+from konik.sdk.resources.masked_values import MASK
 from konik.sdk.resources.modules import LOCALS
 from konik.sdk.values.conversion import from_value, within_json
 from konik.sdk.values.markers import Marking
@@ -245,6 +246,8 @@ class _Reader:
         self.problems: list[str] = []
 
     def read(self, path: str, document: Any, type: Type) -> Any:
+        if self._records and document == MASK.str:
+            return document  # The cluster decides whether the asterisks keep a masked field's value.
         match type:
             case str() if type in _SCALARS:
                 return self._scalar(path, document, type)

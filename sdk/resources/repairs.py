@@ -118,7 +118,9 @@ def _problems(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, An
         declared = types.get(name, object)
         if holds_envelope(declared):  # A client has only its own type for the content of an envelope.
             continue
-        if is_hidden(sent := to_value(value, declared)) and (name in masked or not sent.HasField("str")):
+        sent = to_value(value, declared)
+        # The cluster keeps the masked fields of a record that is sent as JSON.
+        if is_hidden(sent) and not sent.HasField("json_obj") and (name in masked or not sent.HasField("str")):
             yield f"{name} is masked, and the asterisks would replace its value. Pass the real value, or leave it out"
         if name in expected and not isinstance(value, VariableValue):
             yield from expected[name].problems(name, value, declared)

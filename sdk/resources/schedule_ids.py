@@ -130,4 +130,6 @@ def _differing_inputs(stored: ScheduledWfRun, request: ScheduleWfRequest) -> int
 
 def is_hidden(value: VariableValue) -> bool:
     """Whether the cluster has replaced a value, or a field of it, with asterisks."""
+    if '"*****"' in value.json_obj:
+        return True
     return VariableValue(str="*****").SerializeToString() in value.SerializeToString()

@@ -32,7 +32,7 @@ from konik.statemachine.storage.tables import (
     wf_run_key,
     wf_spec_key,
 )
-from konik.statemachine.values.value import MASK
+from konik.statemachine.values import readable_parts
 
 _OF_EVENTS: Final = {"assigned": RunAction.ASSIGNED, "completed": RunAction.ANSWERED, "cancelled": RunAction.CANCELLED}
 _INDEX: Final = slice(-12, -4)
@@ -185,8 +185,17 @@ def _changes(reader: Reader, wf_run: WfRun, index: int, names: Container[str]) -
             variable = reader.load(VARIABLES, prefix + variable_part(0, repair.name))
             is_large = change.ByteSize() > CHANGE_SHOWN_BYTES_MAX
             if variable is None or variable.masked or wf_run.masked or change.new_value.HasField("struct"):
-                change = RunAction.Change(name=repair.name, old_value=MASK, new_value=MASK)
+                readable = _always_readable(reader, wf_run, repair.name)
+                for value in (change.old_value, change.new_value):
+                    value.CopyFrom(readable_parts.shown(value, readable))
             yield RunAction.Change(name=repair.name) if is_large else change
+
+
+def _always_readable(reader: Reader, wf_run: WfRun, name: str) -> set[str]:
+    """Returns the parts of a masked input that none of the run's versions has masked."""
+    ids = () if wf_run.masked else (*wf_run.old_wf_spec_versions, wf_run.wf_spec_id)
+    plans = (reader.plan(wf_spec_key(reader.tenant, id)) for id in ids)
+    return readable_parts.common(None if plan is None else plan.entrypoint.variables.get(name) for plan in plans)
 
 
 def _failures(reader: Reader, form: UserTaskRun) -> Iterator[tuple[int, RunAction]]:

@@ -31,6 +31,7 @@ from konik.statemachine.storage.tables import (
     wf_spec_key,
 )
 from konik.statemachine.timing import cron, timers
+from konik.statemachine.values import readable_parts
 from konik.statemachine.values.value import MASK
 from konik.statemachine.version import index_backfill
 
@@ -76,7 +77,12 @@ def shown(reader: Reader, schedule: ScheduledWfRun) -> ScheduledWfRun:
         schedule.state.CopyFrom(shown_state(schedule, state))
     if schedule.options.HasField("time_zone"):
         del schedule.options.time_zone.transitions[:], schedule.options.time_zone.offsets[:]
-    return _masked(reader, schedule)
+    readable = {name: readable_of(reader, schedule, name) for name in schedule.variables}
+    records = {name: readable_parts.shown(schedule.variables[name], parts) for name, parts in readable.items() if parts}
+    _masked(reader, schedule)
+    for name, record in records.items():
+        schedule.variables[name].CopyFrom(record)
+    return schedule
 
 
 def shown_state(schedule: ScheduledWfRun, state: ScheduleState) -> ScheduleState:
@@ -97,6 +103,13 @@ def masked_inputs(reader: Reader, schedule: ScheduledWfRun) -> set[str]:
     """Returns the names of the inputs that readers cannot see, in whole or in part."""
     inputs = _masked(reader, deepcopy(schedule)).variables
     return {name for name in inputs if MASK.SerializeToString() in inputs[name].SerializeToString()}
+
+
+def readable_of(reader: Reader, schedule: ScheduledWfRun, name: str) -> set[str]:
+    """Returns the parts of a masked input that neither the schedule's version nor the latest one masks."""
+    plans = reader.plan(wf_spec_key(reader.tenant, schedule.wf_spec_id)), latest_plan(reader, schedule.wf_spec_id.name)
+    declarations = (None if plan is None else plan.entrypoint.variables.get(name) for plan in plans)
+    return readable_parts.common(found for found in declarations if found is None or found.var_def.type_def.masked)
 
 
 def _masked(reader: Reader, schedule: ScheduledWfRun) -> ScheduledWfRun:

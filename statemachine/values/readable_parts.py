@@ -4,6 +4,7 @@ import json
 from collections.abc import Iterable, Sequence
 
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_spec_pb2 import ThreadVarDef
 from konik.statemachine.values.text import json_text
 from konik.statemachine.values.text.json_text import Json
 from konik.statemachine.values.value import MASK
@@ -14,8 +15,16 @@ def covers(readable: Iterable[str], keys: Sequence[str]) -> bool:
     return any(json.dumps(list(keys[: count + 1])) in readable for count in range(len(keys)))
 
 
+def common(declarations: Iterable[ThreadVarDef | None]) -> set[str]:
+    """Returns the parts that several versions all declare readable. None stands for one that lacks the input."""
+    parts = [set() if declared is None else set(declared.readable) for declared in declarations]
+    return set.intersection(*parts) if parts else set()
+
+
 def shown(value: VariableValue, readable: Iterable[str]) -> VariableValue:
-    return json_text.to_value(_shown(json_text.from_value(value), set(readable), []))
+    if not (paths := set(readable)):
+        return MASK
+    return json_text.to_value(_shown(json_text.from_value(value), paths, []))
 
 
 def _shown(document: Json, readable: set[str], keys: list[str]) -> Json:

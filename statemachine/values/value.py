@@ -192,6 +192,11 @@ def with_tags_of(original: VariableValue, made: VariableValue) -> VariableValue:
     return made
 
 
+def has_asterisks(value: VariableValue) -> bool:
+    """Returns False, without parsing the value, if no part of it can be the mask."""
+    return MASK.str.encode() in value.SerializeToString()
+
+
 def without_tags(value: VariableValue) -> VariableValue:
     """Returns a copy for comparisons, which ignore tags."""
     return _without(value, "tags", "unset", "claim")

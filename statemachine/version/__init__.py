@@ -555,7 +555,9 @@ REOPENED_FORMS: Final = Change(8)
 
 After a migration, so do the times."""
 EMPTY_SECRETS: Final = Change(8)
-"""A secret field that a draft or a proposal leaves empty has no mask."""
+"""A secret field that a draft or a proposal leaves empty has no mask. One that an answer omits has it."""
+ECHOED_MASKS: Final = Change(8)
+"""Asterisks for a masked part keep its value in a `set` or a schedule's edit. Elsewhere they are refused."""
 SEPARATE_UNDOS: Final = Change(8)
 """In this language version, each `undo` has its own graph node, so a switch compares all those of a task."""
 STALE_FORMS: Final = Change(8)

@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from enum import StrEnum
+from shlex import quote
 from typing import Annotated
 
 import typer
@@ -256,6 +257,9 @@ def rerun(
         for each in await assigned_variables(client, earlier.id):
             name = each.id.name
             if name in asked and name not in request.variables and earlier.passed_inputs.get(name, True):
+                if each.masked and each.value.json_obj and name not in changed:
+                    given = quote(f"{name}={printable(each.value.json_obj)}")
+                    raise UsageError(f"{name} has masked fields. Replace their asterisks in: konik rerun {run} {given}")
                 if each.masked or name in changed:
                     why = "is masked" if each.masked else "may have changed during the run"
                     raise UsageError(f"{name} {why}, so it must be given: konik rerun {run} {name}=VALUE")

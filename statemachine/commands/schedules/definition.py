@@ -18,7 +18,7 @@ from konik.statemachine.commands.schedules.schedule import Schedule, require
 from konik.statemachine.commands.wf_runs import check_headers, plan_to_start
 from konik.statemachine.context import Context
 from konik.statemachine.limits.names import is_task_name
-from konik.statemachine.queries.schedules import masked_inputs, shown, state_of
+from konik.statemachine.queries.schedules import masked_inputs, readable_of, shown, state_of
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import already_exists, invalid, not_found
 from konik.statemachine.runs import ids
@@ -60,7 +60,7 @@ def put(context: Context, request: ScheduleWfRequest, hidden: Set[str] = frozens
         context.require((ACL_WORKFLOW, RUN), before.wf_spec_id.name)
         if request.must_be_new:
             raise already_exists(f"schedule {before.id.id} exists already; edit it, or choose another id")
-        if hidden and not hidden <= masked_inputs(context, definition):
+        if hidden and _shows_more(context, definition, before, hidden):
             definition.wf_spec_id.CopyFrom(before.wf_spec_id)  # Only the earlier version masks them.
         if request.HasField("options") and (owner := before.wf_spec_id.name) != definition.wf_spec_id.name:
             raise already_exists(f"schedule {before.id.id} starts the workflow {owner}; choose another id or delete it")
@@ -94,6 +94,12 @@ def put(context: Context, request: ScheduleWfRequest, hidden: Set[str] = frozens
         firings.advance(schedule)
         schedule.save()
     return shown(context, answer)
+
+
+def _shows_more(context: Context, definition: ScheduledWfRun, before: ScheduledWfRun, hidden: Set[str]) -> bool:
+    if not hidden <= masked_inputs(context, definition):
+        return True
+    return any(readable_of(context, definition, name) - readable_of(context, before, name) for name in sorted(hidden))
 
 
 def _difference(context: Context, before: ScheduledWfRun) -> str:

@@ -9,14 +9,17 @@ from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
 from konik.api.pb.schedule_control_pb2 import EditScheduleRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, RUN
+from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.commands.schedules.definition import put
 from konik.statemachine.commands.schedules.schedule import Schedule, require
 from konik.statemachine.context import Context
-from konik.statemachine.queries.schedules import masked_inputs
+from konik.statemachine.queries.schedules import masked_inputs, readable_of
 from konik.statemachine.registry import command
 from konik.statemachine.rejection import invalid
+from konik.statemachine.runs import kept_secrets
 from konik.statemachine.values.errors import shortened
+from konik.statemachine.values.value import MASK, has_asterisks
 
 _PATHS: Final = frozenset(
     """
@@ -43,9 +46,24 @@ def edit_schedule(context: Context, request: EditScheduleRequest) -> ScheduledWf
         edited.options.ClearField("calendar")
     for name in request.removed_variables:
         edited.variables.pop(name, None)
-    kept = set(edited.variables) - set(request.variables)
-    edited.variables.MergeFrom(request.variables)
-    return put(context, edited, hidden=kept & masked_inputs(context, schedule.definition))
+    hidden = masked_inputs(context, schedule.definition) & set(edited.variables)
+    for name, sent in sorted(request.variables.items()):
+        if name in hidden and has_asterisks(sent):
+            edited.variables[name].CopyFrom(_with_secrets(context, schedule.definition, name, sent))
+        else:
+            edited.variables[name].CopyFrom(sent)
+            hidden.discard(name)
+    return put(context, edited, hidden)
+
+
+def _with_secrets(context: Context, schedule: ScheduledWfRun, name: str, sent: VariableValue) -> VariableValue:
+    """A masked input or field that is sent as it was read keeps its value. Raises INVALID_ARGUMENT for a struct."""
+    stored = schedule.variables[name]
+    if sent == MASK:
+        return stored
+    if stored.HasField("struct"):  # `put` does not check the inputs of a builder workflow.
+        raise invalid(f"the value for {name} would replace a secret with asterisks; enter its masked fields again")
+    return kept_secrets.restored(context, name, sent, stored, readable_of(context, schedule, name))
 
 
 def _request_of(schedule: Schedule) -> ScheduleWfRequest:

@@ -2,6 +2,7 @@
 
 * A rescued step computes its arguments again, and is a new call if your values change them.
 * Rescued code runs again from the last step. Your values take effect after its last change to those variables.
+* A masked field of an input keeps its value if you send its asterisks back.
 * The value follows a renamed variable, unless the same deploy edits a line that uses it.
 """
 
@@ -27,16 +28,17 @@ from konik.statemachine.programs.codec.checks import pointer
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import ProgramFailed
 from konik.statemachine.rejection import failed_precondition, invalid, wrong_fields
-from konik.statemachine.runs import repairs
+from konik.statemachine.runs import kept_secrets, repairs
+from konik.statemachine.runs.indexed_inputs import readable_of
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
 from konik.statemachine.values.errors import shortened
-from konik.statemachine.values.value import MASK
+from konik.statemachine.values.value import MASK, has_asterisks
 
 
 def assign(run: Run, request: RepairAction.Assign) -> list[str]:
     """Returns the variables whose new values come too late. Raises INVALID_ARGUMENT or FAILED_PRECONDITION."""
-    values = request.variables
+    values: Mapping[str, VariableValue] = request.variables
     declared, names = run.plan.entrypoint.variables, sorted(values)
     if run.wf_run.status == COMPLETED or rewinds.was_stopped(run):
         raise failed_precondition(
@@ -61,6 +63,7 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
             raise invalid(
                 f"the type of {name} is unknown, so the value would arrive as text or a dict; annotate {name}"
             )
+    values = {name: _with_secrets(run, name, values[name]) for name in names}
     _require_fit(run, values)
     is_faithful = version.FAITHFUL_REPAIRS.is_active(run.context.txn)
     during_failure = is_faithful and bool(run.wf_run.threads_held or run.wf_run.status in FAILED)
@@ -79,6 +82,17 @@ def assign(run: Run, request: RepairAction.Assign) -> list[str]:
                 KeptRepair(name=name, value=values[name], previous=previous.get(name), during_failure=during_failure),
             )
     return _unread(run, names) if is_faithful else []
+
+
+def _with_secrets(run: Run, name: str, sent: VariableValue) -> VariableValue:
+    """A masked field that is sent as it was read keeps its value. Raises INVALID_ARGUMENT for any other mask."""
+    if not has_asterisks(sent) or not version.ECHOED_MASKS.is_active(run.context.txn):
+        return sent
+    present = _previous(run, name, sent) or VariableValue()
+    value = kept_secrets.restored(run.context, name, sent, present, readable_of(run.plan, run.wf_run, name))
+    if masks := checks.of_variable_masks(run.context, run.plan, name, value):
+        raise wrong_fields(f"the value for {name} would replace a secret with asterisks", masks)
+    return value
 
 
 def _require_fit(run: Run, values: Mapping[str, VariableValue]) -> None:

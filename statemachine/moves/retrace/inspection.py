@@ -15,6 +15,7 @@ from konik.statemachine.moves.retrace.tracing.workspace import Workspace
 from konik.statemachine.rejection import failed_precondition, not_found
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import VARIABLES, variable_part
+from konik.statemachine.values import readable_parts
 from konik.statemachine.values.value import MASK
 
 
@@ -77,14 +78,18 @@ class _Inspection(Pass):
                 stored = run.context.load(VARIABLES, run.prefix + variable_part(thread.number, name))
                 is_masked_now = stored.masked if stored is not None else self._has_become_masked(name)
                 # The past version may lack a mask that the present one has, and history must not reveal that value.
-                if declared.var_def.type_def.masked or run.wf_run.masked or is_masked_now:
+                is_masked = declared.var_def.type_def.masked or run.wf_run.masked or is_masked_now
+                readable = readable_parts.common([declared, run.plan.entrypoint.variables.get(name)])
+                if is_masked and (run.wf_run.masked or not readable):
                     found[name] = MASK, True
                     continue
                 value = (
                     reader.show(thread.number, name) if reader.meter.used < limits.FUEL_PER_RETRACED_STEP_MAX else None
                 )
+                if is_masked:
+                    value = MASK if value is None else readable_parts.shown(value, readable)
                 size = 0 if value is None else value.ByteSize()
-                found[name] = value if size <= bytes_left else None, False
+                found[name] = value if size <= bytes_left else None, is_masked
                 bytes_left -= size if size <= bytes_left else 0
         return found
 

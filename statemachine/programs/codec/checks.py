@@ -38,6 +38,9 @@ from konik.statemachine.programs.errors import Raised, value_error
 from konik.statemachine.programs.meter import FUEL_MAX, TEXT_MAX, LimitExceeded, Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.kinds import Opaque, Record
+from konik.statemachine.values.value import MASK
+
+UNMASKED: Final = "the value itself, not its mask"
 
 _PART_COST: Final = 10
 _SCREENED_MIN: Final = 16
@@ -102,6 +105,8 @@ class ValueCheck:
     """Lets a strict check skip the usual items of a long collection."""
     names_causes: bool = False
     """Whether a refusal tells a missing key and a string that is too long from a value of the wrong type."""
+    refuses_masks: bool = False
+    """Whether it refuses asterisks for a masked part, which a reader has sent back."""
     wrong: dict[str, str] = field(default_factory=dict)
     """What is expected, by path."""
     is_complete: bool = False
@@ -152,6 +157,9 @@ class ValueCheck:
                 self._refuse(path, self._expected(declared))
             return
         of, constraints = self._unwrapped(declared)
+        if self.refuses_masks and bare(document) == MASK.str and (note.is_masked or _is_secret(of)):
+            self._refuse(path, UNMASKED)
+            return
         assert isinstance(of.untyped, AnyType)
         scalars = of.untyped.scalars
         constraints += [
@@ -331,6 +339,11 @@ def is_kept_by_float(number: str) -> bool:
     with suppress(ArithmeticError):  # Its exponent is too large for a Decimal.
         return Decimal(number) == Decimal(repr(float(number)))
     return False
+
+
+def _is_secret(of: WireType) -> bool:
+    """pydantic's secrets are masked without a note."""
+    return isinstance(of, OpaqueType) and of.name in ("SecretStr", "SecretBytes")
 
 
 def _lacks_envelope(of: WireType, document: Document) -> bool:

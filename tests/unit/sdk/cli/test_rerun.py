@@ -1,7 +1,10 @@
 """`konik rerun` repeats what the first start has carried."""
 
+import shlex
+from dataclasses import dataclass
+
 from konik.api.pb.run_requests_pb2 import RunWfRequest
-from konik.sdk import Workflow, task, task_context, workflow
+from konik.sdk import Masked, Workflow, reveal, task, task_context, workflow
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
 
@@ -31,3 +34,22 @@ def test_a_run_that_inherits_variables_keeps_its_parent(monkeypatch):
     cluster.engine.call("RunWf", RunWfRequest(wf_spec_name="parent", id="p"))
     cluster.engine.call("RunWf", RunWfRequest(wf_spec_name="child", id="c", parent_wf_run_id={"id": "p"}))
     assert konik("rerun", "p_c").stdout.startswith("p_")
+
+
+@dataclass
+class Account:
+    iban: Masked[str]
+    limit: int = 0
+
+
+def test_only_the_masked_fields_of_a_record_must_be_entered_again(monkeypatch):
+    @workflow
+    def pay(account: Account) -> str:
+        return f"{reveal(account.iban)} {account.limit}"
+
+    cluster = connect(monkeypatch, Cluster(pay))
+    cluster.start(pay.options(id="first"), Account("DE02", 500))
+    advice = konik("rerun", "first", code=2).stderr.partition("konik rerun first")[2]
+    given = shlex.split(advice)[0]
+    assert "not its mask" in konik("rerun", "first", given, code=1).stderr
+    assert konik("rerun", "first", given.replace("*****", "DE03"), "--wait").stdout == "DE03 500\n"

@@ -12,7 +12,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions.inputs import GivenInputs
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.programs.codec.checks import ValueCheck, is_kept_by_float, pointer
+from konik.statemachine.programs.codec.checks import UNMASKED, ValueCheck, is_kept_by_float, pointer
 from konik.statemachine.programs.codec.screens import Screens
 from konik.statemachine.programs.codec.verdicts import Sender
 from konik.statemachine.programs.meter import FUEL_MAX
@@ -21,6 +21,7 @@ from konik.statemachine.rejection import Rejection, wrong_fields
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 from konik.statemachine.values import work
+from konik.statemachine.values.value import has_asterisks
 
 SMALLER_RESULT: Final = "a smaller result"
 
@@ -39,6 +40,8 @@ def of_event(context: Context, plan: Plan, name: str, content: VariableValue, se
     wrong: dict[str, str] = {}
     note, rounded = plan.programs.notes.on_value("event", name), _rounded(context, [sent])
     for described in plan.programs.event_types[name]:
+        if masks := of_masks(context, plan, described, content, note):
+            return masks
         if plan.is_strict_in(context.txn):
             wrong = _of_whole(context, plan, described, content, note, rounded)
         else:
@@ -56,7 +59,10 @@ def require_inputs(context: Context, plan: Plan, given: Mapping[str, VariableVal
 
 
 def of_inputs(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> Rejection | None:
-    """Returns the refusal of the inputs of a job or a strict workflow, if they do not fit."""
+    """Returns the refusal of inputs that have a mask, or that do not fit a job or a strict workflow."""
+    for name in sorted(given):
+        if masks := of_variable_masks(context, plan, name, given[name]):
+            return wrong_fields(f"the inputs do not fit {plan.name}", masks)
     if not (version.CHECKED_JOBS.is_active(context.txn) if plan.is_task else plan.is_strict_in(context.txn)):
         return None
     wrong: dict[str, str] = {}
@@ -66,6 +72,29 @@ def of_inputs(context: Context, plan: Plan, given: Mapping[str, VariableValue]) 
             wrong |= {pointer("", name) + path: expected for path, expected in inner.items()}
     listed = dict(islice(wrong.items(), limits.WRONG_FIELDS_MAX))
     return wrong_fields(f"the inputs do not fit {plan.name}", listed) if wrong else None
+
+
+def of_variable_masks(context: Context, plan: Plan, name: str, value: VariableValue) -> dict[str, str]:
+    """Like `of_masks`, for an input or another variable. The paths start with its name."""
+    if not has_asterisks(value):
+        return {}
+    programs = plan.programs.checking
+    types = programs.document.get("locals", {}) | programs.document.get("variables", {})
+    masks = of_masks(context, plan, types.get(name, "any"), value, programs.notes.on_value("input", name))
+    return {pointer("", name) + path: expected for path, expected in masks.items()}
+
+
+def of_masks(context: Context, plan: Plan, described: Json, value: VariableValue, note: Note) -> dict[str, str]:
+    """Like `of_answer`, but finds only the masked parts that are asterisks, also for a workflow that is not strict."""
+    if not has_asterisks(value) or not version.ECHOED_MASKS.is_active(context.txn):
+        return {}
+    programs = plan.programs.checking
+    session = Session(programs.module, GivenInputs(context, {}))
+    session.meter.refill(fuel_for(context, value))
+    check = ValueCheck(session.meter, programs.notes, False, hides_keys=True, rounded=(), refuses_masks=True)
+    session.call(check.run, programs.module.definitions.codec.link(described), value, note)
+    context.fuel += session.meter.used
+    return {path: expected for path, expected in check.wrong.items() if expected == UNMASKED}
 
 
 def _is_plain(context: Context, plan: Plan, name: str, value: VariableValue) -> bool:

@@ -16,6 +16,7 @@ from konik.sdk.cli.main import app
 from konik.testing import Cluster
 from tests.samples import sample
 from tests.unit.sdk.cli.terminal import connect
+from tests.workflows import test_echoed_masks as accounts
 from tests.workflows import test_incident_repairs as incidents
 from tests.workflows import test_migrating_deploys as shop
 
@@ -239,3 +240,11 @@ def test_the_mask_cannot_replace_a_masked_value(delivery):
         delivery.set(**delivery.variables)
     konik("set", "run", "card=5555", "label=*****")
     assert delivery.variables["label"] == "*****"
+
+
+def test_the_masked_fields_of_a_record_keep_their_values(monkeypatch):
+    desk = connect(monkeypatch, Cluster(accounts.bill))
+    run = desk.start(accounts.bill.options(id="run"), accounts.ADA)
+    konik("set", "run", f"account={json.dumps(run.variables['account'] | {'limit': 600})}")
+    desk.send(accounts.paid, "key", "")
+    assert run.result.startswith("Ada DE02 600 4711")
