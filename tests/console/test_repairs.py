@@ -121,6 +121,7 @@ def test_a_variable_is_set_and_a_value_of_another_type_is_refused(page):
 def test_a_misspelled_field_is_refused(page):
     page.goto(f"/#/runs/{begin(page, 'deliver', addresses={'jsonArr': '[]'})}")
     dialog = ask(page, "Set a variable")
+    dialog.get_by_role("button", name="Edit as JSON").click()
     dialog.get_by_label("New value").fill('[{"city": "Rome", "zpi": "00100"}]')
     dialog.locator("[type=submit]").click()
     expect(dialog.get_by_role("alert")).to_contain_text('addresses[0] has no field "zpi". It has city, zip.')

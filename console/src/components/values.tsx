@@ -21,11 +21,6 @@ export function text(value: unknown): string {
   return typeof value === "string" ? value : (jsonText(value as Json) ?? "–");
 }
 
-/** A value as a field of a form holds it. JSON stays as it was written. */
-export function editable(value: VariableValue): string {
-  return value.jsonObj ?? value.jsonArr ?? (plain(value) === null ? "" : text(plain(value)));
-}
-
 /** The kind of a `Stored` or `Sealed` value. Its envelope has a path or ciphertext, which tells a reader nothing. */
 export function envelopeOf(value: unknown): string | undefined {
   const [only, ...others] = typeof value === "object" ? Object.entries(value ?? {}) : [];

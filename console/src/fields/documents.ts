@@ -9,6 +9,8 @@ export type Json = null | boolean | string | LosslessNumber | Json[] | JsonObjec
 export type JsonObject = { [key: string]: Json };
 export type Values = Record<string, VariableValue>;
 
+export const MASK = "*****";
+
 export const parseJson = (text: string) => parse(text, null, { onDuplicateKey: ({ newValue }) => newValue }) as Json;
 export const jsonText = (value: Json, indent?: number) => stringify(value, null, indent)!;
 

@@ -1,6 +1,6 @@
 /** What a person has entered so far, and the value that it gives. */
 
-import { isObject, type Json, type JsonObject, jsonText, own, parseJson } from "./documents";
+import { isObject, type Json, type JsonObject, jsonText, MASK, own, parseJson } from "./documents";
 import { checkConstraints, documentIn, textOf, valueIn } from "./scalars";
 import type { Field, Part } from "./schema";
 
@@ -34,6 +34,7 @@ export function pointer(parent: string, name: string | number): string {
 export function draftOf(field: Field, value: Json | undefined = field.schema.default): Draft {
   if (value === undefined) return {};
   if (value === null) return field.kind === "json" && !field.schema.type ? { text: "null" } : EMPTIED;
+  if (value === MASK && field.kind !== "text" && field.has("x-masked")) return { json: jsonText(MASK) };
   const hasEveryValue = field.kind === "choice" || field.kind === "date";
   return (
     fitted(field, value) ?? (hasEveryValue ? { ...EMPTIED, invalid: jsonText(value) } : { json: jsonText(value, 2) })
@@ -103,12 +104,22 @@ export function isMandatory(field: Field, isRequired: boolean): boolean {
 export class Reader {
   readonly errors: Errors = new Map();
 
-  /** With `isPartial`, fields may be missing or violate their constraints, as in a draft that is saved. */
-  constructor(private readonly isPartial: boolean) {}
+  /**
+   * With `isPartial`, fields may be missing or violate their constraints, as in a draft that is saved.
+   * With `refusesMasks`, the receiver has no secret that asterisks could stand for.
+   */
+  constructor(
+    private readonly isPartial: boolean,
+    private readonly refusesMasks = false,
+  ) {}
 
   /** Undefined for a field that is left out, or has an error. */
   read(field: Field, draft: Draft, path: string, isRequired: boolean): Json | undefined {
     try {
+      if ((draft.text === MASK || draft.json === jsonText(MASK)) && field.has("x-masked")) {
+        if (this.refusesMasks) throw Error("It is masked. Enter it again.");
+        return MASK;
+      }
       const value = this.entered(field, draft, path, isMandatory(field, isRequired));
       if (value === undefined) return this.empty(field, draft, isRequired);
       // A default need not satisfy the constraints of its field.

@@ -70,11 +70,13 @@ interface Options {
   offersJson?: boolean;
   /** Whether masked edits also outlast the editor, until the page is reloaded. */
   keepsSecrets?: boolean;
+  /** Whether the masked parts of `given` must be entered again. Otherwise their asterisks are sent. */
+  refusesMasks?: boolean;
 }
 
 /** The edits are kept under `key` until `reset`. Masked ones stay in memory. */
 export function useEditor(key: string, variables: Variable[], options: Options) {
-  const { given, trustsGiven, sendsDefaults, offersJson, keepsSecrets } = options;
+  const { given, trustsGiven, sendsDefaults, offersJson, keepsSecrets, refusesMasks } = options;
   const [stored = NO_EDITS, store] = useKept<Edits>(key, (all) => {
     const unmasked = variables.filter(
       ({ name, field, isMasked }) => own(all, name) && !isMasked && !field.has("x-masked"),
@@ -119,7 +121,8 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
   const sendWith = async (reader: Reader, send: Send, entered = edits) => {
     const entries = variables.flatMap((variable) => {
       const { name, field, type, isRequired } = variable;
-      if (trustsGiven && own(given, name) && !own(entered, name)) return [[name, given![name]]];
+      const isTrusted = trustsGiven && !(refusesMasks && field.has("x-masked"));
+      if (isTrusted && own(given, name) && !own(entered, name)) return [[name, given![name]]];
       const document = reader.read(field, draftFor(variable, entered), pointer("", name), isRequired);
       if (document === undefined) return [];
       if (type === "INT" && exceeds64Bits(String(document)))
@@ -171,7 +174,8 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
       </div>
     ),
     /** Marks the fields that are wrong, or that the cluster refuses, and then throws. */
-    submit: (send: Send, chosen: Edits = {}) => sendWith(new Reader(false), send, { ...edits, ...chosen }),
+    submit: (send: Send, chosen: Edits = {}) =>
+      sendWith(new Reader(false, refusesMasks), send, { ...edits, ...chosen }),
     /** Like `submit`, for values that may be incomplete. */
     save: (send: Send) => sendWith(new Reader(true), send),
     reset: () => (keep(), show(new Map())),

@@ -2,14 +2,13 @@
 
 import { Linked } from "../components/linked";
 import { envelopeOf } from "../components/values";
-import { isObject, type Json, type JsonObject, jsonText, own, withoutZoneName } from "./documents";
+import { isObject, type Json, type JsonObject, jsonText, MASK, own, withoutZoneName } from "./documents";
 import { memberOf } from "./drafts";
 import { fileOf, FileView } from "./files";
 import { isNumeric, POINT, textOf, withoutExponent } from "./scalars";
 import { Field, type Part } from "./schema";
 import { cellOf, type Column, columnsOf, isSame, pairRows, type RowPair, totalOf } from "./tables";
 
-export const MASK = "*****";
 const UNTYPED = new Field({});
 const INSTANT = new Intl.DateTimeFormat([], { dateStyle: "medium", timeStyle: "long", hourCycle: "h23" });
 const DAY = new Intl.DateTimeFormat([], { dateStyle: "medium", timeZone: "UTC" });

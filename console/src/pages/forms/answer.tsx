@@ -10,11 +10,11 @@ import { Opener } from "../../components/dialog";
 import { Panel, Trouble } from "../../components/layout";
 import { Linked } from "../../components/linked";
 import type { Form, UserTaskRun } from "../../contract";
-import { areEqual, documentOf, type JsonObject, jsonText, own, type Values } from "../../fields/documents";
+import { areEqual, documentOf, type JsonObject, jsonText, MASK, own, type Values } from "../../fields/documents";
 import type { Draft } from "../../fields/drafts";
 import { editsInMemory, useEditor, type Variable, variableOf } from "../../fields/editor";
 import { labelOf, parseSchema } from "../../fields/schema";
-import { entriesOf, MASK, Shown, ShownParts } from "../../fields/shown";
+import { entriesOf, Shown, ShownParts } from "../../fields/shown";
 import { columnsOf } from "../../fields/tables";
 import { formLink, requireUser, titleOf } from "./parts";
 

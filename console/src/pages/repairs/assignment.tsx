@@ -1,36 +1,33 @@
 /** The dialog that sets a variable. */
 
 import { useState } from "preact/hooks";
-import { type Asked, type AskedType, Choice, Dialog, Fields, Opener, valueOf } from "../../components/dialog";
-import { askedFor } from "../../fields/inputs";
-import { editable } from "../../components/values";
-import type { Variable, VariableValue, WfSpec } from "../../contract";
+import { useLoaded } from "../../api/hooks";
+import { type Asked, type AskedType, Choice, Dialog, Opener } from "../../components/dialog";
+import type { Variable, WfSpec } from "../../contract";
+import { areEqual, documentOf, MASK, type Values } from "../../fields/documents";
+import { useEditor, variableOf } from "../../fields/editor";
+import { askedFor, schemasOf } from "../../fields/inputs";
+import { Field, parseSchema } from "../../fields/schema";
 import { isGenerated, variableName } from "../../graph/labels";
 import { consentsIn, TypedConsents } from "./consents";
 import { Retracing, type Target } from "./target";
 import { unknownFields } from "./unknown_fields";
 
 const HINTS: Partial<Record<AskedType, string>> = {
-  INT: "A whole number.",
-  DOUBLE: "A number. A timedelta is in seconds.",
+  DOUBLE: "A timedelta is in seconds.",
   STR: "Without quotes. A Decimal, a date or an enum member keeps its type.",
-  JSON_OBJ: "As JSON.",
-  JSON_ARR: "As a JSON list.",
 };
 
-/** The compiler declares a variable whose type it does not know as a JSON object, so any JSON is accepted for one. */
-function parsed(type: AskedType, text: string): VariableValue {
-  if (!type.startsWith("JSON")) return valueOf(type, text);
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    throw Error("The value is not valid JSON. A string needs double quotes.");
-  }
-  if (value === null) return {};
-  if (typeof value === "object") return valueOf(Array.isArray(value) ? "JSON_ARR" : "JSON_OBJ", text);
-  if (typeof value === "number") return valueOf(/[.e]/i.test(text) ? "DOUBLE" : "INT", text.trim());
-  return typeof value === "string" ? { str: value } : { bool: value === true };
+/** Only an input has a schema. The compiler declares a variable whose type it does not know as a JSON object. */
+function newValueOf(asked: Asked, typed: Field | undefined, isHidden: boolean) {
+  const type = asked.type.startsWith("JSON") ? "ANY" : asked.type;
+  const { field } = variableOf({ ...asked, type }, typed);
+  const mayBeEmpty = field.kind === "text" && !isHidden;
+  const masks = asked.isMasked && !isHidden ? "Asterisks keep the value of a masked field." : undefined;
+  return variableOf(
+    { ...asked, type, label: "New value", isRequired: !mayBeEmpty, hint: typed ? masks : HINTS[type] },
+    mayBeEmpty ? new Field({ ...field.schema, default: "" }) : field.withoutFallback(),
+  );
 }
 
 interface Props {
@@ -53,49 +50,47 @@ export function SetVariable(props: Props) {
 function Assignment({ target, spec, variables, ...props }: Props & { variables: Asked[] }) {
   const [current] = useState(props.current ?? []);
   const [chosen, choose] = useState<string>();
-  const [typed, type] = useState<string>();
   const [isNone, setNone] = useState(false);
   const [consents, consent] = useState("");
+  const { answer: schemas } = useLoaded(() => schemasOf(spec.id!), []);
   const variable = variables.find(({ name }) => name === chosen) ?? variables[0]!;
-  const { value = {}, masked } = current.find(({ id }) => id?.name === variable.name && !id.threadRunNumber) ?? {};
-  const isQuoted = variable.type.startsWith("JSON") && value.str !== undefined;
-  const shown = masked ? "" : isQuoted ? JSON.stringify(value.str) : editable(value);
-  const text = typed ?? shown;
-  const reset = () => (type(undefined), setNone(false));
+  const { name } = variable;
+  const typed = parseSchema(schemas?.inputs)
+    .parts()
+    .find((part) => part.name === name);
+  const stored = current.find(({ id }) => id?.name === name && !id.threadRunNumber);
+  const value = stored?.masked && stored.value?.str === MASK ? undefined : stored?.value;
+  const isHidden = !value && !!(stored?.masked || variable.isMasked);
+  const editor = useEditor(`set/${name}`, [newValueOf(variable, typed?.field, isHidden)], {
+    given: value && { [name]: value },
+    offersJson: true,
+  });
   const set = async (reason: string) => {
-    if (!isNone && (typed === undefined || (shown && typed === shown))) return;
-    const given = isNone ? {} : parsed(variable.type, text);
-    const [unknown] = unknownFields(spec, variable.name, JSON.parse(given.jsonObj ?? given.jsonArr ?? "null"));
-    if (unknown) throw Error(unknown);
-    return target.apply({ assign: { variables: { [variable.name]: given }, accept: consentsIn(consents) } }, reason);
+    const assign = (variables: Values) => target.apply({ assign: { variables, accept: consentsIn(consents) } }, reason);
+    if (isNone) return assign({ [name]: {} });
+    if (Object.keys(editor.edits).length === 0) return;
+    return editor.submit(async (entered) => {
+      const given = entered[name]!;
+      if (value && areEqual(documentOf(given), documentOf(value))) return;
+      const [unknown] = unknownFields(spec, name, JSON.parse(given.jsonObj ?? given.jsonArr ?? "null"));
+      if (unknown) throw Error(unknown);
+      await assign(entered);
+    });
   };
   return (
     <Dialog
       question={`${target.name} will continue with the new value. Nothing else changes, and no step is repeated. An open form would keep showing the old value, so it needs a consent.`}
       hasReason
+      isIncomplete={!schemas}
       act={set}
     >
       <Choice
         label="Variable"
         options={variables.map(({ name }) => [name, variableName(name, spec)])}
-        value={variable.name}
-        choose={(name) => (choose(name), reset())}
+        value={name}
+        choose={(name) => (choose(name), editor.reset(), setNone(false))}
       />
-      {!isNone && (
-        <Fields
-          of={[
-            {
-              name: "value",
-              label: "New value",
-              type: variable.type,
-              isRequired: variable.type !== "STR" || masked,
-              hint: HINTS[variable.type],
-            },
-          ]}
-          values={{ value: text }}
-          set={(texts) => type(texts.value)}
-        />
-      )}
+      {schemas && !isNone && editor.fields}
       <label class="check">
         <input type="checkbox" checked={isNone} onChange={() => setNone(!isNone)} /> Set it to None
       </label>

@@ -19,9 +19,9 @@ import type {
   WfRun,
   WfRunId,
 } from "../../contract";
-import { documentOf } from "../../fields/documents";
+import { documentOf, MASK } from "../../fields/documents";
 import { FileRoutes, filesAt } from "../../fields/files";
-import { schemasOf } from "../../fields/inputs";
+import { inputsOf, schemasOf } from "../../fields/inputs";
 import { Field, labelOf, parseSchema } from "../../fields/schema";
 import { Shown, ShownParts } from "../../fields/shown";
 import { link } from "../../routes";
@@ -31,7 +31,6 @@ import { actorText, assigneeOf, fileRoutesOf, formLink, isOpen, titleOf } from "
 const CHILDREN_MAX = 25;
 const ANSWERS_MAX = 50;
 const UNTYPED = new Field({});
-const MASKED: VariableValue = { str: "*****" };
 
 export function Case({ run }: { run: WfRun }) {
   const [id, name] = [idText(run.id), run.wfSpecId?.name ?? ""];
@@ -100,20 +99,15 @@ export function Case({ run }: { run: WfRun }) {
 
 function Inputs({ run }: { run: WfRun }) {
   const schemas = useLoaded(() => schemasOf(run.wfSpecId!), [JSON.stringify(run.wfSpecId)]).answer;
-  const { answer, trouble } = useCalled("littlehorse.LittleHorse/ListVariables", { wfRunId: run.id });
+  const { answer, trouble } = useLoaded(() => inputsOf(run), [run]);
   const parts = parseSchema(schemas?.inputs).parts();
-  const own = answer?.results?.filter(({ id }) => !id?.threadRunNumber && parts.some(({ name }) => name === id?.name));
+  const values = [...(answer?.values ?? [])].map(([name, value]) => [name, documentOf(value)]);
   const [root] = run.threadRuns ?? [];
   return (
     <div>
-      <Panel title="Inputs">
+      <Panel title={answer?.areCurrent ? "Current values" : "Inputs"}>
         <Trouble of={trouble} />
-        {own && (
-          <ShownParts
-            of={parts}
-            value={Object.fromEntries(own.map((each) => [each.id!.name, documentOf(each.value)]))}
-          />
-        )}
+        {answer && <ShownParts of={parts} value={Object.fromEntries(values)} />}
       </Panel>
       {root?.output && documentOf(root.output) !== null && (
         <Panel title="Result">
@@ -153,7 +147,7 @@ async function recordsOf(run: WfRun) {
       ),
       events: (events?.results ?? []).map((each) =>
         !own || own.masked || masks[names.indexOf(each.id?.externalEventDefId?.name)]
-          ? { ...each, content: MASKED }
+          ? { ...each, content: { str: MASK } }
           : each,
       ),
     };

@@ -6,12 +6,10 @@ import { idText } from "../../api/ids";
 import { Fact } from "../../components/layout";
 import { Value } from "../../components/values";
 import type { NodeRun, WfSpec } from "../../contract";
+import { MASK } from "../../fields/documents";
 import { variableName } from "../../graph/labels";
 import { link } from "../../routes";
 import { type History, isSame, nodeOf, positionOf, threadNumberOf } from "./history";
-
-/** The cluster stores this in place of a masked argument. */
-const MASK = "*****";
 
 /** `step` starts the child, or waits for it. */
 export function ChildFacts({ step, spec, history }: { step: NodeRun; spec: WfSpec; history: History }) {

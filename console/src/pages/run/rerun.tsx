@@ -4,43 +4,15 @@ import { call, everyPage } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { useRunDenial } from "../../api/permissions";
-import { variablesAt } from "../../api/repairs";
-import { hasCode, isTask, requirePlainInputs, TASK_OPTIONS } from "../../api/specs";
+import { isTask, requirePlainInputs, TASK_OPTIONS } from "../../api/specs";
 import { Dialog, Opener } from "../../components/dialog";
 import { Trouble } from "../../components/layout";
 import type { VariableValue, WfRun, WfSpec } from "../../contract";
-import type { Values } from "../../fields/documents";
+import { MASK, type Values } from "../../fields/documents";
 import { useEditor } from "../../fields/editor";
-import { askedFor, isInput, variablesOf } from "../../fields/inputs";
+import { inputsOf, variablesOf } from "../../fields/inputs";
 import { link } from "../../routes";
 import { versionOf } from "../workflows/versions";
-
-interface Earlier {
-  /** By name. A masked input has no value. */
-  values: Map<string, VariableValue | undefined>;
-  /** Whether these are the values that the run has left, because its first ones are not known. */
-  areFinal: boolean;
-}
-
-async function inputsOf(run: WfRun, spec: WfSpec): Promise<Earlier> {
-  const names = askedFor(spec)
-    .filter(isInput)
-    .map(({ name }) => name);
-  const first = hasCode(spec)
-    ? await variablesAt({ wfRunId: run.id, position: run.firstPosition }).catch(() => undefined)
-    : undefined;
-  if (first) {
-    const inputs = (first.variables ?? []).filter(({ name, before }) => before && names.includes(name!));
-    return { values: new Map(inputs.map((each) => [each.name!, readable(each.before, each.masked)])), areFinal: false };
-  }
-  const variables = await Promise.all(
-    names.map((name) => call("littlehorse.LittleHorse/GetVariable", { wfRunId: run.id, name })),
-  );
-  return {
-    values: new Map(variables.map((each) => [each.id!.name!, readable(each.value, each.masked)])),
-    areFinal: !isTask(spec.id?.name),
-  };
-}
 
 /** The variable with the options of a task's start, if it was given any. */
 async function optionsOf({ id: wfRunId, wfSpecId }: WfRun): Promise<Record<string, VariableValue>> {
@@ -48,11 +20,6 @@ async function optionsOf({ id: wfRunId, wfSpecId }: WfRun): Promise<Record<strin
   const { results = [] } = await everyPage("littlehorse.LittleHorse/ListVariables", { wfRunId });
   const value = results.find(({ id }) => id?.name === TASK_OPTIONS)?.value;
   return value?.bytes ? { [TASK_OPTIONS]: value } : {};
-}
-
-/** A struct can have masked fields at any depth. */
-function readable(value: VariableValue = {}, isMasked = false): VariableValue | undefined {
-  return isMasked || JSON.stringify(value).includes('"masked":true') ? undefined : value;
 }
 
 /** Whether an input can refer to an object, which is removed with its run. Only the SDK can copy one. */
@@ -82,7 +49,7 @@ function RerunDialog({ run, spec }: { run: WfRun; spec: WfSpec }) {
   const wfSpecName = run.wfSpecId?.name;
   const { answer, trouble } = useLoaded(async () => {
     const latest = await call("littlehorse.LittleHorse/GetLatestWfSpec", { name: wfSpecName });
-    return Promise.all([latest, variablesOf(latest), inputsOf(run, spec)]);
+    return Promise.all([latest, variablesOf(latest), inputsOf(run)]);
   }, []);
   const [latest, all = [], earlier] = answer ?? [];
   const kept = new Map<string, VariableValue>();
@@ -90,9 +57,12 @@ function RerunDialog({ run, spec }: { run: WfRun; spec: WfSpec }) {
     .filter((each) => !each.isInternal)
     .map((each) => {
       const value = earlier?.values.get(each.name);
-      if (value) kept.set(each.name, value);
-      if (value) return { ...each, hint: undefined };
-      if (!earlier?.values.has(each.name)) return each;
+      if (!value) return each;
+      if (value.str !== MASK) {
+        kept.set(each.name, value);
+        const hasMasks = JSON.stringify(value).includes(MASK) && each.field.has("x-masked");
+        return { ...each, hint: hasMasks ? "Replace the asterisks of its masked fields." : undefined };
+      }
       return {
         ...each,
         field: each.field.withoutFallback(),
@@ -105,6 +75,7 @@ function RerunDialog({ run, spec }: { run: WfRun; spec: WfSpec }) {
     given: Object.fromEntries(kept),
     offersJson: true,
     trustsGiven: true,
+    refusesMasks: true,
   });
   const shared = [...kept].find(([name, value]) => hasObject(spec, name, value))?.[0];
   const start = async (entered: Values) => {
@@ -125,7 +96,7 @@ function RerunDialog({ run, spec }: { run: WfRun; spec: WfSpec }) {
       }
       isIncomplete={!answer}
     >
-      {earlier?.areFinal && kept.size > 0 && (
+      {earlier?.areCurrent && kept.size > 0 && (
         <p class="notice still">These are the values at the end of the run. Check whether it has changed them.</p>
       )}
       {editor.fields}

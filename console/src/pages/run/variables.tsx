@@ -29,7 +29,7 @@ export function Variables({ run, spec, history }: { run: WfRun; spec: WfSpec; hi
             <tr>
               <th scope="row">{variableName(id?.name ?? "", spec)}</th>
               <td>
-                <Value of={value} masked={masked && value?.jsonObj === undefined} />
+                <Optional of={value ?? {}} masked={masked} />
               </td>
             </tr>
           ))}
@@ -90,6 +90,7 @@ export function VariablesAtStep({ step, spec, isWanted }: { step: NodeRun; spec:
   );
 }
 
+/** A masked record has its readable fields. */
 function Optional({ of, masked }: { of?: VariableValue; masked?: boolean }) {
-  return of ? <Value of={of} masked={masked} /> : <span class="faint">not set</span>;
+  return of ? <Value of={of} masked={masked && !of.jsonObj} /> : <span class="faint">not set</span>;
 }

@@ -9,12 +9,11 @@ import { requireVersion } from "../../api/upgrade";
 import { Choice, Dialog, Fields, Opener } from "../../components/dialog";
 import { Trouble } from "../../components/layout";
 import type { ScheduledWfRun, WfSpec } from "../../contract";
-import { areEqual, documentOf, own, type Values } from "../../fields/documents";
+import { areEqual, documentOf, MASK, own, type Values } from "../../fields/documents";
 import { useEditor } from "../../fields/editor";
 import { variablesOf } from "../../fields/inputs";
 import { PATHS, requestOf, type Timing, TimingFields, timingOf } from "./timing";
 
-const MASK = "*****";
 const DAILY = timingOf({ cronExpression: "0 8 * * *", options: {} });
 
 export function NewSchedule() {
@@ -134,7 +133,7 @@ function useScheduleInputs(schedule: ScheduledWfRun) {
     .map((input) => input.name);
   const [chosen, choose] = useState(storedTime ?? "");
   const timeVariable = !answer || timeable.includes(chosen) || chosen === storedTime ? chosen : "";
-  const isHidden = (input: string) => JSON.stringify(own(stored, input) ?? {}).includes(MASK);
+  const isHidden = (input: string) => own(stored, input)?.str === MASK;
   const kept = { isRequired: false, isMasked: true, hint: "It is masked, and stays unless you enter another value." };
   const inputs = (answer ?? [])
     .filter((input) => input.name !== timeVariable)

@@ -1,8 +1,8 @@
 /** Compares the constants of two versions. The compiler lists and masks them, in `constant_listing.py`. */
 
 import type { SourceText, WfSpec } from "../../contract";
+import { MASK } from "../../fields/documents";
 
-const MASK = "*****";
 /** A line of an earlier release has no place. */
 const LINE = /^((.*?) = .*?)(?: {2}# ([^#]+):\d+)?$/;
 
