@@ -22,6 +22,7 @@ MARKUP = "<img src=x onerror=alert(1)>"
 def cluster(tmp_path_factory):
     with working(tmp_path_factory.mktemp("repairs"), 1, subscriptions.WORKFLOWS, subscriptions.TASKS) as cluster:
         yield cluster
+    declined.clear()  # Other modules have the same tasks.
 
 
 def deploy(cluster, workflow):
