@@ -26,7 +26,7 @@ class Certificate:
         dns: Sequence[str] = (),
         uses: Sequence[x509.ObjectIdentifier] = (SERVES, CALLS),
         from_hours: int = -1,
-        to_hours: int = 1,
+        to_hours: int = 6,  # Some are made when the tests are collected, and must outlast the whole run.
         is_authority: bool = False,
         alternative_names: Sequence[x509.GeneralName] = (),
         key: CertificateIssuerPrivateKeyTypes | None = None,

@@ -33,7 +33,7 @@ AS_CLIENT: dict[str, tuple[Certificate, grpc.StatusCode]] = {
     "signed by a namesake of the authority": (Certificate("admin", by=NAMESAKE), NO_CONNECTION),
     "signed by a client": (Certificate("admin", by=CLIENT), NO_CONNECTION),
     "that has ended": (Certificate("admin", by=AUTHORITY, from_hours=-2, to_hours=-1), NO_CONNECTION),
-    "that has not begun": (Certificate("admin", by=AUTHORITY, from_hours=1, to_hours=2), NO_CONNECTION),
+    "that has not begun": (Certificate("admin", by=AUTHORITY, from_hours=5, to_hours=6), NO_CONNECTION),
     "of a server": (Certificate("admin", by=AUTHORITY, uses=[SERVES]), NO_CONNECTION),
     "with a name that goes on behind a zero": (Certificate("admin\0.example.org", by=AUTHORITY), NOBODY),
     "with a name of two lines": (Certificate("admin\n", by=AUTHORITY), NOBODY),
