@@ -128,7 +128,8 @@ def new_review(client, customer):
 
 def expect_refusal(page):
     expect(page.get_by_text("You cannot answer this form")).to_be_visible()
-    expect(page.get_by_role("button", name=re.compile("Answer|Claim|Save"))).to_have_count(0)
+    expect(page.get_by_role("button", name=re.compile("Claim|Save"))).to_have_count(0)
+    expect(page.get_by_role("button", name="Answer")).to_be_disabled()
 
 
 def test_a_loan_is_paid_after_three_different_people_have_approved_it(visit, client, images):
@@ -285,7 +286,7 @@ def test_a_supervisor_moves_the_forms_of_an_absent_person_with_their_drafts(visi
     expect(field(hanna, "Months")).to_have_value("17")
     expect(field(hanna, "Reasoning")).to_have_value("")
     expect(carol.get_by_text("This form is assigned to hanna.")).to_be_visible()
-    expect(carol.get_by_role("main").get_by_role("button")).to_have_text(["Add"])
+    expect(carol.get_by_role("main").get_by_role("button", disabled=False)).to_have_text(["Add"])
 
 
 def test_a_person_without_a_role_is_told_so(visit):

@@ -60,7 +60,7 @@ def test_a_run_is_started_paused_resumed_and_deleted(page: Page) -> None:
     page.get_by_role("button", name="Start", exact=True).click()
     order = {"id": "o-9", "customer": "Mary", "price": 3}
     page.get_by_role("button", name="Edit as JSON").click()
-    page.get_by_label(re.compile("^order")).fill(json.dumps(order))
+    page.get_by_role("dialog").get_by_label(re.compile("^order")).fill(json.dumps(order))
     page.get_by_role("dialog").get_by_role("button", name="Start", exact=True).click()
     for action, state in (("Pause", "paused"), ("Resume", "running")):
         page.get_by_role("button", name=action).click()
@@ -224,7 +224,7 @@ def test_who_may_do_what(page: Page, images: Path) -> None:
 def test_what_does_not_fit_is_said_where_it_was_typed(page: Page) -> None:
     page.goto("/#/workflows/bill")
     page.get_by_role("button", name="Start", exact=True).click()
-    page.get_by_label(re.compile("^number")).fill("seven")
+    page.get_by_role("dialog").get_by_label(re.compile("^number")).fill("seven")
     page.get_by_role("dialog").get_by_role("button", name="Start", exact=True).click()
     expect(page.get_by_role("alert")).to_contain_text("seven is not a whole number.")
 

@@ -181,7 +181,8 @@ def test_the_inbox_has_its_box_its_filters_and_its_page_in_the_address(visit, cl
     expect(page.locator("tbody a").first).to_have_text("Müller 27")
     button(page, "Next").click()
     expect(page.locator("tbody a")).to_have_text(["Müller 2", "Müller 1"])
-    client.claim_form(client.forms(group="desk")[0].id, user="ada")  # Without a box, the page would now open Mine.
+    (unlisted,) = (form for form in client.forms(group="desk") if form.title == "Meier")
+    client.claim_form(unlisted.id, user="ada")  # Without a box, the page would now open Mine.
     assert_address_keeps_list(page)
 
 
