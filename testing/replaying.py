@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from konik.api.pb.enums_pb2 import RUNNING, TASK_EXCEPTION, TASK_FAILED, TASK_SUCCESS, TASK_TIMEOUT, LHStatus
+from konik.api.pb.enums_pb2 import RUNNING, STR, TASK_EXCEPTION, TASK_FAILED, TASK_SUCCESS, TASK_TIMEOUT, LHStatus
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutExternalEventRequest
 from konik.api.pb.external_event_pb2 import ExternalEvent, ExternalEventDef
 from konik.api.pb.ids_pb2 import ExternalEventDefId, NodeRunId, WfRunId
@@ -31,7 +31,7 @@ from konik.api.pb.queries_pb2 import (
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
-from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, UserTaskRun
+from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, UserTaskDef, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import WorkflowFunction, from_value
@@ -44,6 +44,8 @@ from konik.sdk.values.conversion import with_classes
 from konik.sdk.workflow_function import with_children
 from konik.statemachine import limits
 from konik.statemachine.runs.events.external_events import EXPIRED, TOO_EARLY
+from konik.statemachine.runs.form_secrets import masks_among
+from konik.statemachine.values.value import MASK
 from konik.testing.cluster import OPEN, Cluster
 from konik.testing.engine import Refused
 
@@ -104,7 +106,7 @@ class _Replay(Cluster):
             (each.name, node): place for each in with_children(workflow) for node, place in each.compiled.places.items()
         }
         self._masked: set[str] = set()
-        """The tasks whose outcomes the recording lacks."""
+        """The tasks, events and forms whose outcomes the recording lacks."""
         self._scheduled: list[ScheduledTask] = []
         self._pending: list[Stimulus] = []
         """Stimuli that are due but cannot be applied yet. Two with the same timestamp may have had either order."""
@@ -128,8 +130,8 @@ class _Replay(Cluster):
         self._wait_until(ended_ms)
         self._compare(recording)
         if self.differences and self._masked:
-            tasks = ", ".join(sorted(self._masked))
-            self.differences.append(f"the recorded outcomes of {tasks} are masked, which may explain these differences")
+            names = ", ".join(sorted(self._masked))
+            self.differences.append(f"the recorded outcomes of {names} are masked, which may explain these differences")
 
     def _adapt(self, request: PutWfSpecRequest) -> PutWfSpecRequest:
         """Delays do not recur after jitter or dropped attempts, so such a task is retried at once and then held."""
@@ -220,6 +222,9 @@ class _Replay(Cluster):
         try:
             if run is not None:
                 sent = PutExternalEventRequest(wf_run_id=run, external_event_def_id=name, content=event.content)
+                if self.engine.get("GetExternalEventDef", name, ExternalEventDef).hides_content:
+                    self._masked.add(name.name)
+                    sent.content.CopyFrom(_with_stand_ins(event.content))
                 self.engine.call("PutExternalEvent", sent)
                 self._work()
             listed = ListExternalEventsRequest(wf_run_id=run or self._root)
@@ -258,7 +263,8 @@ class _Replay(Cluster):
             asked = [each for each in forms if each.status in OPEN]
             if not asked:
                 return False
-            request = CompleteUserTaskRunRequest(user_task_run_id=max(asked, key=likeness).id, results=form.results)
+            best = max(asked, key=likeness)
+            request = CompleteUserTaskRunRequest(user_task_run_id=best.id, results=self._answer(form, best))
             request.user_id = form.user_id
             caller = next((each.caller for each in form.events if each.HasField("completed")), "")
             with self.called_by(caller or self.engine.principal):
@@ -266,6 +272,18 @@ class _Replay(Cluster):
         except Refused as refused:
             self.differences.append(f"{name} cannot be filled in as it was: {refused.message}")
         return True
+
+    def _answer(self, recorded: UserTaskRun, asked: UserTaskRun) -> dict[str, VariableValue]:
+        """A masked text gets a stand-in. Any other masked field is left out, and so has its default."""
+        answer = dict(recorded.results)
+        for name in masks_among(recorded, answer):
+            self._masked.add(recorded.user_task_def_id.name)
+            fields = self.engine.get("GetUserTaskDef", asked.user_task_def_id, UserTaskDef).fields
+            if any(each.name == name and each.type == STR for each in fields):
+                answer[name] = _with_stand_ins(answer[name])
+            else:
+                del answer[name]
+        return answer
 
     def _compare(self, recording: Recording) -> None:
         """Records the stimuli that were never applied, the new task calls, and a different outcome."""
@@ -413,8 +431,13 @@ def _inputs(
                 raise ValueError(
                     f"{name} may have changed during the run; pass its original value: replay(…, {name}=…)"
                 )
-            found[name] = variable.value
+            found[name] = _with_stand_ins(variable.value) if variable.masked else variable.value
     return found
+
+
+def _with_stand_ins(masked: VariableValue) -> VariableValue:
+    """The cluster refuses a mask in place of a secret. A text of the same length keeps the encoding valid."""
+    return VariableValue.FromString(masked.SerializeToString().replace(MASK.str.encode(), b"?" * len(MASK.str)))
 
 
 def _values(scheduled: ScheduledTask) -> list[VariableValue]:

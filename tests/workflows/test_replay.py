@@ -125,6 +125,56 @@ def test_a_replay_says_that_masked_outcomes_may_explain_a_difference() -> None:
     assert differences(quote)[-1] == "the recorded outcomes of price are masked, which may explain these differences"
 
 
+@dataclass
+class Card:
+    holder: str
+    number: Annotated[str, Var(masked=True)]
+
+
+@dataclass
+class Login:
+    user: str
+    password: Annotated[str, Var(masked=True)]
+    code: Annotated[int | None, Var(masked=True)] = None
+
+
+pin = Event("pin", Annotated[str, Var(masked=True)])
+
+
+@workflow
+def takes_card(card: Card, rating: str) -> str:
+    price(card.number)
+    return rating
+
+
+@workflow
+def takes_pin(item: str) -> None:
+    price(pin.wait(item))
+
+
+@workflow
+def takes_login() -> None:
+    price(ask(Login, group="office").password)
+
+
+@pytest.mark.parametrize(
+    ("flow", "inputs", "act"),
+    [
+        (takes_card, (Card("Ann", "4111"), "*****"), lambda cluster: None),
+        (takes_pin, ("ink",), lambda cluster: cluster.send(pin, "ink", "1234")),
+        (takes_login, (), lambda cluster: cluster.answer(Login("ann", "hunter2"))),
+    ],
+)
+def test_a_run_replays_although_the_cluster_refuses_the_masks_in_its_recording(flow, inputs, act) -> None:
+    cluster = Cluster(flow, retries=False)
+    cluster.replace(price, lambda item: 12.5)
+    run = cluster.start(flow, *inputs)
+    act(cluster)
+    assert len(cluster.calls) == 1
+    client: Any = _Asked(cluster)
+    assert replay(flow, asyncio.run(record(client, run.id))) == []
+
+
 @version
 def is_impatient(item: str) -> str:
     invoice(item)
