@@ -62,6 +62,8 @@ def test_an_empty_directory_is_refused(tmp_path: Path) -> None:
 def test_a_node_does_not_run_without_its_assertions(alone: Cluster, node: Node) -> None:
     node.terminate()
     python, *rest = SERVER
+    # Under -O, every module is compiled again, which can outlast the wait for a start.
+    subprocess.run([python, "-O", "-c", "import konik.server.process"], check=True)
     assert "start Python without -O" in refusal(node, command=(python, "-O", *rest))
 
 

@@ -1,6 +1,8 @@
 """Backups and snapshots that are large enough for a child process, and for many chunks."""
 
+import re
 import secrets
+from contextlib import suppress
 from datetime import timedelta
 
 import pytest
@@ -57,12 +59,20 @@ def test_a_backup_resumes_after_a_broken_connection(cluster, tmp_path):
     eventually(lambda: not cluster.nodes[0].figures.transfers, "the node deletes its copy")
 
 
+def blocks_in(pages):
+    """Yields the content of every compressed block, also of one in a free page."""
+    for start in re.finditer(re.escape(zstandard.FRAME_HEADER), pages):
+        with suppress(zstandard.ZstdError):
+            yield zstandard.ZstdDecompressor().decompressobj().decompress(pages[start.start() : start.end() + 2**18])
+
+
 def test_a_backup_holds_no_argument_of_a_deleted_job(cluster, tmp_path):
     def is_in_backup():
         client.wait_for(take_backup(client.client, tmp_path / "backup", replace=True))
         with (tmp_path / "backup").open("rb") as file:
             backup_file.read_head(file)
-            return b"forget me" in zstandard.ZstdDecompressor().stream_reader(file).read()
+            pages = zstandard.ZstdDecompressor().stream_reader(file).read()
+        return any(b"forget me" in each for each in (pages, *blocks_in(pages)))
 
     with SyncClient(cluster.nodes[0].client) as client:
         jobs = client.start_many(tomorrow, [("forget me" * count,) for count in (1, 10, 1_000) * 5])
