@@ -186,6 +186,8 @@ def _holders(state: Readable, principal: str) -> tuple[Holder, ...]:
     if identity.is_bare(principal):
         return (_named(state, principal, CERTIFICATE),)
     caller = identity.unpack(principal)
+    if caller.is_public:
+        return (Holder(Principal(id={"id": caller.name}), False),)
     own = _named(state, caller.name, caller.credential)
     if caller.groups is None:
         return (own,)

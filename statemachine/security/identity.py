@@ -15,6 +15,8 @@ GROUP_PREFIX: Final = "/"
 
 _SEPARATOR: Final = "\x1f"
 _GROUPS, _LOGIN, _VISITOR, _ANY_CASE, _SERVICE = "g", "l", "v", "c", "s"
+_GUEST: Final = "u"
+_WEBHOOK: Final = "w"
 
 
 class CallerIdentity(NamedTuple):
@@ -31,6 +33,15 @@ class CallerIdentity(NamedTuple):
     """Whether its name in any letter case is this caller."""
     is_service: bool = False
     """Whether the caller has a service's token."""
+    is_guest: bool = False
+    """Whether the caller has the link to one form."""
+    is_webhook: bool = False
+    """Whether the request has the signature of one webhook."""
+
+    @property
+    def is_public(self) -> bool:
+        """Whether the public listener has admitted the caller. It has no Principal, and is never `anonymous`."""
+        return self.is_guest or self.is_webhook
 
     @property
     def credential(self) -> CredentialKind:
@@ -44,6 +55,7 @@ class CallerIdentity(NamedTuple):
     def pack(self) -> str:
         flags = _GROUPS * (self.groups is not None) + _LOGIN * self.is_login + _VISITOR * self.is_visitor
         flags += _ANY_CASE * self.ignores_case + _SERVICE * self.is_service
+        flags += _GUEST * self.is_guest + _WEBHOOK * self.is_webhook
         return _SEPARATOR.join((self.name, flags, *(self.groups or ()))) if flags else self.name
 
     def is_in(self, group: str) -> bool:
@@ -60,7 +72,16 @@ def unpack(packed: str) -> CallerIdentity:
         return CallerIdentity(packed)
     name, flags, *groups = packed.split(_SEPARATOR)
     known = tuple(groups) if _GROUPS in flags else None
-    return CallerIdentity(name, known, _LOGIN in flags, _VISITOR in flags, _ANY_CASE in flags, _SERVICE in flags)
+    return CallerIdentity(
+        name,
+        known,
+        is_login=_LOGIN in flags,
+        is_visitor=_VISITOR in flags,
+        ignores_case=_ANY_CASE in flags,
+        is_service=_SERVICE in flags,
+        is_guest=_GUEST in flags,
+        is_webhook=_WEBHOOK in flags,
+    )
 
 
 def name_in(packed: str) -> str:
