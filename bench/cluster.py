@@ -36,8 +36,8 @@ POLL_INTERVAL_S = 0.05
 ADMIN = administrator("bench")
 """The principal of the benchmark's client certificate, as a cluster with authentication requires."""
 
-# Where `konik dev` puts its listeners, relative to --port: clients, peers, HTTP.
-DEV_PORT_OFFSETS = (0, 1000, 2000)
+# Where `konik dev` puts its listeners, relative to --port: clients, peers, HTTP, and the public one.
+DEV_PORT_OFFSETS = (0, 1000, 2000, 3000)
 # Each further partition adds this to the peer ports.
 PARTITION_PORT_STEP = 10
 

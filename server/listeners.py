@@ -36,6 +36,7 @@ from konik.server.http.plain.file_store import FileStore
 from konik.server.http.plain.spool import UploadSpool
 from konik.server.http.plain.store_requests import StoreRequests
 from konik.server.http.plain.transfers import Transfers
+from konik.server.http.public.port import PublicPort
 from konik.server.http.server import CALLERS_MAX, Http
 from konik.server.runtime import RESERVED_DESCRIPTORS, client_budget
 from konik.statemachine.registry import MethodKind
@@ -71,7 +72,8 @@ class Server:
         has_local_api = config.http is not None and config.http.is_loopback and plain is not None
         local_share = _local_share() if has_local_api else 0
         self.local_connections_max = CALLERS_MAX + local_share
-        self._connections_max = (client_budget() - local_share) // (len(config.listeners) + (plain is not None))
+        ports = len(config.listeners) + (plain is not None) + (config.public is not None)
+        self._connections_max = (client_budget() - local_share) // ports
         self._ports: list[Port | Http] = []
         unverified = visitors.identify if visitors.are_allowed else as_anonymous
         if plain is not None:
@@ -82,6 +84,10 @@ class Server:
                 _identify(settings, self.certificate_uses), _own_address(config, settings.listen), config.leader_rank
             )
             self._ports.append(self._port(settings, listener))
+        if (public := config.public) is not None:
+            files = self._files(config.public_files, public.file_bytes_max)
+            tls = None if public.tls is None else Certificates(public.tls).context()
+            self._ports.append(PublicPort(router, public, files, tls, self._connections_max))
         self.local_routes: list[BaseRoute] = []
         """The console and API routes of the HTTP port. Empty unless local callers also have plaintext gRPC."""
         if has_local_api:

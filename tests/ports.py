@@ -11,7 +11,7 @@ from collections import deque
 from functools import cache
 from itertools import count, islice
 
-PORTS = range(10_000, 17_900)
+PORTS = range(10_000, 16_900)
 """With the offsets of `konik dev`, they stay below those of benchmarks, released tests and outgoing connections."""
 
 ROWS_APART = 31

@@ -39,7 +39,7 @@ class Nodes:
         """The setting for nodes that start from now on. It does not change their real limit."""
 
     def configure(self, name: str) -> Path:
-        _, peer, http = DEV_PORT_OFFSETS
+        _, peer, http, _ = DEV_PORT_OFFSETS
         text = f'cluster_id = "{self._id}"\nnode = "{name}"\ndata_dir = "{self.directory / name}"\nadmit_nodes = true\n'
         text += f'http = "127.0.0.1:{self._ports[name] + http}"\nmemory_bytes = {self.memory_bytes}\n'
         for member, port in self._ports.items():

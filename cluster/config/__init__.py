@@ -36,6 +36,7 @@ from konik.cluster.config.errors import explained, misspelt_variables, refuse_mi
 from konik.cluster.config.resources import DEFAULT_BYTES, DEFAULT_SHARES, MINIMUM_BYTES, replicas_within
 from konik.cluster.config.types import (
     ANY_CASE,
+    BaseUrl,
     Bytes,
     Count,
     Directory,
@@ -190,8 +191,10 @@ class ListenerConfig(_Settings):
     )
     certificate: ExistingFile = Field(description="the server certificate that clients see")
     key: ExistingFile = Field(description="the certificate's private key")
-    client_ca: ExistingFile | None = Field(None, description="clients must present a certificate signed by this CA")
-    oauth: OAuth | None = Field(None, description="clients must present a token from this provider")
+    client_ca: ExistingFile | None = Field(
+        default=None, description="clients must present a certificate signed by this CA"
+    )
+    oauth: OAuth | None = Field(default=None, description="clients must present a token from this provider")
     allowed_origins: Origins = Field(
         default=(), description="other sites whose pages may call this HTTP listener, such as https://shop.example.com"
     )
@@ -225,6 +228,31 @@ class ListenerConfig(_Settings):
         return () if self.client_ca is None else (CERTIFICATE,)
 
 
+class PublicConfig(_Settings):
+    """The port for guests and webhooks. It serves nothing else, so it can face the internet."""
+
+    listen: HostPort = Field(description="the address to listen on")
+    url: BaseUrl = Field(description="its https address on the internet, the same on all nodes")
+    certificate: ExistingFile | None = Field(None, description="the server certificate, unless a proxy ends TLS")
+    key: ExistingFile | None = Field(None, description="its private key")
+    files: str | None = Field(None, min_length=1, description="default: a listener's `files`, or `http_files`")
+    file_bytes_max: Bytes = Field(FILE_BYTES_MAX, gt=0, le=1 << 30, description="the size limit of a guest's file")
+    webhook_secrets: Directory | None = Field(None, description="the directory of the webhooks' secrets")
+
+    @model_validator(mode="after")
+    def _check_consistency(self) -> "PublicConfig":
+        if (self.certificate is None) != (self.key is None):
+            raise ValueError("certificate and key go together: set both, or neither")
+        return self
+
+    @property
+    def tls(self) -> ListenerConfig | None:
+        """The port as a TLS listener, if it has a certificate."""
+        if self.certificate is None or self.key is None:
+            return None
+        return ListenerConfig(listen=self.listen, protocol="http", certificate=self.certificate, key=self.key)
+
+
 class Config(BaseSettings):
     """All settings of one node."""
 
@@ -249,6 +277,7 @@ class Config(BaseSettings):
     listeners: dict[str, ListenerConfig] = Field(
         {}, description="TLS ports for clients, each under a name of your choice"
     )
+    public: PublicConfig | None = Field(None, description="the listener for guests and webhooks")
     client_target_port: Count | None = Field(
         None,
         ge=1,
@@ -455,6 +484,7 @@ class Config(BaseSettings):
                     "set `tls` with ca, certificate and key, or use loopback addresses"
                 )
         ports = [address.port for address in self._client_addresses]
+        ports += [] if self.public is None else [self.public.listen.port]
         if twice := {port for port in ports if ports.count(port) > 1}:
             raise ValueError(f"two listeners for clients have the port {min(twice)}: each needs its own")
         if open_to_all := [str(address) for address in self._open_addresses if not address.is_loopback]:
@@ -477,6 +507,18 @@ class Config(BaseSettings):
         return self.listen or (
             None if any(each.protocol == "grpc" for each in self.listeners.values()) else self.me.client
         )
+
+    @property
+    def public_files(self) -> str | None:
+        """The object store of the public listener. All listeners name the workers' store."""
+        own = None if self.public is None else self.public.files
+        return next(filter(None, (own, *(other.files for other in self.listeners.values()), self.http_files)), None)
+
+    @property
+    def tls_listeners(self) -> dict[str, ListenerConfig]:
+        """Every listener with a certificate, by the name of its table."""
+        public = {} if self.public is None or self.public.tls is None else {"public": self.public.tls}
+        return {f"listeners.{name}": listener for name, listener in self.listeners.items()} | public
 
     @property
     def _client_addresses(self) -> list[Address]:

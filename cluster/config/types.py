@@ -61,6 +61,9 @@ HeldVersion = Annotated[int, BeforeValidator(_holdable)]
 
 
 _ORIGIN = re.compile(r"([a-z][-+.a-z0-9]*)://(?:[-.\w]+|\[[0-9a-f:]+\])(?::[0-9]{1,5})?", re.ASCII)
+_BASE_URL = re.compile(
+    r"(?P<scheme>https?)://(?P<host>[-.\w]+|\[[0-9a-f:]+\])(:[0-9]{1,5})?(/[-.~\w]+)*", re.ASCII | re.IGNORECASE
+)
 
 
 def _origin(given: str) -> str:
@@ -68,6 +71,19 @@ def _origin(given: str) -> str:
     if (found := _ORIGIN.fullmatch(given.strip().lower().removesuffix("/"))) is None:
         raise ValueError(f"{given!r} is not an origin; write one such as https://shop.example.com, without * or a path")
     return found[0].removesuffix({"http": ":80", "https": ":443"}.get(found[1], ""))
+
+
+def _base_url(given: str) -> str:
+    """Returns it without a final slash."""
+    url = given.strip().rstrip("/")
+    if (found := _BASE_URL.fullmatch(url)) is None:
+        raise ValueError(f"{given!r} is not a base address; write one such as https://forms.example.com")
+    if found["scheme"].lower() == "http" and not Address(found["host"].strip("[]"), 80).is_loopback:
+        raise ValueError(f"{url} would send guests' links and answers unencrypted; use https")
+    return url
+
+
+BaseUrl = Annotated[str, AfterValidator(_base_url)]
 
 
 def _items(text: str) -> object:

@@ -44,7 +44,7 @@ def _files(config: Config) -> Iterator[Path]:
     if config.tls is not None:
         yield config.tls.certificate
         yield config.tls.ca
-    for listener in config.listeners.values():
+    for listener in config.tls_listeners.values():
         yield listener.certificate
         if listener.client_ca is not None:
             yield listener.client_ca

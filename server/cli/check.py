@@ -249,6 +249,7 @@ def _ports(config: Config) -> Iterator[Finding]:
     addresses = [
         ("clients", config.plain_listener),
         *((f"clients ({name})", each.listen) for name, each in config.listeners.items()),
+        ("guests and webhooks", None if config.public is None else config.public.listen),
         ("other nodes", peers),
         *((f"partition {number}", layout.peer_address(peers, number)) for number in _further_partitions(config)),
         ("metrics and health", config.http),
@@ -314,11 +315,11 @@ def _others(config: Config) -> Iterator[Finding]:
 
 def certificate_findings(config: Config) -> Iterator[Finding]:
     """Checks the files of every listener, and the files for connections between nodes."""
-    for name, listener in config.listeners.items():
+    for table, listener in config.tls_listeners.items():
         try:
             yield from _listener(listener)
         except OSError as error:
-            yield Finding(CERTIFICATES, str(error), f"correct the files of listeners.{name}", prevents=True)
+            yield Finding(CERTIFICATES, str(error), f"correct the files of {table}", prevents=True)
     if config.tls is not None:
         try:
             yield from _peers(config.tls, config.node)

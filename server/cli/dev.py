@@ -34,8 +34,14 @@ STOP_SECONDS_MAX = 10.0
 POLL_SECONDS = 0.05
 PEER_PORT_OFFSET = 1000
 HTTP_PORT_OFFSET = 2000
+PUBLIC_PORT_OFFSET = 3000
 HOST = "127.0.0.1"
-PORTS = {"client": ("--port", "clients"), "peer": ("--peer-port", "peers"), "http": ("--http-port", "HTTP")}
+PORTS = {
+    "client": ("--port", "clients"),
+    "peer": ("--peer-port", "peers"),
+    "http": ("--http-port", "HTTP"),
+    "public": ("--public-port", "guests and webhooks"),
+}
 """For each port of a node, the flag that chooses it and what it is for."""
 
 DIRECT = (("grpc.enable_http_proxy", 0),)
@@ -64,6 +70,10 @@ def dev(
         int | None,
         typer.Option(min=1, max=65_535, help="The first port for the console and metrics; by default --port + 2000."),
     ] = None,
+    public_port: Annotated[
+        int | None,
+        typer.Option(min=1, max=65_535, help="The first port for guests and webhooks; by default --port + 3000."),
+    ] = None,
     data_dir: Annotated[
         Path | None,
         typer.Option(file_okay=False, help="Keep the data here. By default it is deleted when the cluster stops."),
@@ -82,7 +92,8 @@ def dev(
     """
     try:
         with TemporaryDirectory(prefix="konik-dev-") if data_dir is None else nullcontext(data_dir) as place:
-            asyncio.run(DevCluster(nodes, port, Path(place), tls, peer_port, http_port, partitions).run())
+            cluster = DevCluster(nodes, port, Path(place), tls, peer_port, http_port, partitions, public_port)
+            asyncio.run(cluster.run())
     except ConfigurationError as error:
         raise CommandError(error, 1) from error
 
@@ -122,6 +133,7 @@ class DevCluster:
         peer_port: int | None = None,
         http_port: int | None = None,
         partitions: int = 1,
+        public_port: int | None = None,
     ) -> None:
         """Writes the configuration into the directory, which may already hold a cluster.
 
@@ -135,12 +147,13 @@ class DevCluster:
             "peer": peer_port or port + PEER_PORT_OFFSET,
             "client": port,
             "http": http_port or port + HTTP_PORT_OFFSET,
+            "public": public_port or port + PUBLIC_PORT_OFFSET,
         }
         self._ports = {kind: range(start, start + nodes) for kind, start in first.items()}
         self._partitions = partitions
         _require_free(self._ports, partitions)
         members = {
-            f"node-{index + 1}": {kind: f"{HOST}:{ports[index]}" for kind, ports in self._ports.items()}
+            f"node-{index + 1}": {kind: f"{HOST}:{self._ports[kind][index]}" for kind in ("peer", "client", "http")}
             for index in range(nodes)
         }
         directory.mkdir(parents=True, exist_ok=True)
@@ -151,9 +164,12 @@ class DevCluster:
 
             self._certificates = issue_for_client(directory / CERTIFICATES, PRINCIPAL)
         self.nodes = []
-        for name, member in members.items():
+        self._public_url = f"http://{HOST}:{first['public']}"
+        self._secrets = (directory / "webhooks").absolute()
+        self._secrets.mkdir(exist_ok=True)
+        for (name, member), public in zip(members.items(), self._ports["public"], strict=True):
             configuration = directory / f"{name}.toml"
-            text = _toml(members, name, directory, partitions)
+            text = _toml(members, name, directory, partitions) + _public(public, self._public_url, self._secrets)
             if tls:
                 text += _tls(issue_for_node(directory / CERTIFICATES, name, []), member["client"])
             configuration.write_text(text, encoding="utf-8")
@@ -212,6 +228,7 @@ class DevCluster:
         used = (f"{_span(self._ports[kind])} for {purpose} ({flag})" for kind, (flag, purpose) in PORTS.items())
         console.print(f"ports: {', '.join(used)}", soft_wrap=True)
         console.print(f"files: KONIK_OBJECTS={_objects(self._directory)}", soft_wrap=True, markup=False)
+        console.print(f"guests and webhooks: {self._public_url}, secrets in {self._secrets}", soft_wrap=True)
         if (count := len(partitions)) > 1:
             console.print(f"partitions: {count}; each uses the peer ports of the one before it plus {PORT_STEP}")
         if self._partitions not in (1, count):
@@ -312,6 +329,15 @@ def _toml(members: dict[str, dict[str, str]], name: str, directory: Path, partit
             "",
         ]
     return "\n".join(lines)
+
+
+def _public(port: int, url: str, secrets: Path) -> str:
+    return f"""
+[public]
+listen = "{HOST}:{port}"
+url = "{url}"
+webhook_secrets = {json.dumps(str(secrets), ensure_ascii=False)}
+"""
 
 
 def _tls(issued: Path, client: str) -> str:

@@ -56,10 +56,15 @@ async def chunks(request: Request) -> AsyncGenerator[bytes]:
             yield piece
 
 
+def limited(request: Request, bytes_max: int) -> AsyncGenerator[bytes]:
+    """Like `chunks`, with a limit on their total size."""
+    _check_size(declared_size(request), bytes_max)
+    return _within(chunks(request), bytes_max)
+
+
 async def read(request: Request, bytes_max: int = BODY_BYTES_MAX) -> bytes:
     """Returns the whole decoded body."""
-    _check_size(declared_size(request), bytes_max)
-    return await _joined(chunks(request), bytes_max)
+    return await _joined(limited(request, bytes_max))
 
 
 async def decompressed(message: bytes) -> bytes:
@@ -68,16 +73,23 @@ async def decompressed(message: bytes) -> bytes:
     async def whole() -> AsyncIterator[bytes]:
         yield message
 
-    return await _joined(_inflated(whole()), BODY_BYTES_MAX)
+    return await _joined(_within(_inflated(whole()), BODY_BYTES_MAX))
 
 
-async def _joined(pieces: AsyncGenerator[bytes], bytes_max: int) -> bytes:
+async def _joined(pieces: AsyncGenerator[bytes]) -> bytes:
     body = bytearray()
+    async for piece in pieces:
+        body += piece
+    return bytes(body)
+
+
+async def _within(pieces: AsyncGenerator[bytes], bytes_max: int) -> AsyncGenerator[bytes]:
+    size = 0
     async with aclosing(pieces):
         async for piece in pieces:
-            body += piece
-            _check_size(len(body), bytes_max)
-    return bytes(body)
+            size += len(piece)
+            _check_size(size, bytes_max)
+            yield piece
 
 
 def _check_size(size: int, bytes_max: int) -> None:

@@ -47,16 +47,14 @@ class Http:
         self._config.load()
         self._state = ServerState()
         self._connections = Connections(connections_max)
+        self._protocol = partial(HttpConnection, self._config, self._state, self._connections)
         self._server: asyncio.Server | None = None
 
     async def start(self) -> None:
         """Raises OSError if the address cannot be used."""
         self.address.require_free(self._what)
         self._server = await asyncio.get_running_loop().create_server(
-            partial(HttpConnection, self._config, self._state, self._connections),
-            self.address.interface,
-            self.address.port,
-            ssl=self._tls,
+            self._protocol, self.address.interface, self.address.port, ssl=self._tls
         )
 
     async def stop(self, grace_s: float = 0.0) -> None:

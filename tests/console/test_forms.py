@@ -15,8 +15,9 @@ import pytest
 from playwright.sync_api import expect
 from pydantic import BaseModel, SecretStr, field_validator
 
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.sdk import Event, File, Masked, SyncClient, Total, Var, ask, reveal, workflow
-from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
+from konik.server.cli.dev import HTTP_PORT_OFFSET
 from tests.console.browsing import answer
 from tests.console.documents import SEEN
 from tests.console.forms import DESKTOP, button, expect_error, field, fill, look_at_both_widths
@@ -145,7 +146,7 @@ def sign_up() -> str:
 
 @pytest.fixture(scope="module")
 def port(tmp_path_factory):
-    (port,), log = free_ports(1, (0, PEER_PORT_OFFSET, HTTP_PORT_OFFSET)), tmp_path_factory.mktemp("dev") / "log"
+    (port,), log = free_ports(1, DEV_PORT_OFFSETS), tmp_path_factory.mktemp("dev") / "log"
     command = [sys.executable, "-m", "konik.sdk.cli", "dev", "--port", str(port)]
     with log.open("w") as output, subprocess.Popen(command, stdout=output) as process:
         try:

@@ -28,9 +28,9 @@ def run(system, *command, cwd=None, code=0, **variables):
 @pytest.fixture(scope="module")
 def dev_on_macos():
     """Two nodes, so that they connect to each other."""
-    [port] = free_ports(1, range(6))
+    [port] = free_ports(1, range(8))
     ports = ("--port", str(port), "--peer-port", str(port + 2), "--http-port", str(port + 4))
-    command = [*KONIK, "dev", "--nodes", "2", *ports]
+    command = [*KONIK, "dev", "--nodes", "2", *ports, "--public-port", str(port + 6)]
     with subprocess.Popen(command, env=environment("Darwin"), stdout=subprocess.PIPE, text=True) as dev:
         try:
             assert dev.stdout.readline().startswith("ready")

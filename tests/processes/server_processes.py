@@ -150,13 +150,15 @@ class Cluster:
         host: str = "127.0.0.1",
         command: Callable[[str], Sequence[str]] = lambda node: SERVER,
         general_node: str | None = None,
+        has_public: bool = False,
         **settings: object,
     ) -> None:
         """`settings` go into every node's configuration, and as TOML what `tables` gives for it.
 
         The last `later` nodes are no founders: the others' configurations do not name them. `hosts` are the addresses
         of machines that the nodes have to themselves, by default they share this one and its address `host`; `command`
-        is what runs a node there. `general_node` has its straight path off.
+        is what runs a node there. `general_node` has its straight path off. With `has_public`, each node has a public
+        listener, and all read the secrets in `webhook_secrets`.
         """
         directory.mkdir(parents=True, exist_ok=True)
         names = [f"node-{number}" for number in range(1, size + 1)]
@@ -171,6 +173,10 @@ class Cluster:
         """Where each node listens for the others."""
         self.http = {name: row[2] for name, row in rows.items()}
         """Where each node tells of its health, and serves its figures."""
+        public_ports = free_ports(size) if has_public else []
+        self.public = {name: f"{host}:{port}" for name, port in zip(names, public_ports, strict=False)}
+        """Where each node serves guests and webhooks. Links lead to the first."""
+        self.webhook_secrets = directory / "webhooks"
         self.founders = self.nodes[: size - later]
         self._settings, self._tables, self._general_node = settings, tables, general_node
         self.configure()
@@ -196,6 +202,9 @@ class Cluster:
             for member in self.founders if node in self.founders else [*self.founders, node]:
                 peer = self.peers[member.name]
                 lines += ["", f"[members.{member.name}]", f'client = "{member.client}"', f'peer = "{peer}"']
+            if self.public:
+                lines += ["", "[public]", f'listen = "{self.public[node.name]}"']
+                lines += [f'url = "http://{self.public["node-1"]}"', f'webhook_secrets = "{self.webhook_secrets}"']
             lines += ["", self._tables(node.name)]
             node.configuration.write_text("\n".join(lines) + "\n")
 

@@ -12,8 +12,8 @@ import pytest
 from littlehorse.model import LHStatus
 
 from konik.api.pb.cluster_pb2 import LEADER
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.cluster.config.address import Address
-from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
 from tests.polling import eventually
 from tests.ports import free_ports
 from tests.processes.published_client import PublishedClient
@@ -78,7 +78,7 @@ def test_nodes_at_ipv6_addresses_serve_workers_and_operators(tmp_path: Path) -> 
 def test_a_cluster_on_this_machine_needs_no_proxy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for variable in ("http_proxy", "https_proxy", "grpc_proxy"):
         monkeypatch.setenv(variable, NOBODY)
-    (port,) = free_ports(1, (0, PEER_PORT_OFFSET, HTTP_PORT_OFFSET))
+    (port,) = free_ports(1, DEV_PORT_OFFSETS)
     said = tmp_path / "said"
     with said.open("w") as output:
         process = subprocess.Popen([*KONIK, "dev", "--port", str(port)], stdout=output, stderr=output)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from littlehorse.model import LHStatus
 
-from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from tests.operations.machines import Machines
 from tests.ports import free_ports
 from tests.processes.published_client import PublishedClient
@@ -18,7 +18,7 @@ KONIK = (sys.executable, "-m", "konik.sdk.cli")
 
 @pytest.mark.slow
 def test_who_has_the_certificate_of_a_development_cluster_comes_in(tmp_path: Path) -> None:
-    (port,) = free_ports(1, (0, PEER_PORT_OFFSET, HTTP_PORT_OFFSET))
+    (port,) = free_ports(1, DEV_PORT_OFFSETS)
     command = [*KONIK, "dev", "--tls", "--port", str(port), "--data-dir", str(tmp_path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as cluster:
         try:

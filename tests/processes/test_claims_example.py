@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.sdk import SyncClient
 from tests.polling import eventually
 from tests.ports import free_ports
@@ -18,7 +19,7 @@ SCRIPT = Path(__file__).parents[2] / "examples" / "claims" / "run.py"
 
 
 def test_it_pays_a_claim_and_takes_its_cluster_down_at_ctrl_c(tmp_path):
-    (port,), output = free_ports(1, (0, 1000, 2000)), tmp_path / "output"
+    (port,), output = free_ports(1, DEV_PORT_OFFSETS), tmp_path / "output"
     command = [sys.executable, SCRIPT, "--port", str(port)]
     with output.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as process:
         try:

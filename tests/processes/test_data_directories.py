@@ -13,6 +13,7 @@ import psutil
 import pytest
 
 from konik.api.pb.cluster_pb2 import LEADER
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from tests.polling import eventually
 from tests.ports import free_ports
 from tests.processes.callers import waits_for_go
@@ -121,7 +122,7 @@ class Dev:
 
     def __init__(self, directory: Path, nodes: int) -> None:
         self._nodes = nodes
-        self.port = free_ports(3, offsets=(0, 1_000, 2_000))[0]
+        self.port = free_ports(3, DEV_PORT_OFFSETS)[0]
         self.output = directory / "dev.out"
         self._data = directory / "data"
         self.process: subprocess.Popen[bytes] | None = None

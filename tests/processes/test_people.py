@@ -18,9 +18,10 @@ import pytest
 from google.protobuf.json_format import MessageToJson, Parse
 from typer.testing import CliRunner
 
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.sdk import Client, SyncClient, Worker, task, workflow
 from konik.sdk.cli.main import app
-from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET
+from konik.server.cli.dev import HTTP_PORT_OFFSET
 from konik.server.grpc.methods import RPCS
 from konik.statemachine.rejection import Code
 from konik.statemachine.security.identity import CallerIdentity
@@ -229,7 +230,7 @@ def test_of_two_claims_or_answers_through_a_failover_one_wins_and_the_other_is_t
 
 
 def test_a_visitor_of_konik_dev_answers_as_the_user_that_they_have_picked(tmp_path):
-    (port,) = free_ports(1, (0, PEER_PORT_OFFSET, HTTP_PORT_OFFSET))
+    (port,) = free_ports(1, DEV_PORT_OFFSETS)
     output = tmp_path / "output"
 
     def call(caller, method, /, **fields):

@@ -16,9 +16,10 @@ import pytest
 from typer.main import get_command
 from typer.testing import CliRunner
 
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.sdk import Client, ThreadBuilder, Workflow
 from konik.sdk.cli.main import app
-from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET, dev
+from konik.server.cli.dev import dev
 from tests.ports import free_ports
 from tests.processes.server_processes import STOP_SECONDS_MAX
 from tests.unit.sdk.cli.test_errors import commands as commands_of
@@ -37,7 +38,6 @@ COMMAND = re.compile(r"`((?:make|konik) [^`]+)`")
 
 ENVIRONMENT = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
 DOCUMENTED_PORTS = (2023, 2024, 2025)
-PORT_OFFSETS = (0, PEER_PORT_OFFSET, HTTP_PORT_OFFSET)
 COMMANDS = {path[:length] for path, _ in commands_of(get_command(app)) for length in (1, 2)}
 """The words that call a command, or a group of them."""
 
@@ -106,14 +106,14 @@ def test_the_readme_s_sample_prints_what_the_readme_says(tmp_path: Path) -> None
 
 def test_konik_dev_without_options_is_one_node_at_the_port_that_clients_expect() -> None:
     defaults = {name: parameter.default for name, parameter in inspect.signature(dev).parameters.items()}
-    derived = {"peer_port": None, "http_port": None}
+    derived = {"peer_port": None, "http_port": None, "public_port": None}
     single = {"nodes": 1, "partitions": 1}
     assert defaults == {**single, "port": DOCUMENTED_PORTS[0], "data_dir": None, "tls": False, **derived}
 
 
 @pytest.mark.slow
 def test_the_data_of_a_cluster_without_a_directory_goes_with_it(tmp_path: Path) -> None:
-    (port,) = free_ports(1, PORT_OFFSETS)
+    (port,) = free_ports(1, DEV_PORT_OFFSETS)
     with running(f"konik dev --port {port}", tmp_path) as ready:
         place = Path(ready.split(" in ")[-1].strip())
         assert place.is_dir()

@@ -17,6 +17,7 @@ from unittest.mock import ANY
 import psutil
 import pytest
 
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.sdk import SyncClient, workflow
 from tests import programs
 from tests.polling import eventually
@@ -146,7 +147,7 @@ def check(number, outcome, requests):
 @pytest.mark.parametrize("fault", ["SIGKILL", pytest.param("SIGSTOP", marks=pytest.mark.fuzz(minutes=6))])
 def test_every_order_is_right_while_each_node_is_lost_in_turn(example, fault):
     make(example)
-    (balancer, *ports), output = free_ports(4, (0, 1000, 2000)), example / "output"
+    (balancer, *ports), output = free_ports(4, DEV_PORT_OFFSETS), example / "output"
     command = (sys.executable, example / "run.py", "--port", str(balancer))
     with output.open("a") as file, running(*command, stdout=file, stderr=file) as process:
         shop = Shop(process, output)

@@ -12,9 +12,10 @@ from pathlib import Path
 
 import pytest
 
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from tests.polling import eventually
 from tests.ports import free_ports
-from tests.processes.test_readme import DOCUMENTED_PORTS, PORT_OFFSETS
+from tests.processes.test_readme import DOCUMENTED_PORTS
 
 PAGE = Path(__file__).parents[2] / "docs" / "tutorial.md"
 PROGRAMS = Path(sys.executable).parent
@@ -30,7 +31,7 @@ class Reader:
 
     def __init__(self, folder: Path, stack: ExitStack) -> None:
         self.folder, self._stack = folder, stack
-        self.port = free_ports(3, PORT_OFFSETS)[0]
+        self.port = free_ports(3, DEV_PORT_OFFSETS)[0]
         self.environment = os.environ | {
             "KONIK_SERVERS": f"localhost:{self.port}",  # Like the default, this names only the first node.
             "PATH": f"{PROGRAMS}:{os.environ['PATH']}",

@@ -1,7 +1,7 @@
 """Finds a request's route, authenticates its caller, checks its parameters and reads its body."""
 
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import ExitStack, suppress
 from http import HTTPStatus
 from typing import Final, cast
@@ -33,6 +33,7 @@ from konik.statemachine.rejection import Code, Rejection, invalid, not_found
 Handler = Callable[[HttpExchange], Awaitable[Response]]
 
 _DOCUMENT: Final = JsonRoute("GET", "/openapi.json", (200,), {"prefix": {"type": "string"}})
+_NOT_UTF_8: Final = "the request's address or body is not valid UTF-8"
 
 log = structlog.get_logger()
 
@@ -72,7 +73,42 @@ _HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (
     (http_routes.GET_CALL_FILE, files.get_of_call),
     (_DOCUMENT, _document),
 )
-_PATTERNS: Final = {each.path: re.compile(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", each.path)) for each, _ in _HANDLERS}
+
+
+class RouteTable[H]:
+    """The routes of a listener, each with its handler."""
+
+    def __init__(self, handlers: Sequence[tuple[JsonRoute, H]], advice: str) -> None:
+        """`advice` is for a request that has no route."""
+        self.handlers = handlers
+        self._advice = advice
+        paths = (route.path for route, _ in handlers)
+        self._patterns = {path: re.compile(re.sub(r"{(\w+)}", r"(?P<\1>[^/]+)", path)) for path in paths}
+
+    def find(self, request: Request) -> tuple[JsonRoute, H, dict[str, str], dict[str, str]]:
+        """Returns the route, its handler, and the parameters of the path and of the query."""
+        try:
+            route, handler, path = self._match(request)
+            return route, handler, path, _query(request, route)
+        except UnicodeDecodeError:
+            raise invalid(_NOT_UTF_8) from None
+
+    def _match(self, request: Request) -> tuple[JsonRoute, H, dict[str, str]]:
+        path = request.scope["raw_path"].decode()
+        others = list[str]()
+        for route, handler in self.handlers:
+            if found := self._patterns[route.path].fullmatch(path):
+                if route.method == ("GET" if request.method == "HEAD" else request.method):
+                    parameters = found.groupdict().items()
+                    return route, handler, {name: unquote(value, errors="strict") for name, value in parameters}
+                others.append(route.method)
+        if not others:
+            raise not_found(f"there is no such route; {self._advice}")
+        message = f"this route takes {' or '.join(others)}"
+        raise Problem.of(Code.UNIMPLEMENTED, message, HTTPStatus.METHOD_NOT_ALLOWED, allow=", ".join(others))
+
+
+ROUTES: Final = RouteTable(_HANDLERS, f"{_DOCUMENT.path} lists them. Write a slash in an id as %2F")
 
 
 class PlainRoutes(BaseRoute):
@@ -106,45 +142,34 @@ class PlainRoutes(BaseRoute):
             return await self._answer(request)
         except ClientDisconnect:
             raise
-        except Problem as problem:
-            return problem.response()
-        except Rejection as rejection:
-            return Problem(rejected(rejection)).response()
-        except calls.CallRefused as refused:
-            return Problem.of_call(refused).response()
         except Exception as error:
-            log.error("unexpected error in a JSON route", exc_info=error)
-            return Problem.of(Code.INTERNAL, INTERNAL).response()
+            return problem_of(error).response()
 
     async def _answer(self, request: Request) -> Response:
         """The body is read last, so that an unauthenticated caller cannot fill the node's memory."""
         if refusal := self._origins.refusal(request.headers):
             raise Rejection(Code.PERMISSION_DENIED, refusal)
         by = await caller(cast(RpcContext, calls.HttpContext(request)), self._listener)
-        try:
-            route, handler, path = _route(request)
-            query = _query(request, route)
-            exchange = HttpExchange(self._serving, request, by, route, path, query, self._files, self._capacity)
-            if IDEMPOTENCY_KEY in route.headers:
-                exchange.idempotency_key = _idempotency_key(request)
-            if route.method == "POST" and route not in http_routes.UPLOADS:
-                exchange.body = await _body(request)
-        except UnicodeDecodeError:
-            raise invalid("the request's address or body is not valid UTF-8") from None
+        route, handler, path, query = ROUTES.find(request)
+        exchange = HttpExchange(self._serving, request, by, route, path, query, self._files, self._capacity)
+        if IDEMPOTENCY_KEY in route.headers:
+            exchange.idempotency_key = _idempotency_key(request)
+        if route.method == "POST" and route not in http_routes.UPLOADS:
+            exchange.body = await json_body(request)
         return await handler(exchange)
 
 
-def _route(request: Request) -> tuple[JsonRoute, Handler, dict[str, str]]:
-    path, others = request.scope["raw_path"].decode(), list[str]()
-    for route, handler in _HANDLERS:
-        if found := _PATTERNS[route.path].fullmatch(path):
-            if route.method == ("GET" if request.method == "HEAD" else request.method):
-                return route, handler, {x: unquote(each, errors="strict") for x, each in found.groupdict().items()}
-            others.append(route.method)
-    if not others:
-        raise not_found(f"there is no such route; {_DOCUMENT.path} lists them. Write a slash in an id as %2F")
-    message = f"this route takes {' or '.join(others)}"
-    raise Problem.of(Code.UNIMPLEMENTED, message, HTTPStatus.METHOD_NOT_ALLOWED, allow=", ".join(others))
+def problem_of(error: Exception) -> Problem:
+    """Converts what a handler has raised. An unexpected error is logged."""
+    match error:
+        case Problem():
+            return error
+        case Rejection():
+            return Problem(rejected(error))
+        case calls.CallRefused():
+            return Problem.of_call(error)
+    log.error("unexpected error in a JSON route", exc_info=error)
+    return Problem.of(Code.INTERNAL, INTERNAL)
 
 
 def _query(request: Request, route: JsonRoute) -> dict[str, str]:
@@ -183,9 +208,12 @@ def _checked(what: str, value: str, schema: Schema) -> str:
     return value
 
 
-async def _body(request: Request) -> str:
-    body = await bodies.read(request)
+async def json_body(request: Request, bytes_max: int = bodies.BODY_BYTES_MAX) -> str:
+    body = await bodies.read(request, bytes_max)
     if body and calls.content_type(request) != JSON:
         message = f"send the body with Content-Type: {JSON}"
         raise Problem.of(Code.INVALID_ARGUMENT, message, HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
-    return body.decode(ENCODING)
+    try:
+        return body.decode(ENCODING)
+    except UnicodeDecodeError:
+        raise invalid(_NOT_UTF_8) from None

@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.cluster.config import ConfigurationError, load
-from konik.server.cli.dev import HTTP_PORT_OFFSET, PEER_PORT_OFFSET, DevCluster
+from konik.server.cli.dev import DevCluster
 from tests.ports import free_ports
 
 PORT = 15_500
@@ -16,11 +17,12 @@ PORT = 15_500
 
 
 @pytest.mark.parametrize(
-    ("offset", "flag"), [(0, "--port"), (PEER_PORT_OFFSET, "--peer-port"), (HTTP_PORT_OFFSET, "--http-port")]
+    ("offset", "flag"),
+    list(zip(DEV_PORT_OFFSETS, ("--port", "--peer-port", "--http-port", "--public-port"), strict=True)),
 )
 def test_a_port_that_is_taken_is_named_before_anything_is_made(tmp_path: Path, offset: int, flag: str) -> None:
     directory = tmp_path / "data"
-    first, _, last = free_ports(3, (0, PEER_PORT_OFFSET, HTTP_PORT_OFFSET))
+    first, _, last = free_ports(3, DEV_PORT_OFFSETS)
     with socket.create_server(("127.0.0.1", taken := last + offset)):
         with pytest.raises(ConfigurationError, match=f"127.0.0.1:{taken} cannot be used .*with {flag},"):
             DevCluster(3, first, directory, tls=False)

@@ -1,0 +1,52 @@
+"""The routes of the public listener."""
+
+from collections.abc import Awaitable, Callable
+from contextlib import ExitStack, suppress
+from http import HTTPStatus
+from typing import Final
+
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import Response
+from starlette.types import Receive, Scope, Send
+
+from konik.server.http.plain import dispatch
+from konik.server.http.public.requests import PublicRequest, PublicServices
+
+PublicHandler = Callable[[PublicRequest], Awaitable[Response]]
+
+ROUTES: Final = dispatch.RouteTable[PublicHandler](
+    [],
+    "this address serves only guests' forms and webhooks",
+)
+
+
+class PublicRoutes:
+    """The ASGI application. It has no route but `ROUTES`."""
+
+    def __init__(self, services: PublicServices) -> None:
+        self._services = services
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        with ExitStack() as held, suppress(ClientDisconnect):
+            response = await self._response(Request(scope, receive), held)
+            await response(scope, receive, send)
+
+    async def _response(self, request: Request, held: ExitStack) -> Response:
+        found = None
+        try:
+            route, handler, path, query = ROUTES.find(request)
+            found = PublicRequest(self._services, request, route, path, query, held)
+            response = await handler(found)
+        except ClientDisconnect:
+            raise
+        except Exception as error:
+            problem = dispatch.problem_of(error)
+            if problem.is_transient:  # Not every provider repeats a delivery after 429.
+                problem.status = HTTPStatus.SERVICE_UNAVAILABLE
+            response = problem.response()
+        if found is None or not found.is_verified:
+            budgets = self._services.budgets
+            rate = budgets.pages if response.status_code < HTTPStatus.BAD_REQUEST else budgets.refusals
+            if not await rate.turn():
+                response.headers["connection"] = "close"  # The port limits the rate of new connections.
+        return response
