@@ -73,8 +73,8 @@ def _origin(given: str) -> str:
     return found[0].removesuffix({"http": ":80", "https": ":443"}.get(found[1], ""))
 
 
-def _base_url(given: str) -> str:
-    """Returns it without a final slash."""
+def base_url(given: str) -> str:
+    """Returns it without a final slash. Raises ValueError, which says what to write."""
     url = given.strip().rstrip("/")
     if (found := _BASE_URL.fullmatch(url)) is None:
         raise ValueError(f"{given!r} is not a base address; write one such as https://forms.example.com")
@@ -83,7 +83,7 @@ def _base_url(given: str) -> str:
     return url
 
 
-BaseUrl = Annotated[str, AfterValidator(_base_url)]
+BaseUrl = Annotated[str, AfterValidator(base_url)]
 
 
 def _items(text: str) -> object:

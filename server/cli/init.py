@@ -11,12 +11,13 @@ import typer
 from konik.api.inputs.documents import read_text
 from konik.cluster.config import node_id
 from konik.cluster.config.address import Address
+from konik.cluster.config.types import base_url
 from konik.cluster.partitions.layout import PORT_STEP
 from konik.server.pki.ca import has_cas, issue_for_client, issue_for_node
 from konik.statemachine.topology.routing import PARTITIONS_MAX, REPLICAS_DEFAULT, replica_count
 
-CLIENTS, PEERS = 2023, 2011
-"""The ports for clients and for other nodes."""
+CLIENTS, PEERS, PUBLIC = 2023, 2011, 5023
+"""The ports for clients, for other nodes, and for guests and webhooks."""
 
 OPERATOR = "operator"
 
@@ -24,6 +25,7 @@ _CLUSTER_ID = re.compile(r"""^cluster_id\s*=\s*["'](.+?)["']""", re.MULTILINE)
 _PARTITIONS = re.compile(r"^partitions = (\d{1,2})$", re.MULTILINE)
 _REPLICAS = re.compile(r"^replicas = (\d)$", re.MULTILINE)
 _PREFERRED = re.compile(r'^preferred_leaders = \["(.+)"\]$', re.MULTILINE)
+_PUBLIC_URL = re.compile(r'^url = "(.+)"$', re.MULTILINE)
 _MEMBER = re.compile(r'^\[members\.(.+)\]\npeer = "(.+):\d+"$', re.MULTILINE)
 """Matches the id and the host of a member as `configuration` writes them."""
 
@@ -50,6 +52,9 @@ def init(
             metavar="NODE", help="A node that should lead, such as one near the workers. Repeat it, best first."
         ),
     ] = None,
+    public_url: Annotated[
+        str | None, typer.Option(metavar="URL", help="Adds the listener for guests and webhooks, at this address.")
+    ] = None,
 ) -> None:
     """Write the configuration and the certificates for the machines of a new cluster.
 
@@ -68,12 +73,15 @@ def init(
     try:
         if replicas is not None and replica_count(replicas) > len(hosts):
             typer.echo(f"warning: {replicas} replicas need {replicas} nodes; until then, there are fewer", err=True)
+        public_url = public_url and base_url(public_url)
         is_renewal = has_cas(certificates := directory / "certificates")
         for node, host in hosts.items():
             place = directory / node
             _move(issue_for_node(certificates, node, [host]), place / "tls")
             typer.echo(f"{place}/: for /etc/konik on {host}")
-            _write_configuration(place / "konik.toml", cluster_id, node, hosts, partitions, replicas, prefer)
+            _write_configuration(
+                place / "konik.toml", cluster_id, node, hosts, partitions, replicas, prefer, public_url
+            )
         own = directory / OPERATOR
         _move(issue_for_client(certificates, OPERATOR), own)
     except ValueError as error:
@@ -107,23 +115,24 @@ def _write_configuration(
     partitions: int | None,
     replicas: int | None,
     prefer: Sequence[str] | None,
+    public_url: str | None,
 ) -> None:
     """Writes a node's configuration. If the file was edited, or has another cluster id, it goes into FILE.new.
 
-    Without `partitions`, `replicas` or `prefer`, the file keeps the value that it has. A file without an administrator
-    gets none, because its cluster may still be rolled back to a release without that setting.
+    For an argument that is None, the file keeps the value that it has. A file without an administrator gets none,
+    because its cluster may still be rolled back to a release without that setting.
     """
     existing = read_text(file, errors="replace") if file.exists() else None
     had = int(found[1]) if (found := _PARTITIONS.search(existing or "")) else 1
     had_replicas = int(found[1]) if (found := _REPLICAS.search(existing or "")) else REPLICAS_DEFAULT
     had_preferred = found[1].split('", "') if (found := _PREFERRED.search(existing or "")) else []
+    had_url = found[1] if (found := _PUBLIC_URL.search(existing or "")) else None
     is_closed = existing is None or ADMINISTRATOR in existing
-    content = configuration(
-        cluster_id, node, hosts, partitions or had, replicas or had_replicas, prefer or had_preferred, is_closed
-    )
+    chosen = partitions or had, replicas or had_replicas, prefer or had_preferred
+    content = configuration(cluster_id, node, hosts, *chosen, is_closed, public_url or had_url)
     proposed = file.with_name(f"{file.name}.new")
     had_hosts = dict(_MEMBER.findall(existing or ""))
-    unedited = configuration(cluster_id, node, had_hosts, had, had_replicas, had_preferred, is_closed)
+    unedited = configuration(cluster_id, node, had_hosts, had, had_replicas, had_preferred, is_closed, had_url)
     if existing not in (None, unedited):
         proposed.write_text(content, "utf-8")
         typer.echo(f"  kept {file}, which was edited or has another cluster_id; compare it with {proposed}")
@@ -166,6 +175,7 @@ def configuration(
     replicas: int = REPLICAS_DEFAULT,
     preferred: Sequence[str] = (),
     is_closed: bool = True,
+    public_url: str | None = None,
 ) -> str:
     """Returns the konik.toml of one node. `hosts` maps every node's id to its host."""
     members = "\n".join(
@@ -175,7 +185,8 @@ def configuration(
     several += "" if partitions == 1 else SEVERAL.format(count=partitions, step=PORT_STEP, peers=PEERS)
     several += "" if replicas == REPLICAS_DEFAULT else REPLICAS.format(count=replicas)
     several += PREFERRED.format(nodes=json.dumps(list(preferred))) if preferred else ""
-    return FILE.format(cluster_id=cluster_id, node=node, members=members, several=several, peers=PEERS, clients=CLIENTS)
+    text = FILE.format(cluster_id=cluster_id, node=node, members=members, several=several, peers=PEERS, clients=CLIENTS)
+    return text + (PUBLIC_LISTENER.format(port=PUBLIC, url=public_url) if public_url else "")
 
 
 ADMINISTRATOR = f"""
@@ -198,6 +209,17 @@ PREFERRED = """
 preferred_leaders = {nodes}
 """
 
+PUBLIC_LISTENER = """
+# The only port that may face the internet. It serves guests and webhooks. Their certificate must come from a public CA:
+# name one here, or put a proxy in front that trusts clients-ca.pem.
+[public]
+listen = "0.0.0.0:{port}"
+url = "{url}"
+certificate = "/etc/konik/tls/server.pem"
+key = "/etc/konik/tls/server.key"
+webhook_secrets = "/etc/konik/webhooks"
+# files = "s3://BUCKET/PREFIX"  # the workers' KONIK_OBJECTS, for guests' files
+"""
 
 FILE = """\
 # One node of a cluster. All nodes use the same file, except for `node`.

@@ -132,6 +132,15 @@ def test_a_further_listener_gets_its_ports_and_passes_the_network_policy(form):
     assert allowed in objects["NetworkPolicy", "konik"]["spec"]["ingress"]
 
 
+def test_the_public_service_has_only_its_own_port_and_no_other_service_has_that():
+    assert ("Service", "konik-public") not in render(public=None)
+    objects = render(public={"url": "https://forms.example.org"}, networkPolicy={"clients": [{"podSelector": {}}]})
+    services = {name: found["spec"]["ports"] for (kind, name), found in objects.items() if kind == "Service"}
+    assert services.pop("konik-public") == [{"name": "public", "port": 80, "targetPort": "public"}]
+    assert "public" not in json.dumps(services)
+    assert {"ports": [{"port": "public"}]} in objects["NetworkPolicy", "konik"]["spec"]["ingress"]
+
+
 def test_a_strict_network_policy_lets_in_the_jobs_of_the_chart():
     others = [{"podSelector": {"matchLabels": {"app": "other"}}}]
     objects = render(backup=NIGHTLY, networkPolicy={"clients": others, "monitoring": others})

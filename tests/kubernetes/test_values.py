@@ -28,6 +28,7 @@ FOLLOW = {"backup.continuous": True, "backup.volume": VOLUME}
 VERIFY = {"backup.verifySchedule": "@daily", "backup.volume": VOLUME}
 RESTORE = {"restore.name": "2026-12-24 09:30:00 UTC", "backup.volume": VOLUME}
 COLLECT = {"collector.objects": "s3://example/konik"}
+PUBLIC = {"public.url": "https://forms.example.org"}
 SECRETS = {"tls.source": "secrets", "tls.secrets.nodes": "a", "tls.secrets.clients": "b"}
 ISSUERS = {"tls": CERT_MANAGER}
 MONITOR = {"monitoring.serviceMonitor": True}
@@ -56,6 +57,8 @@ FOR_KONIK = [
     ("clients.allowAnonymous", True, {}, {"server.config.plain_listener.port": 2023, "server.listeners": []}),
     ("clients.service.port", 443, TAKE, {"backups_take.server": "konik.work:443"}),
     ("clients.advertisedAddresses", ["[2001:db8::{index}]:443"], {}, {"server.config.me.client": ("2001:db8::0", 443)}),
+    ("public.url", "https://a.example.org", COLLECT, {"server.config.public_files": "s3://example/konik"}),
+    ("public.tlsSecret", "forms", PUBLIC | RESTORE, {"server.config.public.tls.listen.port": 5023}),
     ("tls.source", "certManager", ISSUERS, {"server.listeners": ["clients"]}),
     ("backup.place", "s3://b/konik", RESTORE | TAKE, {"restore.source": "s3://b/konik"}),
     ("backup.keep", 1_000_000, TAKE, {"backups_take.keep": 1_000_000}),
@@ -99,6 +102,9 @@ FOR_KUBERNETES = [
     ("extraObjects", [{"kind": "Marked", "metadata": {"name": "marked"}}], {}),
     ("image.pullPolicy", "Never", {}, '"imagePullPolicy": "Never"'),
     ("clients.service.type", "NodePort", {}),
+    ("public.webhookSecrets", "marked", PUBLIC),
+    ("public.service.type", "NodePort", PUBLIC),
+    ("public.service.annotations", {"marked": "1"}, PUBLIC),
     ("clients.hosts", ["konik.example.org"], {}, ",konik.example.org"),
     ("storage.size", "7Gi", {}),
     ("storage.retention.whenDeleted", "Delete", {}, '"whenDeleted": "Delete"'),

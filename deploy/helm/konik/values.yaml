@@ -39,6 +39,15 @@ clients:
   # the node's number. By default these are the pods' names. LittleHorse's workers outside the cluster need this value.
   advertisedAddresses: []       # such as [konik.example.org:443] or ["konik-{index}.example.org:2023"]
 
+# The listener for guests and webhooks, with a Service of its own. It is the only one that may face the internet.
+public:
+  url: ""                       # its address there, such as https://forms.example.org; empty: no listener
+  tlsSecret: ""                 # a Secret with tls.crt and tls.key; empty: an Ingress ends TLS
+  webhookSecrets: ""            # a Secret with the files of the webhooks' secrets
+  service:
+    type: ClusterIP
+    annotations: {}
+
 tls:
   # Where certificates come from:
   #   generated    a job signs them, and again every month

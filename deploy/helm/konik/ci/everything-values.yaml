@@ -19,6 +19,11 @@ settings:
       client_ca: /etc/konik/tls/clients/ca.crt
       oauth: {issuer: "https://id.example.org/realms/work", audience: konik, login_client: konik-console, groups_claim: groups}
 clients: {advertisedAddresses: ["orders-{index}.example.org:3000{index}"]}
+public:
+  url: https://forms.example.org
+  tlsSecret: forms
+  webhookSecrets: webhooks
+  service: {type: LoadBalancer, annotations: {example.org/scheme: internet-facing}}
 openShift: false
 podSecurityContext: {runAsUser: 1000680000, fsGroup: 1000680000}
 tls: {source: secrets, secrets: {nodes: nodes, clients: clients, operator: operator}}

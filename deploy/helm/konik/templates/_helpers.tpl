@@ -88,6 +88,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end }}
 {{- end }}
 
+{{/* .Values.public as JSON. Empty without a url, and after `helm upgrade --reuse-values` from an earlier chart. */}}
+{{- define "konik.public" -}}
+{{- dig "url" "" (.Values.public | default dict) | empty | ternary dict .Values.public | toJson }}
+{{- end }}
+
 {{/* The backup that the installed StatefulSet restores from. Empty if there is none, or if Helm cannot look it up. */}}
 {{- define "konik.liveRestore" -}}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "konik.fullname" .) }}
@@ -241,6 +246,14 @@ tolerations: {{- toYaml . | nindent 2 }}
     "client_ca" "/etc/konik/tls/clients/ca.crt"))
 }}
 {{- end }}
+{{- with include "konik.public" . | fromJson }}
+{{- $public := dict "listen" "0.0.0.0:5023" "url" .url "webhook_secrets" "/etc/konik/webhooks" }}
+{{- if .tlsSecret }}
+{{- $public = merge $public (dict "certificate" "/etc/konik/tls/public/tls.crt" "key" "/etc/konik/tls/public/tls.key") }}
+{{- end }}
+{{- with dig "objects" "" ($.Values.collector | default dict) }}{{ $_ := set $public "files" . }}{{ end }}
+{{- $_ := set $settings "public" $public }}
+{{- end }}
 {{- range $name, $value := mergeOverwrite $settings .Values.settings }}
 {{- if not (kindIs "invalid" $value) }}
 - name: KONIK_{{ upper $name }}
@@ -256,6 +269,14 @@ tolerations: {{- toYaml . | nindent 2 }}
 - {name: nodes-tls, mountPath: /etc/konik/tls/nodes, readOnly: true}
 {{- if not .Values.clients.allowAnonymous }}
 - {name: clients-tls, mountPath: /etc/konik/tls/clients, readOnly: true}
+{{- end }}
+{{- with include "konik.public" . | fromJson }}
+{{- if .tlsSecret }}
+- {name: public-tls, mountPath: /etc/konik/tls/public, readOnly: true}
+{{- end }}
+{{- if .webhookSecrets }}
+- {name: webhook-secrets, mountPath: /etc/konik/webhooks, readOnly: true}
+{{- end }}
 {{- end }}
 {{- with .Values.extraVolumeMounts }}
 {{ toYaml . }}

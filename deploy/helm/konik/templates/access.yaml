@@ -45,6 +45,9 @@ spec:
       {{- with .Values.networkPolicy.clients }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- if include "konik.public" . | fromJson }}
+    - ports: [{port: public}]
+    {{- end }}
     - ports: [{port: http}]
       {{- with .Values.networkPolicy.monitoring }}
       from: {{- toYaml . | nindent 8 }}

@@ -3,7 +3,7 @@
 {{- $settings := .Values.settings | default dict }}
 {{- $listeners := $settings.listeners | default dict }}
 {{- if kindIs "string" $listeners }}{{ $listeners = fromJson $listeners }}{{ end }}
-{{- $locations := list $settings.http_files }}
+{{- $locations := list $settings.http_files (dig "public" "files" "" $settings) }}
 {{- range $listeners }}{{ $locations = append $locations .files }}{{ end }}
 {{- with $collector.objects }}{{ $locations = list . }}{{ end }}
 {{- $locations = compact $locations | uniq }}

@@ -152,6 +152,9 @@ spec:
             - {name: clients, containerPort: 2023}
             - {name: nodes, containerPort: 2011}
             - {name: http, containerPort: 1822}
+            {{- if include "konik.public" . | fromJson }}
+            - {name: public, containerPort: 5023}
+            {{- end }}
             {{- range include "konik.listenerPorts" . | fromJsonArray }}
             - {name: listener-{{ . }}, containerPort: {{ . }}}
             {{- end }}
@@ -194,6 +197,16 @@ spec:
           secret:
             secretName: {{ include "konik.clientsSecret" . }}
             defaultMode: 0440
+        {{- end }}
+        {{- with include "konik.public" . | fromJson }}
+        {{- with .tlsSecret }}
+        - name: public-tls
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+        {{- with .webhookSecrets }}
+        - name: webhook-secrets
+          secret: {secretName: {{ quote . }}, defaultMode: 0440, optional: true}
+        {{- end }}
         {{- end }}
         {{- if include "konik.operatorSecret" . }}
         - name: operator-tls {{- include "konik.operatorVolume" . | nindent 10 }}

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from konik.cluster.config import Config, load
+from konik.cluster.config import Config, PublicConfig, load
 from konik.sdk.cli.main import app
 from konik.server.cli import check
 from konik.server.cli.check import findings
@@ -50,6 +50,19 @@ def test_a_second_init_adds_members_to_an_unedited_file_but_never_changes_its_cl
     init("a=2001:db8::1", "--cluster-id", "orders")
     grown = init("a=2001:db8::1", "b=b.example.org", "--cluster-id", "orders")
     assert "[members.b]" in grown and init("a=2001:db8::1") == grown
+
+
+def test_the_public_listener_can_be_added_later_and_survives_a_renewal(tmp_path: Path) -> None:
+    def init(*arguments: str) -> dict:
+        CliRunner().invoke(app, ["init", "a=a.example.org", *arguments, "--directory", str(tmp_path)])
+        return tomllib.loads((tmp_path / "a" / "konik.toml").read_text())
+
+    assert "public" not in init()
+    assert "public" not in init("--public-url", "http://forms.example.org")
+    added = init("--public-url", "https://forms.example.org/")
+    assert added["public"]["url"] == "https://forms.example.org"
+    assert added["public"].keys() <= PublicConfig.model_fields.keys()
+    assert init() == added and not list(tmp_path.glob("*/*.new"))
 
 
 @pytest.fixture
