@@ -91,6 +91,7 @@ def _options(node: Node) -> Iterator[str]:
     for action in node.user_task.actions:
         task = action.task.task
         call = f"{task.task_def_id.name}({', '.join(map(expression, task.variables))}), {_attempts(task)}"
+        call = f"{task.task_def_id.name}(assignment), {_attempts(task)}" if action.takes_assignment else call
         what = call if action.HasField("task") else action.WhichOneof("action")
         if action.is_notification:
             yield f"at each assignment: {task.task_def_id.name}, {_attempts(task)}"

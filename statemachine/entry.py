@@ -9,7 +9,7 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.worker_pb2 import HeldAttempt
 from konik.api.programs.class_names import ClassNames
 from konik.statemachine import limits
-from konik.statemachine.meta import signatures
+from konik.statemachine.meta import guest_links, signatures
 from konik.statemachine.rejection import Code, RefusalCause, Rejection
 
 
@@ -39,6 +39,8 @@ class Delivery(NamedTuple):
     keeps_classes: bool = False
     excluded: bytes = b""
     """The `SharedPoll.excluded` of the ticket. The node that holds the stream fills it in."""
+    public_url: str = ""
+    """Only for a task that gets a guest's link."""
 
     @property
     def task_run_id(self) -> bytes:
@@ -58,6 +60,10 @@ class Delivery(NamedTuple):
         task.task_def_id.CopyFrom(task_run.task_def_id)
         task.attempt_number = self.attempt_number
         task.variables.extend(task_run.input_variables[:])  # A list is faster to iterate.
+        if self.public_url:
+            assignment = task.variables[0].value
+            grant = task_run.source.user_task_trigger.guest_grant
+            assignment.json_obj = guest_links.with_link(assignment.json_obj, self.secret or b"", self.public_url, grant)
         task.created_at.CopyFrom(task_run.attempts[-1].schedule_time)
         task.source.CopyFrom(task_run.source)
         task.total_observed_checkpoints = task_run.total_checkpoints

@@ -53,6 +53,8 @@ class Traits(NamedTuple):
     """The id of its new object is derived from the request id, so a gateway can route it before it is applied."""
     alternatives: tuple[ACLAction, ...] = ()
     """Other actions on the same resource that admit the call. The handler decides what each of them allows."""
+    for_guests: bool = False
+    """Only a guest may call it, and a guest may call no other method. The handler checks the guest's grant."""
     filters_names: bool = False
     """The permission for any one name admits the call. The handler checks the names that it reads or changes."""
     answers_with: Table[Any] | None = None

@@ -58,7 +58,7 @@ from konik.sdk.resources.starts import start_one
 from konik.sdk.values.codec.times import require_aware
 from konik.statemachine import meta
 from konik.statemachine.security.identity import CallerIdentity
-from konik.testing import no_retries
+from konik.testing import guests, no_retries
 from konik.testing.client import ApplicationClient, ApplicationSyncClient, EngineClient, EngineClock
 from konik.testing.engine import Engine
 from konik.testing.handles import Run, Schedule, id_of
@@ -146,6 +146,7 @@ class Cluster:
 
     def _adapt(self, request: PutWfSpecRequest) -> PutWfSpecRequest:
         """Returns the WfSpec to register in place of this one."""
+        guests.provide_public_url(self.engine, request)
         return request if self._retries else no_retries.of_workflow(request)
 
     @overload
@@ -461,11 +462,13 @@ class Cluster:
         remote = None if run is None else self._remote(run)
         return run_blocking(self._client.forms(remote, user=user, group=group, children=children))
 
-    def answer(self, form: object, user: str = "somebody", *, id: str | None = None) -> None:
-        """Completes the form with this `id` as `user`, like `Client.answer`.
+    def answer(self, form: object, user: str = "somebody", *, id: str | None = None, link: str | None = None) -> None:
+        """Completes the form with this `id` as `user`, like `Client.answer`, or the form of a `link` as its guest.
 
-        Without `id`, it takes the oldest open form of this class, and raises LookupError if there is none.
+        Without either, it takes the oldest open form of this class, and raises LookupError if there is none.
         """
+        if link is not None:
+            return self._do(guests.answer(self._client, self.engine, link, form))
         if id is None:
             request = SearchUserTaskRunRequest(user_task_def_name=form_name(type(form)))
             found = run_blocking(every_page(self._client, "SearchUserTaskRun", request, UserTaskRunIdList))

@@ -17,6 +17,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from konik.api.pb.enums_pb2 import RUNNING, STR, TASK_EXCEPTION, TASK_FAILED, TASK_SUCCESS, TASK_TIMEOUT, LHStatus
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutExternalEventRequest
 from konik.api.pb.external_event_pb2 import ExternalEvent, ExternalEventDef
+from konik.api.pb.forms_pb2 import GuestRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId, NodeRunId, WfRunId
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
@@ -31,7 +32,7 @@ from konik.api.pb.queries_pb2 import (
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.task_requests_pb2 import ReportTaskRun, ScheduledTask
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
-from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, UserTaskDef, UserTaskRun
+from konik.api.pb.user_task_pb2 import AssignUserTaskRunRequest, CompleteUserTaskRunRequest, UserTaskDef, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import WorkflowFunction, from_value
@@ -46,6 +47,7 @@ from konik.statemachine import limits
 from konik.statemachine.runs.events.external_events import EXPIRED, TOO_EARLY
 from konik.statemachine.runs.form_secrets import masks_among
 from konik.statemachine.values.value import MASK
+from konik.testing import guests
 from konik.testing.cluster import OPEN, Cluster
 from konik.testing.engine import Refused
 
@@ -98,6 +100,8 @@ class _Replay(Cluster):
         self._off_schedule = set(_off_schedule(recording))
         self._paced: set[str] = set()
         """The tasks whose attempts end only as recorded, also by a timeout."""
+        self._given_assignments: set[str] = set()
+        """The reminders that take an `Assignment`. It has the form's id and link, which differ here."""
         super().__init__(workflow, retries=True)
         self._worker.on_delivery = self._hold
         self._prepare_sends(workflow, recording)
@@ -146,6 +150,8 @@ class _Replay(Cluster):
         for form in (node.user_task for node in nodes_of(request)):
             for action in [each for each in form.actions if each.is_notification]:
                 form.actions.remove(action)
+            self._given_assignments |= {it.task.task.task_def_id.name for it in form.actions if it.takes_assignment}
+        guests.provide_public_url(self.engine, request)
         return request
 
     def _prepare_sends(self, workflow: WorkflowFunction[..., Any], recording: Recording) -> None:
@@ -195,7 +201,7 @@ class _Replay(Cluster):
         if not due:
             return False
         found = next((each for each in due if _is_same_call(each, task)), due[0])
-        if not _is_same_call(found, task):
+        if not _is_same_call(found, task) and name not in self._given_assignments:
             self.differences.append(
                 f"{self._place(found)}{name} gets ({_shown(_values(found))}), not ({_shown(before)})"
             )
@@ -266,6 +272,15 @@ class _Replay(Cluster):
             best = max(asked, key=likeness)
             request = CompleteUserTaskRunRequest(user_task_run_id=best.id, results=self._answer(form, best))
             request.user_id = form.user_id
+            if best.guest and form.guest:
+                answer = GuestRequest(grant=guests.current_grant(self.engine, best), results=request.results)
+                with guests.as_guest(self.engine):
+                    self.engine.call("AnswerGuestForm", answer)
+                return True
+            if best.guest:  # A person has taken it from the guest.
+                taken = AssignUserTaskRunRequest(user_task_run_id=best.id, user_id=form.user_id or "somebody")
+                taken.override_claim = True
+                self.engine.call("AssignUserTaskRun", taken)
             caller = next((each.caller for each in form.events if each.HasField("completed")), "")
             with self.called_by(caller or self.engine.principal):
                 self.engine.call("CompleteUserTaskRun", request)

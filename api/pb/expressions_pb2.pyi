@@ -179,7 +179,7 @@ class VariableDef(_message.Message):
     def __init__(self, type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., name: _Optional[str] = ..., default_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked_value: bool = ..., type_def: _Optional[_Union[_values_pb2.TypeDefinition, _Mapping]] = ...) -> None: ...
 
 class UTActionTrigger(_message.Message):
-    __slots__ = ("task", "cancel", "reassign", "delay_seconds", "hook", "is_notification")
+    __slots__ = ("task", "cancel", "reassign", "delay_seconds", "hook", "is_notification", "takes_assignment")
     class UTHook(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ON_ARRIVAL: _ClassVar[UTActionTrigger.UTHook]
@@ -209,13 +209,15 @@ class UTActionTrigger(_message.Message):
     DELAY_SECONDS_FIELD_NUMBER: _ClassVar[int]
     HOOK_FIELD_NUMBER: _ClassVar[int]
     IS_NOTIFICATION_FIELD_NUMBER: _ClassVar[int]
+    TAKES_ASSIGNMENT_FIELD_NUMBER: _ClassVar[int]
     task: UTActionTrigger.UTATask
     cancel: UTActionTrigger.UTACancel
     reassign: UTActionTrigger.UTAReassign
     delay_seconds: VariableAssignment
     hook: UTActionTrigger.UTHook
     is_notification: bool
-    def __init__(self, task: _Optional[_Union[UTActionTrigger.UTATask, _Mapping]] = ..., cancel: _Optional[_Union[UTActionTrigger.UTACancel, _Mapping]] = ..., reassign: _Optional[_Union[UTActionTrigger.UTAReassign, _Mapping]] = ..., delay_seconds: _Optional[_Union[VariableAssignment, _Mapping]] = ..., hook: _Optional[_Union[UTActionTrigger.UTHook, str]] = ..., is_notification: bool = ...) -> None: ...
+    takes_assignment: bool
+    def __init__(self, task: _Optional[_Union[UTActionTrigger.UTATask, _Mapping]] = ..., cancel: _Optional[_Union[UTActionTrigger.UTACancel, _Mapping]] = ..., reassign: _Optional[_Union[UTActionTrigger.UTAReassign, _Mapping]] = ..., delay_seconds: _Optional[_Union[VariableAssignment, _Mapping]] = ..., hook: _Optional[_Union[UTActionTrigger.UTHook, str]] = ..., is_notification: bool = ..., takes_assignment: bool = ...) -> None: ...
 
 class ExponentialBackoffRetryPolicy(_message.Message):
     __slots__ = ("base_interval_ms", "max_delay_ms", "multiplier", "jitter")

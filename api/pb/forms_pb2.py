@@ -22,41 +22,53 @@ _runtime_version.ValidateProtobufRuntimeVersion(
 _sym_db = _symbol_database.Default()
 
 
+from google.protobuf import empty_pb2 as google_dot_protobuf_dot_empty__pb2
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 from konik.api.pb import export_rows_pb2 as konik_dot_v1_dot_export__rows__pb2
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 from konik.api.pb import user_task_pb2 as konik_dot_v1_dot_user__task__pb2
+from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x14konik/v1/forms.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1akonik/v1/export_rows.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/user_task.proto\"\xcf\x02\n\x10ListFormsRequest\x12+\n\x03\x62ox\x18\x01 \x01(\x0e\x32\x1e.konik.v1.ListFormsRequest.Box\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x13\n\x0buser_groups\x18\x03 \x03(\t\x12\x0c\n\x04name\x18\x04 \x01(\t\x12\r\n\x05title\x18\x05 \x01(\t\x12.\n\ndue_before\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x12\n\x05limit\x18\x07 \x01(\x05H\x00\x88\x01\x01\x12\x15\n\x08\x62ookmark\x18\x08 \x01(\x0cH\x01\x88\x01\x01\x12\x10\n\x08\x61ssignee\x18\x14 \x01(\t\x12\x12\n\nwith_seats\x18\x15 \x01(\x08\"3\n\x03\x42ox\x12\x08\n\x04OPEN\x10\x00\x12\x08\n\x04MINE\x10\x01\x12\n\n\x06GROUPS\x10\x02\x12\x0c\n\x08\x41NSWERED\x10\x03\x42\x08\n\x06_limitB\x0b\n\t_bookmark\"~\n\x08\x46ormList\x12&\n\x07results\x18\x01 \x03(\x0b\x32\x15.konik.v1.UserTaskRun\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\r\n\x05\x63ount\x18\x03 \x01(\x03\x12\x17\n\x0fis_count_capped\x18\x04 \x01(\x08\x42\x0b\n\t_bookmark\"\xad\x01\n\x0eGetFormRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x11\n\twith_json\x18\x04 \x01(\x08\x12\x10\n\x08\x61s_voter\x18\x05 \x01(\x08\"\xc1\x02\n\x04\x46orm\x12,\n\ruser_task_run\x18\x01 \x01(\x0b\x32\x15.konik.v1.UserTaskRun\x12\'\n\x06\x66ields\x18\x02 \x03(\x0b\x32\x17.konik.v1.UserTaskField\x12\x0e\n\x06schema\x18\x03 \x01(\t\x12\x14\n\x0cshown_schema\x18\x04 \x01(\t\x12\x0f\n\x07refusal\x18\x05 \x01(\t\x12\x0c\n\x04json\x18\x06 \x01(\t\x12\x10\n\x07is_seat\x18\x8d\x15 \x01(\x08\x12\x16\n\rfailed_events\x18\x8e\x15 \x03(\x05\x12\x1b\n\x12is_being_validated\x18\xfa\x15 \x01(\x08\x12+\n\x0b\x61sked_again\x18\xfb\x15 \x01(\x0b\x32\x15.konik.v1.UserTaskRun\x12!\n\x04vote\x18\xa2\x16 \x01(\x0b\x32\x12.konik.v1.FormVoteJ\x06\x08\x8c\x15\x10\x8d\x15\"\xb2\x02\n\x08\x46ormVote\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12)\n\x06status\x18\x03 \x01(\x0e\x32\x19.konik.v1.FormVote.Status\x12&\n\x07\x61nswers\x18\x04 \x03(\x0b\x32\x15.konik.v1.UserTaskRun\x12\x11\n\tclaimants\x18\x05 \x03(\t\x12(\n\x07history\x18\x06 \x03(\x0b\x32\x17.konik.v1.UserTaskEvent\"=\n\x06Status\x12\x08\n\x04OPEN\x10\x00\x12\x0b\n\x07\x44\x45\x43IDED\x10\x01\x12\r\n\tTIMED_OUT\x10\x02\x12\r\n\tCANCELLED\x10\x03\"\xbf\x02\n\x12ListAnswersRequest\x12)\n\x05since\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12)\n\x05until\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x14\n\x0cwf_spec_name\x18\x04 \x01(\t\x12\x33\n\x06\x66ormat\x18\x05 \x01(\x0e\x32#.konik.v1.ListAnswersRequest.Format\x12\x12\n\x05limit\x18\x06 \x01(\x05H\x00\x88\x01\x01\x12\x15\n\x08\x62ookmark\x18\x07 \x01(\x0cH\x01\x88\x01\x01\"5\n\x06\x46ormat\x12\n\n\x06\x46IELDS\x10\x00\x12\x0e\n\nJSON_LINES\x10\x02\x12\t\n\x05\x43\x45LLS\x10\x03\"\x04\x08\x01\x10\x01\x42\x08\n\x06_limitB\x0b\n\t_bookmark\"_\n\nAnswerList\x12\'\n\x07results\x18\x01 \x03(\x0b\x32\x16.konik.v1.AnsweredForm\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmarkJ\x04\x08\x03\x10\x04\"\xcf\x02\n\x0c\x41nsweredForm\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x31\n\ranswered_time\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x14\n\x0cwf_spec_name\x18\x04 \x01(\t\x12\x0c\n\x04name\x18\x05 \x01(\t\x12\r\n\x05title\x18\x06 \x01(\t\x12\r\n\x05notes\x18\x07 \x01(\t\x12\x0f\n\x07user_id\x18\x08 \x01(\t\x12\x12\n\nuser_group\x18\t \x01(\t\x12\x0e\n\x06\x63\x61ller\x18\n \x01(\t\x12\x0c\n\x04json\x18\x0b \x01(\t\x12\x0c\n\x04line\x18\x0c \x01(\t\x12 \n\x03row\x18\r \x01(\x0b\x32\x13.konik.v1.ExportRow2\xc2\x01\n\x05\x46orms\x12=\n\tListForms\x12\x1a.konik.v1.ListFormsRequest\x1a\x12.konik.v1.FormList\"\x00\x12\x35\n\x07GetForm\x12\x18.konik.v1.GetFormRequest\x1a\x0e.konik.v1.Form\"\x00\x12\x43\n\x0bListAnswers\x12\x1c.konik.v1.ListAnswersRequest\x1a\x14.konik.v1.AnswerList\"\x00\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x14konik/v1/forms.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1akonik/v1/export_rows.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/user_task.proto\x1a\x15konik/v1/values.proto\"\xc8\x01\n\x0cGuestRequest\x12#\n\x05grant\x18\x01 \x01(\x0b\x32\x14.konik.v1.GuestGrant\x12\x34\n\x07results\x18\x02 \x03(\x0b\x32#.konik.v1.GuestRequest.ResultsEntry\x12\x14\n\x0cupload_bytes\x18\x03 \x01(\r\x1aG\n\x0cResultsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\"\xb3\x01\n\tGuestForm\x12*\n\x06status\x18\x01 \x01(\x0e\x32\x1a.konik.v1.GuestForm.Status\x12\x1c\n\x04\x66orm\x18\x02 \x01(\x0b\x32\x0e.konik.v1.Form\x12\x19\n\x11upload_bytes_left\x18\x03 \x01(\x03\"A\n\x06Status\x12\x08\n\x04OPEN\x10\x00\x12\x0c\n\x08\x41NSWERED\x10\x01\x12\x0e\n\nVALIDATING\x10\x02\x12\x0f\n\x0b\x41SKED_AGAIN\x10\x03\"\xcf\x02\n\x10ListFormsRequest\x12+\n\x03\x62ox\x18\x01 \x01(\x0e\x32\x1e.konik.v1.ListFormsRequest.Box\x12\x0f\n\x07user_id\x18\x02 \x01(\t\x12\x13\n\x0buser_groups\x18\x03 \x03(\t\x12\x0c\n\x04name\x18\x04 \x01(\t\x12\r\n\x05title\x18\x05 \x01(\t\x12.\n\ndue_before\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x12\n\x05limit\x18\x07 \x01(\x05H\x00\x88\x01\x01\x12\x15\n\x08\x62ookmark\x18\x08 \x01(\x0cH\x01\x88\x01\x01\x12\x10\n\x08\x61ssignee\x18\x14 \x01(\t\x12\x12\n\nwith_seats\x18\x15 \x01(\x08\"3\n\x03\x42ox\x12\x08\n\x04OPEN\x10\x00\x12\x08\n\x04MINE\x10\x01\x12\n\n\x06GROUPS\x10\x02\x12\x0c\n\x08\x41NSWERED\x10\x03\x42\x08\n\x06_limitB\x0b\n\t_bookmark\"~\n\x08\x46ormList\x12&\n\x07results\x18\x01 \x03(\x0b\x32\x15.konik.v1.UserTaskRun\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x12\r\n\x05\x63ount\x18\x03 \x01(\x03\x12\x17\n\x0fis_count_capped\x18\x04 \x01(\x08\x42\x0b\n\t_bookmark\"\xad\x01\n\x0eGetFormRequest\x12\x31\n\x10user_task_run_id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x11\n\twith_json\x18\x04 \x01(\x08\x12\x10\n\x08\x61s_voter\x18\x05 \x01(\x08\"\xc1\x02\n\x04\x46orm\x12,\n\ruser_task_run\x18\x01 \x01(\x0b\x32\x15.konik.v1.UserTaskRun\x12\'\n\x06\x66ields\x18\x02 \x03(\x0b\x32\x17.konik.v1.UserTaskField\x12\x0e\n\x06schema\x18\x03 \x01(\t\x12\x14\n\x0cshown_schema\x18\x04 \x01(\t\x12\x0f\n\x07refusal\x18\x05 \x01(\t\x12\x0c\n\x04json\x18\x06 \x01(\t\x12\x10\n\x07is_seat\x18\x8d\x15 \x01(\x08\x12\x16\n\rfailed_events\x18\x8e\x15 \x03(\x05\x12\x1b\n\x12is_being_validated\x18\xfa\x15 \x01(\x08\x12+\n\x0b\x61sked_again\x18\xfb\x15 \x01(\x0b\x32\x15.konik.v1.UserTaskRun\x12!\n\x04vote\x18\xa2\x16 \x01(\x0b\x32\x12.konik.v1.FormVoteJ\x06\x08\x8c\x15\x10\x8d\x15\"\xb2\x02\n\x08\x46ormVote\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12)\n\x06status\x18\x03 \x01(\x0e\x32\x19.konik.v1.FormVote.Status\x12&\n\x07\x61nswers\x18\x04 \x03(\x0b\x32\x15.konik.v1.UserTaskRun\x12\x11\n\tclaimants\x18\x05 \x03(\t\x12(\n\x07history\x18\x06 \x03(\x0b\x32\x17.konik.v1.UserTaskEvent\"=\n\x06Status\x12\x08\n\x04OPEN\x10\x00\x12\x0b\n\x07\x44\x45\x43IDED\x10\x01\x12\r\n\tTIMED_OUT\x10\x02\x12\r\n\tCANCELLED\x10\x03\"\xbf\x02\n\x12ListAnswersRequest\x12)\n\x05since\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12)\n\x05until\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07user_id\x18\x03 \x01(\t\x12\x14\n\x0cwf_spec_name\x18\x04 \x01(\t\x12\x33\n\x06\x66ormat\x18\x05 \x01(\x0e\x32#.konik.v1.ListAnswersRequest.Format\x12\x12\n\x05limit\x18\x06 \x01(\x05H\x00\x88\x01\x01\x12\x15\n\x08\x62ookmark\x18\x07 \x01(\x0cH\x01\x88\x01\x01\"5\n\x06\x46ormat\x12\n\n\x06\x46IELDS\x10\x00\x12\x0e\n\nJSON_LINES\x10\x02\x12\t\n\x05\x43\x45LLS\x10\x03\"\x04\x08\x01\x10\x01\x42\x08\n\x06_limitB\x0b\n\t_bookmark\"_\n\nAnswerList\x12\'\n\x07results\x18\x01 \x03(\x0b\x32\x16.konik.v1.AnsweredForm\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmarkJ\x04\x08\x03\x10\x04\"\xcf\x02\n\x0c\x41nsweredForm\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskRunId\x12\x32\n\x0escheduled_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x31\n\ranswered_time\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x14\n\x0cwf_spec_name\x18\x04 \x01(\t\x12\x0c\n\x04name\x18\x05 \x01(\t\x12\r\n\x05title\x18\x06 \x01(\t\x12\r\n\x05notes\x18\x07 \x01(\t\x12\x0f\n\x07user_id\x18\x08 \x01(\t\x12\x12\n\nuser_group\x18\t \x01(\t\x12\x0e\n\x06\x63\x61ller\x18\n \x01(\t\x12\x0c\n\x04json\x18\x0b \x01(\t\x12\x0c\n\x04line\x18\x0c \x01(\t\x12 \n\x03row\x18\r \x01(\x0b\x32\x13.konik.v1.ExportRow2\xd0\x03\n\x05\x46orms\x12=\n\tListForms\x12\x1a.konik.v1.ListFormsRequest\x1a\x12.konik.v1.FormList\"\x00\x12\x35\n\x07GetForm\x12\x18.konik.v1.GetFormRequest\x1a\x0e.konik.v1.Form\"\x00\x12\x43\n\x0bListAnswers\x12\x1c.konik.v1.ListAnswersRequest\x1a\x14.konik.v1.AnswerList\"\x00\x12=\n\x0cGetGuestForm\x12\x16.konik.v1.GuestRequest\x1a\x13.konik.v1.GuestForm\"\x00\x12\x41\n\rSaveGuestForm\x12\x16.konik.v1.GuestRequest\x1a\x16.google.protobuf.Empty\"\x00\x12\x43\n\x0f\x41nswerGuestForm\x12\x16.konik.v1.GuestRequest\x1a\x16.google.protobuf.Empty\"\x00\x12\x45\n\x11\x43hargeGuestUpload\x12\x16.konik.v1.GuestRequest\x1a\x16.google.protobuf.Empty\"\x00\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'konik.api.pb.forms_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_LISTFORMSREQUEST']._serialized_start=142
-  _globals['_LISTFORMSREQUEST']._serialized_end=477
-  _globals['_LISTFORMSREQUEST_BOX']._serialized_start=403
-  _globals['_LISTFORMSREQUEST_BOX']._serialized_end=454
-  _globals['_FORMLIST']._serialized_start=479
-  _globals['_FORMLIST']._serialized_end=605
-  _globals['_GETFORMREQUEST']._serialized_start=608
-  _globals['_GETFORMREQUEST']._serialized_end=781
-  _globals['_FORM']._serialized_start=784
-  _globals['_FORM']._serialized_end=1105
-  _globals['_FORMVOTE']._serialized_start=1108
-  _globals['_FORMVOTE']._serialized_end=1414
-  _globals['_FORMVOTE_STATUS']._serialized_start=1353
-  _globals['_FORMVOTE_STATUS']._serialized_end=1414
-  _globals['_LISTANSWERSREQUEST']._serialized_start=1417
-  _globals['_LISTANSWERSREQUEST']._serialized_end=1736
-  _globals['_LISTANSWERSREQUEST_FORMAT']._serialized_start=1660
-  _globals['_LISTANSWERSREQUEST_FORMAT']._serialized_end=1713
-  _globals['_ANSWERLIST']._serialized_start=1738
-  _globals['_ANSWERLIST']._serialized_end=1833
-  _globals['_ANSWEREDFORM']._serialized_start=1836
-  _globals['_ANSWEREDFORM']._serialized_end=2171
-  _globals['_FORMS']._serialized_start=2174
-  _globals['_FORMS']._serialized_end=2368
+  _globals['_GUESTREQUEST_RESULTSENTRY']._loaded_options = None
+  _globals['_GUESTREQUEST_RESULTSENTRY']._serialized_options = b'8\001'
+  _globals['_GUESTREQUEST']._serialized_start=194
+  _globals['_GUESTREQUEST']._serialized_end=394
+  _globals['_GUESTREQUEST_RESULTSENTRY']._serialized_start=323
+  _globals['_GUESTREQUEST_RESULTSENTRY']._serialized_end=394
+  _globals['_GUESTFORM']._serialized_start=397
+  _globals['_GUESTFORM']._serialized_end=576
+  _globals['_GUESTFORM_STATUS']._serialized_start=511
+  _globals['_GUESTFORM_STATUS']._serialized_end=576
+  _globals['_LISTFORMSREQUEST']._serialized_start=579
+  _globals['_LISTFORMSREQUEST']._serialized_end=914
+  _globals['_LISTFORMSREQUEST_BOX']._serialized_start=840
+  _globals['_LISTFORMSREQUEST_BOX']._serialized_end=891
+  _globals['_FORMLIST']._serialized_start=916
+  _globals['_FORMLIST']._serialized_end=1042
+  _globals['_GETFORMREQUEST']._serialized_start=1045
+  _globals['_GETFORMREQUEST']._serialized_end=1218
+  _globals['_FORM']._serialized_start=1221
+  _globals['_FORM']._serialized_end=1542
+  _globals['_FORMVOTE']._serialized_start=1545
+  _globals['_FORMVOTE']._serialized_end=1851
+  _globals['_FORMVOTE_STATUS']._serialized_start=1790
+  _globals['_FORMVOTE_STATUS']._serialized_end=1851
+  _globals['_LISTANSWERSREQUEST']._serialized_start=1854
+  _globals['_LISTANSWERSREQUEST']._serialized_end=2173
+  _globals['_LISTANSWERSREQUEST_FORMAT']._serialized_start=2097
+  _globals['_LISTANSWERSREQUEST_FORMAT']._serialized_end=2150
+  _globals['_ANSWERLIST']._serialized_start=2175
+  _globals['_ANSWERLIST']._serialized_end=2270
+  _globals['_ANSWEREDFORM']._serialized_start=2273
+  _globals['_ANSWEREDFORM']._serialized_end=2608
+  _globals['_FORMS']._serialized_start=2611
+  _globals['_FORMS']._serialized_end=3075
 # @@protoc_insertion_point(module_scope)

@@ -1,9 +1,11 @@
 import datetime
 
+from google.protobuf import empty_pb2 as _empty_pb2
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from konik.api.pb import export_rows_pb2 as _export_rows_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import user_task_pb2 as _user_task_pb2
+from konik.api.pb import values_pb2 as _values_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
@@ -12,6 +14,43 @@ from collections.abc import Iterable as _Iterable, Mapping as _Mapping
 from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
+
+class GuestRequest(_message.Message):
+    __slots__ = ("grant", "results", "upload_bytes")
+    class ResultsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: _values_pb2.VariableValue
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
+    GRANT_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    UPLOAD_BYTES_FIELD_NUMBER: _ClassVar[int]
+    grant: _user_task_pb2.GuestGrant
+    results: _containers.MessageMap[str, _values_pb2.VariableValue]
+    upload_bytes: int
+    def __init__(self, grant: _Optional[_Union[_user_task_pb2.GuestGrant, _Mapping]] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., upload_bytes: _Optional[int] = ...) -> None: ...
+
+class GuestForm(_message.Message):
+    __slots__ = ("status", "form", "upload_bytes_left")
+    class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        OPEN: _ClassVar[GuestForm.Status]
+        ANSWERED: _ClassVar[GuestForm.Status]
+        VALIDATING: _ClassVar[GuestForm.Status]
+        ASKED_AGAIN: _ClassVar[GuestForm.Status]
+    OPEN: GuestForm.Status
+    ANSWERED: GuestForm.Status
+    VALIDATING: GuestForm.Status
+    ASKED_AGAIN: GuestForm.Status
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    FORM_FIELD_NUMBER: _ClassVar[int]
+    UPLOAD_BYTES_LEFT_FIELD_NUMBER: _ClassVar[int]
+    status: GuestForm.Status
+    form: Form
+    upload_bytes_left: int
+    def __init__(self, status: _Optional[_Union[GuestForm.Status, str]] = ..., form: _Optional[_Union[Form, _Mapping]] = ..., upload_bytes_left: _Optional[int] = ...) -> None: ...
 
 class ListFormsRequest(_message.Message):
     __slots__ = ("box", "user_id", "user_groups", "name", "title", "due_before", "limit", "bookmark", "assignee", "with_seats")

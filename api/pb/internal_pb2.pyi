@@ -152,7 +152,7 @@ class ForgetNode(_message.Message):
     def __init__(self, node: _Optional[str] = ..., nonce: _Optional[bytes] = ...) -> None: ...
 
 class ConfigureCluster(_message.Message):
-    __slots__ = ("members", "fail_at_thread_limit", "random_run_ids")
+    __slots__ = ("members", "fail_at_thread_limit", "random_run_ids", "public_url")
     class Member(_message.Message):
         __slots__ = ("node", "host", "port")
         NODE_FIELD_NUMBER: _ClassVar[int]
@@ -165,10 +165,12 @@ class ConfigureCluster(_message.Message):
     MEMBERS_FIELD_NUMBER: _ClassVar[int]
     FAIL_AT_THREAD_LIMIT_FIELD_NUMBER: _ClassVar[int]
     RANDOM_RUN_IDS_FIELD_NUMBER: _ClassVar[int]
+    PUBLIC_URL_FIELD_NUMBER: _ClassVar[int]
     members: _containers.RepeatedCompositeFieldContainer[ConfigureCluster.Member]
     fail_at_thread_limit: bool
     random_run_ids: bool
-    def __init__(self, members: _Optional[_Iterable[_Union[ConfigureCluster.Member, _Mapping]]] = ..., fail_at_thread_limit: bool = ..., random_run_ids: bool = ...) -> None: ...
+    public_url: str
+    def __init__(self, members: _Optional[_Iterable[_Union[ConfigureCluster.Member, _Mapping]]] = ..., fail_at_thread_limit: bool = ..., random_run_ids: bool = ..., public_url: _Optional[str] = ...) -> None: ...
 
 class SetRandomSecret(_message.Message):
     __slots__ = ("secret",)

@@ -54,7 +54,7 @@ class UserTaskField(_message.Message):
     def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., description: _Optional[str] = ..., display_name: _Optional[str] = ..., required: bool = ...) -> None: ...
 
 class UserTaskRun(_message.Message):
-    __slots__ = ("id", "user_task_def_id", "user_group", "user_id", "results", "status", "events", "notes", "scheduled_time", "node_run_id", "epoch", "title", "shown", "initial", "excluded", "distinct", "due_time", "escalations", "wf_spec_name", "given_due_time", "secret_fields", "changed_variables", "successor", "parent_wf_spec_names", "first", "successor_run_id", "is_secret", "vote_comments", "seats", "answered_seats", "has_draft")
+    __slots__ = ("id", "user_task_def_id", "user_group", "user_id", "results", "status", "events", "notes", "scheduled_time", "node_run_id", "epoch", "title", "shown", "initial", "excluded", "distinct", "due_time", "escalations", "wf_spec_name", "given_due_time", "secret_fields", "changed_variables", "successor", "parent_wf_spec_names", "first", "successor_run_id", "is_secret", "vote_comments", "guest", "guest_upload_bytes", "seats", "answered_seats", "has_draft")
     class ResultsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -97,6 +97,8 @@ class UserTaskRun(_message.Message):
     SUCCESSOR_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     IS_SECRET_FIELD_NUMBER: _ClassVar[int]
     VOTE_COMMENTS_FIELD_NUMBER: _ClassVar[int]
+    GUEST_FIELD_NUMBER: _ClassVar[int]
+    GUEST_UPLOAD_BYTES_FIELD_NUMBER: _ClassVar[int]
     SEATS_FIELD_NUMBER: _ClassVar[int]
     ANSWERED_SEATS_FIELD_NUMBER: _ClassVar[int]
     HAS_DRAFT_FIELD_NUMBER: _ClassVar[int]
@@ -128,10 +130,12 @@ class UserTaskRun(_message.Message):
     successor_run_id: _ids_pb2.WfRunId
     is_secret: bool
     vote_comments: _containers.RepeatedCompositeFieldContainer[UserTaskEvent]
+    guest: str
+    guest_upload_bytes: int
     seats: int
     answered_seats: int
     has_draft: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., user_task_def_id: _Optional[_Union[_ids_pb2.UserTaskDefId, _Mapping]] = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., status: _Optional[_Union[UserTaskRunStatus, str]] = ..., events: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., notes: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., epoch: _Optional[int] = ..., title: _Optional[str] = ..., shown: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., initial: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., excluded: _Optional[_Iterable[str]] = ..., distinct: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalation, _Mapping]]] = ..., wf_spec_name: _Optional[str] = ..., given_due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., successor: _Optional[str] = ..., parent_wf_spec_names: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[FirstForm, _Mapping]] = ..., successor_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., is_secret: bool = ..., vote_comments: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., seats: _Optional[int] = ..., answered_seats: _Optional[int] = ..., has_draft: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., user_task_def_id: _Optional[_Union[_ids_pb2.UserTaskDefId, _Mapping]] = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., status: _Optional[_Union[UserTaskRunStatus, str]] = ..., events: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., notes: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., epoch: _Optional[int] = ..., title: _Optional[str] = ..., shown: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., initial: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., excluded: _Optional[_Iterable[str]] = ..., distinct: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalation, _Mapping]]] = ..., wf_spec_name: _Optional[str] = ..., given_due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., successor: _Optional[str] = ..., parent_wf_spec_names: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[FirstForm, _Mapping]] = ..., successor_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., is_secret: bool = ..., vote_comments: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., guest: _Optional[str] = ..., guest_upload_bytes: _Optional[int] = ..., seats: _Optional[int] = ..., answered_seats: _Optional[int] = ..., has_draft: bool = ...) -> None: ...
 
 class FirstForm(_message.Message):
     __slots__ = ("id", "scheduled_time", "distinct")
@@ -256,19 +260,37 @@ class DeleteUserTaskRunCommentRequest(_message.Message):
     def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., user_comment_id: _Optional[int] = ..., user_id: _Optional[str] = ...) -> None: ...
 
 class UserTaskTriggerReference(_message.Message):
-    __slots__ = ("node_run_id", "user_task_event_number", "user_id", "user_group")
+    __slots__ = ("node_run_id", "user_task_event_number", "user_id", "user_group", "guest_grant")
     NODE_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     USER_TASK_EVENT_NUMBER_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
     USER_GROUP_FIELD_NUMBER: _ClassVar[int]
+    GUEST_GRANT_FIELD_NUMBER: _ClassVar[int]
     node_run_id: _ids_pb2.NodeRunId
     user_task_event_number: int
     user_id: str
     user_group: str
-    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., user_task_event_number: _Optional[int] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ...) -> None: ...
+    guest_grant: GuestGrant
+    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., user_task_event_number: _Optional[int] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ..., guest_grant: _Optional[_Union[GuestGrant, _Mapping]] = ...) -> None: ...
+
+class GuestGrant(_message.Message):
+    __slots__ = ("tenant", "user_task_run_id", "scheduled_ms", "epoch", "address_digest", "expiry_ms")
+    TENANT_FIELD_NUMBER: _ClassVar[int]
+    USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    SCHEDULED_MS_FIELD_NUMBER: _ClassVar[int]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_DIGEST_FIELD_NUMBER: _ClassVar[int]
+    EXPIRY_MS_FIELD_NUMBER: _ClassVar[int]
+    tenant: str
+    user_task_run_id: _ids_pb2.UserTaskRunId
+    scheduled_ms: int
+    epoch: int
+    address_digest: bytes
+    expiry_ms: int
+    def __init__(self, tenant: _Optional[str] = ..., user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_ms: _Optional[int] = ..., epoch: _Optional[int] = ..., address_digest: _Optional[bytes] = ..., expiry_ms: _Optional[int] = ...) -> None: ...
 
 class UserTaskEvent(_message.Message):
-    __slots__ = ("time", "task_executed", "assigned", "cancelled", "saved", "comment_added", "comment_edited", "comment_deleted", "completed", "decided", "caller", "reason")
+    __slots__ = ("time", "task_executed", "assigned", "cancelled", "saved", "comment_added", "comment_edited", "comment_deleted", "completed", "decided", "caller", "is_guest", "reason")
     class UTECancelled(_message.Message):
         __slots__ = ("message",)
         MESSAGE_FIELD_NUMBER: _ClassVar[int]
@@ -340,6 +362,7 @@ class UserTaskEvent(_message.Message):
     COMPLETED_FIELD_NUMBER: _ClassVar[int]
     DECIDED_FIELD_NUMBER: _ClassVar[int]
     CALLER_FIELD_NUMBER: _ClassVar[int]
+    IS_GUEST_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     time: _timestamp_pb2.Timestamp
     task_executed: UserTaskEvent.UTETaskExecuted
@@ -352,5 +375,6 @@ class UserTaskEvent(_message.Message):
     completed: UserTaskEvent.UTECompleted
     decided: _empty_pb2.Empty
     caller: str
+    is_guest: bool
     reason: str
-    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_executed: _Optional[_Union[UserTaskEvent.UTETaskExecuted, _Mapping]] = ..., assigned: _Optional[_Union[UserTaskEvent.UTEAssigned, _Mapping]] = ..., cancelled: _Optional[_Union[UserTaskEvent.UTECancelled, _Mapping]] = ..., saved: _Optional[_Union[UserTaskEvent.UTESaved, _Mapping]] = ..., comment_added: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_edited: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_deleted: _Optional[_Union[UserTaskEvent.UTECommentDeleted, _Mapping]] = ..., completed: _Optional[_Union[UserTaskEvent.UTECompleted, _Mapping]] = ..., decided: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., caller: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_executed: _Optional[_Union[UserTaskEvent.UTETaskExecuted, _Mapping]] = ..., assigned: _Optional[_Union[UserTaskEvent.UTEAssigned, _Mapping]] = ..., cancelled: _Optional[_Union[UserTaskEvent.UTECancelled, _Mapping]] = ..., saved: _Optional[_Union[UserTaskEvent.UTESaved, _Mapping]] = ..., comment_added: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_edited: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_deleted: _Optional[_Union[UserTaskEvent.UTECommentDeleted, _Mapping]] = ..., completed: _Optional[_Union[UserTaskEvent.UTECompleted, _Mapping]] = ..., decided: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., caller: _Optional[str] = ..., is_guest: bool = ..., reason: _Optional[str] = ...) -> None: ...

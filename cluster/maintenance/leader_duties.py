@@ -186,6 +186,8 @@ class LeaderDuties:
             configured.ClearField("fail_at_thread_limit")  # Version 1 drops the field, so it would never be stored.
         if not version.RANDOM_ID_SETTING.is_in(self._version):
             configured.ClearField("random_run_ids")
+        if not version.GUESTS.is_in(self._version):
+            configured.ClearField("public_url")
         if not self._configuring and configured != meta.members(self._view):
             self._configuring = True
             request = configured.SerializeToString(deterministic=True)

@@ -58,6 +58,7 @@ class MaintenanceServices:
         admits: bool,
         fail_at_thread_limit: bool,
         random_run_ids: bool,
+        public_url: str,
         random_bytes: Callable[[int], bytes],
         cluster_name: str,
         closing: Sequence[PutPrincipalRequest],
@@ -67,10 +68,12 @@ class MaintenanceServices:
         `when_checkpointed(then)` calls `then` once a checkpoint holds everything that is applied now.
 
         As the leader, the replica adds nodes that ask to join if `admits` is set, and stores the cluster settings
-        `fail_at_thread_limit` and `random_run_ids`.
+        `fail_at_thread_limit`, `random_run_ids` and `public_url`.
         """
         self._view = view
-        self._configured = ConfigureCluster(fail_at_thread_limit=fail_at_thread_limit, random_run_ids=random_run_ids)
+        self._configured = ConfigureCluster(
+            fail_at_thread_limit=fail_at_thread_limit, random_run_ids=random_run_ids, public_url=public_url
+        )
         node, machine = view.node, applier.machine
         self.apply_lag = ApplyLag(
             clock,

@@ -8,7 +8,7 @@ from typing import Final
 
 from konik.cluster.callers.proposer import Done
 from konik.cluster.maintenance.apply_lag import LAG_ENTRIES_MAX
-from konik.cluster.partitions import heartbeats, quota_charges, streams
+from konik.cluster.partitions import heartbeats, link_keys, quota_charges, streams
 from konik.cluster.partitions.interface import Operation, ReplicaStatus
 from konik.cluster.partitions.streams import Handler, Stream
 from konik.cluster.replica.frontend import DRAINING, Call, Frontend
@@ -35,6 +35,7 @@ class LocalPartition:
         self.frontend = Frontend(replica.services)
         self.operations: dict[str, Operation] = {
             quota_charges.OPERATION: partial(quota_charges.on_charge, replica.services),
+            link_keys.OPERATION: partial(link_keys.on_read, replica.services),
             heartbeats.OPERATION: partial(heartbeats.on_read, replica.services),
         }
         """What `operate` runs, by name. An operation does its own authorisation."""

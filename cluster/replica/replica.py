@@ -127,6 +127,7 @@ class Replica:
             expected_nodes=len(config.members) if (config.partitions, config.replicas) == (1, REPLICAS_DEFAULT) else 1,
             fail_at_thread_limit=config.fail_at_thread_limit,
             random_run_ids=config.random_run_ids,
+            public_url="" if config.public is None else config.public.url,
             cluster_name=config.cluster_id,
             closing=closing.closing_requests(config),
             follow_clock_jumps=config.follow_clock_jumps,

@@ -18,6 +18,7 @@ export type Firing_Cause = "CRON" | "TRIGGER" | "BACKFILL";
 export type Firing_Outcome = "STARTED" | "SKIPPED_OVERLAP" | "SKIPPED_MISSED" | "SKIPPED_PAUSED" | "FAILED_TO_START";
 export type FormVote_Status = "OPEN" | "DECIDED" | "TIMED_OUT" | "CANCELLED";
 export type Founding_Origin = "EMPTY" | "UPGRADED" | "RESTORED";
+export type GuestForm_Status = "OPEN" | "ANSWERED" | "VALIDATING" | "ASKED_AGAIN";
 export type IfExists = "IF_EXISTS_FAIL" | "IF_EXISTS_USE" | "IF_EXISTS_REPLACE" | "IF_EXISTS_USE_RUNNING";
 export type Incident_State = "FAILED" | "RETRYING" | "STUCK" | "HELD";
 export type IndexedInput_Form = "TEXT" | "NUMBER" | "BOOLEAN" | "UUID";
@@ -1041,6 +1042,27 @@ export interface GroupRun {
   counts?: number[];
   raised?: number;
   idle?: number;
+}
+
+export interface GuestForm {
+  status?: GuestForm_Status;
+  form?: Form;
+  uploadBytesLeft?: string;
+}
+
+export interface GuestGrant {
+  tenant?: string;
+  userTaskRunId?: UserTaskRunId;
+  scheduledMs?: string;
+  epoch?: number;
+  addressDigest?: string;
+  expiryMs?: string;
+}
+
+export interface GuestRequest {
+  grant?: GuestGrant;
+  results?: Record<string, VariableValue>;
+  uploadBytes?: number;
 }
 
 export interface HaltedByParentNodeHaltReason {
@@ -3607,6 +3629,7 @@ export interface UTActionTrigger {
   delaySeconds?: VariableAssignment;
   hook?: UTActionTrigger_UTHook;
   isNotification?: boolean;
+  takesAssignment?: boolean;
 }
 
 export interface UTActionTrigger_UTACancel {
@@ -3674,6 +3697,7 @@ export interface UserTaskEvent {
   completed?: UserTaskEvent_UTECompleted;
   decided?: Record<string, never>;
   caller?: string;
+  isGuest?: boolean;
   reason?: string;
 }
 
@@ -3741,6 +3765,7 @@ export interface UserTaskNode {
   fixed?: string[];
   secretFields?: string[];
   isSecret?: boolean;
+  guest?: VariableAssignment;
 }
 
 export interface UserTaskNodeRun {
@@ -3777,6 +3802,8 @@ export interface UserTaskRun {
   successorRunId?: WfRunId;
   isSecret?: boolean;
   voteComments?: UserTaskEvent[];
+  guest?: string;
+  guestUploadBytes?: string;
   seats?: number;
   answeredSeats?: number;
   hasDraft?: boolean;
@@ -3802,6 +3829,7 @@ export interface UserTaskTriggerReference {
   userTaskEventNumber?: number;
   userId?: string;
   userGroup?: string;
+  guestGrant?: GuestGrant;
 }
 
 export interface ValidateStructDefEvolutionRequest {
@@ -4363,6 +4391,10 @@ export interface Methods {
   "konik.v1.Forms/ListForms": [ListFormsRequest, FormList];
   "konik.v1.Forms/GetForm": [GetFormRequest, Form];
   "konik.v1.Forms/ListAnswers": [ListAnswersRequest, AnswerList];
+  "konik.v1.Forms/GetGuestForm": [GuestRequest, GuestForm];
+  "konik.v1.Forms/SaveGuestForm": [GuestRequest, Record<string, never>];
+  "konik.v1.Forms/AnswerGuestForm": [GuestRequest, Record<string, never>];
+  "konik.v1.Forms/ChargeGuestUpload": [GuestRequest, Record<string, never>];
   "konik.v1.Limits/PutLimit": [PutLimitRequest, LimitDef];
   "konik.v1.Limits/OverrideLimit": [OverrideLimitRequest, Record<string, never>];
   "konik.v1.Limits/DeleteLimit": [DeleteLimitRequest, Record<string, never>];
@@ -4502,6 +4534,9 @@ export const COMMANDS = new Set<keyof Methods>([
   "konik.v1.Changes/PutSubscription",
   "konik.v1.Changes/DeleteSubscription",
   "konik.v1.Changes/AcknowledgeChanges",
+  "konik.v1.Forms/SaveGuestForm",
+  "konik.v1.Forms/AnswerGuestForm",
+  "konik.v1.Forms/ChargeGuestUpload",
   "konik.v1.Limits/PutLimit",
   "konik.v1.Limits/OverrideLimit",
   "konik.v1.Limits/DeleteLimit",

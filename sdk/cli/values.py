@@ -14,6 +14,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from konik.api.inputs.escapes import printable_json
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.programs.steps.forms import GUEST
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import ANONYMOUS
 from konik.sdk.values.conversion import as_plain
@@ -77,6 +78,8 @@ def shortened(text: str) -> str:
 
 def actor(user: str, caller: str) -> str:
     """Names who has acted on a form: the given user, and the authenticated caller if that is somebody else."""
+    if caller == GUEST and user not in ("", GUEST):
+        return f"the guest {user}"
     return user if caller in ("", ANONYMOUS, user) else ", through ".join(filter(None, (user, caller)))
 
 

@@ -214,7 +214,7 @@ async def claim(client: "ApiClient", id: FormId, user: str | None) -> None:
     except FailedPrecondition:
         with suppress(RequestError):  # The other claim may be newer than the first read.
             task = await _task(client, id, user)
-        if task.status == ASSIGNED and not is_for(task, user):
+        if task.user_id and task.status == ASSIGNED and not is_for(task, user):
             raise _not_possible(f"the form {id} is assigned to {task.user_id}, who must release it first") from None
         raise
 
@@ -223,7 +223,7 @@ async def release(client: "ApiClient", id: FormId, user: str | None) -> None:
     user = await user_or_caller(client, user)
     task = await _task(client, id, user)
     if task.status == ASSIGNED and not is_for(task, user):
-        raise _not_possible(f"the form {id} is assigned to {task.user_id}, so {user} cannot release it")
+        raise _not_possible(f"the form {id} is assigned to {task.user_id or 'a guest'}, so {user} cannot release it")
     if task.status != UNASSIGNED:
         await _pass_on(client, task, None, None)
 

@@ -79,6 +79,8 @@ class OpenForm:
     answered_seats: int | None = field(default=None, compare=False)
     has_draft: bool = field(default=False, compare=False)
     """In `Client.inbox`: whether the form has a saved draft. For a vote, only the user's own counts."""
+    is_guest: bool = False
+    """Whether `user` is a guest's address."""
 
 
 class Asked(NamedTuple):
@@ -126,7 +128,7 @@ def summary(form: UserTaskRun) -> OpenForm:
         run=id.run,
         name=form.user_task_def_id.name,
         notes=form.notes,
-        user=form.user_id or None,
+        user=form.user_id or form.guest or None,
         group=form.user_group or None,
         created=form.scheduled_time.ToDatetime(UTC),
         title=form.title,
@@ -135,6 +137,7 @@ def summary(form: UserTaskRun) -> OpenForm:
         seats=form.seats or None,
         answered_seats=form.answered_seats if form.seats else None,
         has_draft=form.has_draft,
+        is_guest=bool(form.guest),
     )
 
 

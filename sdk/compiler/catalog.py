@@ -39,6 +39,7 @@ FUNCTIONS = _table("""
     math.pow math.prod(start) math.sqrt math.trunc random.choice random.randint random.random random.randrange
     random.sample(k) random.shuffle random.uniform time.time uuid.UUID(hex,int) uuid.uuid4
     itertools.repeat(times) konik.answered konik.comments konik.has_own konik.is_validated konik.keep_answers
+    konik.is_guest_answer
     konik.started_by
 """)
 

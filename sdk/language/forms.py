@@ -1,5 +1,6 @@
 """Forms for people. A record class defines the UserTaskDef, and an instance is a completed form."""
 
+import dataclasses
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING
@@ -39,7 +40,7 @@ class Answer[T]:
     user: str
     """The name under which it was answered."""
     caller: str
-    """The authenticated caller: that person, a backend that acted for them, or `anonymous`."""
+    """The authenticated caller: that person, a backend that acted for them, `guest` or `anonymous`."""
     time: datetime
 
     if TYPE_CHECKING:  # A further field would change every workflow that has an Answer.
@@ -74,6 +75,8 @@ class Assignment:
     group: str | None
     caller: str
     """Who has assigned it. It equals `user` for a person's claim, and is empty for the workflow and its escalations."""
+    url: str = dataclasses.field(default="", repr=False)
+    """A guest's secret link. `user` is then the guest's address."""
 
 
 @dataclass(frozen=True)

@@ -14,6 +14,13 @@ from konik.sdk.language.tasks import Task
 
 ANONYMOUS: Final = "anonymous"
 
+_LINK: Final = "https://konik.invalid/guest/#local"
+
+
+def needs_assignment(task: Task[Any]) -> bool:
+    """Whether a reminder without arguments passes the form's `Assignment` to this task."""
+    return next((parameter.annotation for parameter in task.parameters if not parameter.is_context), None) is Assignment
+
 
 def delay_of(time: timedelta | datetime) -> timedelta:
     return time - datetime.now(UTC) if isinstance(time, datetime) else time
@@ -26,13 +33,17 @@ class LocalForm:
     excluded: Collection[str]
     distinct: str | None
     notify: Task[Callable[..., Any]] | None
+    guest: str | None
     id: str = field(default_factory=lambda: f"{rehearsal.run_id()}~{uuid4().hex}~0")
+    _assignment: Assignment = field(init=False)
 
     def check(self, user: str | None, escalations: Sequence[Escalation]) -> None:
         """Raises the ValueError that the cluster would raise."""
         forms.checked_excluded(self.excluded, ValueError)
         forms.check_distinct(self.distinct, ValueError)
-        self._four_eyes.check_user(user, ValueError)
+        if self.guest is not None:
+            forms.check_guest(self.guest, ValueError)
+        self._four_eyes.check_user(user or self.guest, ValueError)
         for escalation in escalations:
             forms.checked_escalation((escalation.user, escalation.group), ValueError)
 
@@ -43,10 +54,21 @@ class LocalForm:
 
         return forms.FourEyes(self.name, self.excluded, self.distinct, has_answered)
 
-    def assign(self, user: str | None, group: str | None) -> None:
-        if self.notify is not None and (assignee := self._four_eyes.allowed(user, group)):
+    def open(self, user: str | None, group: str | None) -> None:
+        self._announce(Assignment(self.id, self.title, user or self.guest, group, "", _LINK if self.guest else ""))
+
+    def escalate(self, user: str | None, group: str | None) -> None:
+        if assignee := self._four_eyes.allowed(user, group):
+            self._announce(Assignment(self.id, self.title, *assignee, ""))
+
+    def _announce(self, assignment: Assignment) -> None:
+        self._assignment = assignment
+        if self.notify is not None:
             with suppress(Exception):
-                self.notify(Assignment(self.id, self.title, *assignee, ""))
+                self.notify(assignment)
+
+    def remind(self, reminder: Callable[[Assignment], object]) -> None:
+        reminder(self._assignment)
 
     def take_answer(self, deadline: timedelta | None, late: Exception) -> object:
         """Skips the answers that the cluster would refuse."""
@@ -57,7 +79,8 @@ class LocalForm:
 
     def accept(self, given: object, user: str | None, *, has_comments: bool) -> Answer[Any]:
         if not isinstance(given, Answer):
-            given = Answer(given, user or "somebody", ANONYMOUS, datetime.now(UTC))
+            caller = forms.GUEST if self.guest else ANONYMOUS
+            given = Answer(given, user or self.guest or "somebody", caller, datetime.now(UTC))
         answer = cast(Answer[object], given)
         if self.distinct is not None:
             rehearsal.distinct_answers().add((self.distinct, forms.folded(answer.user)))

@@ -16,8 +16,8 @@ from konik.api.programs.steps.forms import SEATS
 from konik.sdk.arguments import NO_CONTENT, content_for
 from konik.sdk.errors import TaskException, TaskFailed, WorkflowError
 from konik.sdk.language import rehearsal
-from konik.sdk.language.forms import Answer, Escalation, form_name
-from konik.sdk.language.local_forms import ANONYMOUS, LocalForm, delay_of
+from konik.sdk.language.forms import Answer, Assignment, Escalation, form_name
+from konik.sdk.language.local_forms import ANONYMOUS, LocalForm, delay_of, needs_assignment
 from konik.sdk.language.retries import is_within
 from konik.sdk.language.tasks import Task
 from konik.sdk.names import dashed
@@ -252,15 +252,24 @@ class Reminder:
     """A task that runs if a form is still open after some time. `reminder` makes one."""
 
     after: timedelta | datetime
-    remind: Callable[[], object]
+    remind: Callable[[Assignment], object]
 
 
+@overload
+def reminder(after: timedelta | datetime, task: Task[Callable[[Assignment], Any]], /) -> Reminder: ...
+@overload
 def reminder[**P](
     after: timedelta | datetime, task: Task[Callable[P, Any]], /, *args: P.args, **kwargs: P.kwargs
-) -> Reminder:
-    """Runs a task if the form is still open after this time. The form stays open, even if the task fails."""
+) -> Reminder: ...
+def reminder(after: timedelta | datetime, task: Task[Callable[..., Any]], /, *args: Any, **kwargs: Any) -> Reminder:
+    """Runs a task if the form is still open after this time. The form stays open, even if the task fails.
+
+    Without arguments, a task that takes an `Assignment` gets it.
+    """
     rehearsal.refuse_in_task("reminder()", _MOVE, is_local=True)
-    return Reminder(after, lambda: task(*args, **kwargs))
+    if not args and not kwargs and needs_assignment(task):
+        return Reminder(after, task)
+    return Reminder(after, lambda _: task(*args, **kwargs))
 
 
 def reassign(after: timedelta | datetime, *, user: str | None = None, group: str | None = None) -> Escalation:
@@ -306,6 +315,7 @@ def ask[T](
     *,
     user: str | None = None,
     group: str | None = None,
+    guest: str | None = None,
     notes: str | None = None,
     reminders: Sequence[Reminder] = (),
     deadline: timedelta | datetime | None = None,
@@ -324,6 +334,8 @@ def ask[T](
     The form goes to one `user`, to any member of a `group`, or to both. `notes` are shown with it. Raises TimeoutError
     if nobody has answered within the `deadline`. `ask.answer(…)` has the same options, and returns an `Answer`.
 
+    A `guest` is the address of somebody without a login. `notify` must send them the link.
+
     An inbox lists the form by its `title`. The person reads `show`, without its masked parts, and corrects `initial`,
     which is an instance of the form's class.
 
@@ -337,27 +349,27 @@ def ask[T](
     `comments`, the `Answer` also has the form's `comments`.
 
     `ask.several(Vote, group="board", count=3)` asks that many different people at once, and returns their `Answer`s in
-    the order of arrival. It has the same options, except `user` and `distinct`. It closes the other forms as soon as
-    `until(answers)` is true. At its `deadline`, the TimeoutError has the `answers` so far. With `secret=True`, no voter
-    sees another's answer.
+    the order of arrival. It has the same options, except `user`, `guest` and `distinct`. It closes the other forms as
+    soon as `until(answers)` is true. At its `deadline`, the TimeoutError has the `answers` so far. With `secret=True`,
+    no voter sees another's answer.
     """
     rehearsal.refuse_in_task("ask()", _MOVE)
-    local = LocalForm(form_name(form), title or "", exclude, distinct, notify)
+    local = LocalForm(form_name(form), title or "", exclude, distinct, notify, guest)
     local.check(user, escalate)
     deadline = None if deadline is None else delay_of(deadline)
     actions: list[tuple[timedelta, Callable[[], object]]]
-    actions = [(delay_of(each.after), partial(local.assign, each.user, each.group)) for each in escalate]
-    actions += [(delay_of(each.after), each.remind) for each in reminders]
+    actions = [(delay_of(each.after), partial(local.escalate, each.user, each.group)) for each in escalate]
+    actions += [(delay_of(each.after), partial(local.remind, each.remind)) for each in reminders]
     try:
         answer = local.take_answer(deadline, NotInTime(f"{local.name} was not answered in time"))
     except NotInTime:
-        local.assign(user, group)
+        local.open(user, group)
         for after, act in sorted(actions, key=itemgetter(0)):
             if deadline is None or after < deadline:
                 with suppress(Exception):
                     act()
         raise
-    local.assign(user, group)
+    local.open(user, group)
     return local.accept(answer, user, has_comments=comments)
 
 

@@ -48,6 +48,8 @@ from konik.statemachine.version import index_backfill
 @internal("konik.ConfigureCluster", ConfigureCluster)
 def configure_cluster(context: Context, request: ConfigureCluster) -> Empty:
     context.txn.put(meta.MEMBERS_KEY, request.SerializeToString(deterministic=True))
+    if request.public_url:
+        context.txn.put(meta.PUBLIC_URL_KEY, request.public_url.encode())
     if request.random_run_ids:
         context.txn.put(meta.RANDOM_RUN_IDS_KEY, b"")
     elif ids.are_random(context.txn):

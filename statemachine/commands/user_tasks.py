@@ -89,6 +89,8 @@ def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) ->
         elif not people.has(context, task, REASSIGN):
             _claim_or_release(context, task, user_id, user_group, request.reason)
             return Empty()
+    if task.guest and not request.override_claim:
+        raise failed_precondition("a guest has the form; set override_claim to take it away, which ends the link")
     if task.HasField("user_id") and not request.override_claim:
         raise failed_precondition("the task is assigned to a user already; set override_claim to take it away")
     for form in (task, *_seats_that_follow(context, task, user_id, user_group)):
@@ -169,6 +171,7 @@ def _sign(context: Context, event: UserTaskEvent, reason: str = "") -> None:
     """Records the authenticated caller, which can differ from the name in the request."""
     if version.PEOPLE.is_active(context.txn):
         event.caller, event.reason = context.principal, reason
+        event.is_guest = context.identity.is_guest
 
 
 def _group_of(task: UserTaskRun) -> str | None:
@@ -212,7 +215,7 @@ def complete_user_task_run(context: Context, request: CompleteUserTaskRunRequest
     is_named = request.HasField("scheduled_time") and version.NAMED_FORMS.is_active(context.txn)
     if is_named and request.scheduled_time != task.scheduled_time:
         raise not_found("the form no longer exists: a later run has its run's id. List the open forms again")
-    must_count, names = is_named or is_person, people.bound_names(context, user)
+    must_count, names = is_named or is_person, people.bound_names(context, user or task.guest)
     if must_count or siblings.is_seat(task):
         form_successors.require_same_wording(context, task, seat)
         task = seat
@@ -368,7 +371,8 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
         raise failed_precondition("the task is assigned to another user")
     if task.status not in OPEN:
         raise failed_precondition("the UserTaskRun has ended already")
-    _require_eligible(context, task, people.bound_names(context, user))  # A saved result can become part of the answer.
+    # A saved result can become part of the answer.
+    _require_eligible(context, task, people.bound_names(context, user or task.guest))
     if siblings.is_seat(task) and not task.HasField("user_id"):  # A colleague must not get the draft of a vote.
         _assign(_thread_position(context, task), task, user, _group_of(task), "")
     form_masks.list_secrets(context, task)

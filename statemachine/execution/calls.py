@@ -65,6 +65,8 @@ class CallRunner:
             if request is None or registered.traits.filters_names
             else lambda: name_of(view, tenant, registered, self._read(registered, request, view))
         )
+        if registered.permission is None:  # Every other method needs an ACL, and a guest has none.
+            access.require_kind_of_caller(principal, is_guest=registered.traits.for_guests)
         alternatives = registered.traits.alternatives
         if registered.kind is MethodKind.QUERY:
             alternatives += access.query_alternatives(registered.permission)

@@ -773,5 +773,13 @@ HEADERS_BYTES_MAX = 8_192
 FORM_TITLE_CHARACTERS_MAX = 200
 """A longer title is cut, because every page of an inbox has many."""
 
+GUEST_LINK_MS = 30 * 24 * 3_600_000
+
+GUEST_UPLOAD_BYTES_MAX = 100_000_000
+"""All uploads of a form's guest together."""
+
+GUEST_FILE_BYTES_MIN = 100_000
+"""A smaller file counts as this much, which limits the number of objects."""
+
 FORM_OPTION_BYTES_MAX = 128_000
 """What a form shows, proposes or excludes, each. The UserTaskRun must keep capacity for drafts and the answer."""

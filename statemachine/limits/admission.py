@@ -84,6 +84,7 @@ _FIELDS_BY_LIMIT: Final = {
         WorkRequest.process WorkRequest.shared_polls[] SharedPoll.worker SharedPoll.excluded
         TaskSet.Queue.task_def TaskSet.Queue.queue QueueSelection.task QueueSelection.queue
         ResolveIncidentRequest.to_queue ListTaskQueuesRequest.task ListCallsRequest.worker_id
+        GuestGrant.tenant GuestGrant.address_digest
         ListFormsRequest.user_groups[] ListFormsRequest.name ListFormsRequest.title ListAnswersRequest.wf_spec_name
         PartitionCut.entry_digest PartitionCut.state_checksum PartitionCut.computed_by BackupRequest.resume_id
         BackupReport.destination BackupReport.problem ForgetContinuousBackupRequest.destination
@@ -161,7 +162,7 @@ _FIELDS_BY_LIMIT: Final = {
         RunWfRequest.wf_spec_name RunWfRequest.variables[] PutCorrelatedEventRequest.key
         ScheduleWfRequest.wf_spec_name ScheduleWfRequest.variables[] ScheduleOptions.time_variable
         EditScheduleRequest.variables[] EditScheduleRequest.removed_variables[]
-        CompleteUserTaskRunRequest.results[] SaveUserTaskRunProgressRequest.results[]
+        CompleteUserTaskRunRequest.results[] SaveUserTaskRunProgressRequest.results[] GuestRequest.results[]
         BulkRetention.wf_spec_name GetRetentionRequest.wf_spec_name PutRetentionRequest.wf_spec_name
         BulkDeleteWfRun.wf_spec_name ResolveIncidentRequest.wf_spec_name RunSelection.wf_spec_name
         UserTaskNode.user_task_def_name RunChildWfNode.wf_spec_name RunChildWfNode.inputs[] Restart.inputs[]
@@ -234,7 +235,7 @@ _FIELDS_BY_LIMIT: Final = {
         WfSpecVersionMigration.thread_spec_migrations ThreadSpecMigration.node_migrations
         RunWfRequest.variables ScheduleWfRequest.variables TimeZone.transitions TimeZone.offsets
         EditScheduleRequest.variables EditScheduleRequest.removed_variables
-        CompleteUserTaskRunRequest.results SaveUserTaskRunProgressRequest.results
+        CompleteUserTaskRunRequest.results SaveUserTaskRunProgressRequest.results GuestRequest.results
         PutPrincipalRequest.per_tenant_acls ServerACLs.acls
         AwaitWorkflowEventRequest.workflow_events_to_ignore HeldAttempts.attempts TaskSet.queues
     """,

@@ -63,6 +63,9 @@ def founding(state: Readable) -> Founding:
 RANDOM_RUN_IDS_KEY: Final = keys.META + b"random-run-ids"
 """Exists while the setting `random_run_ids` is on. Unlike the members, it outlasts a restore, as scheduled ids must."""
 
+PUBLIC_URL_KEY: Final = keys.META + b"public-url"
+"""The last value of the setting `public.url`. It outlasts the setting and a restore, as guests' open forms do."""
+
 
 # The secret from which workflows derive random numbers and UUIDs.
 #

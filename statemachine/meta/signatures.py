@@ -1,4 +1,4 @@
-"""Signs what a caller may pass on: completion tokens and the addresses of streams.
+"""Signs what a caller may pass on: completion tokens, the addresses of streams, and guests' links.
 
 The random secret changes with each term, but a token must last. The key is therefore the secret that was current when
 version 3 became active. Both halves of a split keep it, and so does a restored cluster.

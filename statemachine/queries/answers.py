@@ -114,7 +114,7 @@ def _row(reader: Reader, task: UserTaskRun) -> dict[str, Part]:
     run = keys.wf_run_text(task.id.wf_run_id)
     return {
         "answered": completion.time,
-        "user": task.user_id or None,
+        "user": task.user_id or task.guest or None,
         "caller": completion.caller or None,
         "workflow": task.wf_spec_name,
         "run": run,
@@ -140,7 +140,7 @@ def _described(reader: Reader, task: UserTaskRun) -> AnsweredForm:
         name=task.user_task_def_id.name,
         title=task.title,
         notes=task.notes,
-        user_id=task.user_id,
+        user_id=task.user_id or task.guest,
         user_group=task.user_group,
         caller=completion.caller,
         json=forms.as_json(reader, task),

@@ -71,7 +71,9 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
     definition = reader.definition(USER_TASK_DEFS, user_task_def_key(reader.tenant, task.user_task_def_id))
     form = Form(user_task_run=task, fields=definition.fields if definition else ())
     form.schema, form.shown_schema = schemas.of_form(reader, task, definition)
-    if task.status in _OPEN:
+    if task.status in _OPEN and task.guest:
+        form.refusal = people.GUEST_REFUSAL
+    elif task.status in _OPEN:
         form.refusal = four_eyes.of(reader, task).refusal(people.bound_names(reader, user))
         if not form.refusal and people.is_caller(reader, user):
             form.refusal = people.refusal(reader, task)

@@ -237,6 +237,6 @@ def _of_event(form: UserTaskRun, event: UserTaskEvent, kind: RunAction.Kind) -> 
     assignee = event.assigned.new_user_id or event.assigned.new_user_group
     action = RunAction(wf_run_id=form.id.wf_run_id, form=form.id, kind=kind, time=event.time, caller=event.caller)
     action.detail = cut(f"{title} to {assignee}" if assignee else title, ACTION_TEXT_BYTES_MAX)
-    action.user = form.user_id if kind == RunAction.ANSWERED else ""
+    action.user = form.user_id or form.guest if kind == RunAction.ANSWERED else ""
     action.reason = event.reason
     return action

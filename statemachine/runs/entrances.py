@@ -12,7 +12,8 @@ from typing import Final, NamedTuple
 from google.protobuf.message import Message
 
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
-from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
+from konik.api.pb.forms_pb2 import GuestRequest
+from konik.api.pb.ids_pb2 import TaskRunId, UserTaskRunId, WfRunId
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest
 from konik.api.pb.repairs_pb2 import RepairWfRunRequest
@@ -70,9 +71,9 @@ def of_request(reader: Reader, request: Message) -> Entrance | None:
             event = request.external_event_def_id.name
             return Entrance([("", request.content)], [("events", event, request.key)], _readers(reader, event))
         case CompleteUserTaskRunRequest() | SaveUserTaskRunProgressRequest():
-            found = to_run(reader, request.user_task_run_id.wf_run_id, _named(request.results))
-            form = reader.load(tables.USER_TASK_RUNS, tables.user_task_run_key(reader.tenant, request.user_task_run_id))
-            return found if form is None else found._replace(received=[form.shown, *form.initial.values()])
+            return _to_form(reader, request.user_task_run_id, request.results)
+        case GuestRequest():
+            return _to_form(reader, request.grant.user_task_run_id, request.results)
         case RepairWfRunRequest():
             return to_run(reader, request.wf_run_id, _named(request.action.assign.variables))
         case ResolveIncidentRequest():
@@ -92,6 +93,12 @@ def to_run(reader: Reader, id: WfRunId, values: Sequence[tuple[str, VariableValu
     if (run := reader.load(tables.WF_RUNS, tables.wf_run_key(reader.tenant, id))) is None:
         return Entrance(values, [_owner(id)], [])
     return Entrance(values, _lineage(run.id), [run.wf_spec_id.name])
+
+
+def _to_form(reader: Reader, id: UserTaskRunId, results: Mapping[str, VariableValue]) -> Entrance:
+    found = to_run(reader, id.wf_run_id, _named(results))
+    form = reader.load(tables.USER_TASK_RUNS, tables.user_task_run_key(reader.tenant, id))
+    return found if form is None else found._replace(received=[form.shown, *form.initial.values()])
 
 
 def of_call(call: TaskRun, values: Iterable[VariableValue]) -> Entrance:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
-from konik.api.pb.user_task_pb2 import DONE, UserTaskRun
+from konik.api.pb.user_task_pb2 import DONE, UserTaskEvent, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
 from konik.statemachine.context import Reader
@@ -34,7 +34,7 @@ def hide(reader: Reader, form: UserTaskRun) -> None:
 
 def _hide_omissions(reader: Reader, form: UserTaskRun) -> None:
     """That an answer has left a secret field empty is a secret too."""
-    author = next((event.caller for event in form.events if event.HasField("completed")), None)
+    author = next((_caller(event) for event in form.events if event.HasField("completed")), None)
     if author is None or not version.EMPTY_SECRETS.is_active(reader.txn):
         return
     for name in form.secret_fields:
@@ -61,8 +61,13 @@ def _author(form: UserTaskRun, name: str, value: VariableValue) -> str:
     """An answer takes what it leaves out from the draft, which somebody else may have saved."""
     for event in form.events:
         if event.HasField("completed") or event.saved.results.get(name) == value:
-            return event.caller
+            return _caller(event)
     return ""
+
+
+def _caller(event: UserTaskEvent) -> str:
+    """A link can be passed on, so a guest too reads no secret."""
+    return ANONYMOUS if event.is_guest else event.caller
 
 
 def restored(form: UserTaskRun, sent: Mapping[str, VariableValue]) -> dict[str, VariableValue]:

@@ -12,6 +12,7 @@ An answered seat of a rewound vote passes on only its link and its comments, whi
 What a migration that changes an option does to an open form:
 
 * `title`, `notes`, `show`, `initial`, `exclude` or `distinct`: is replaced by a new one, with the consent `again:FORM`.
+* `guest`: likewise. Another guest does not get the draft.
 * `user` or `group`: is reassigned, unless a person or an escalation has assigned it since. With `notify`, that needs
   `timing:FORM`.
 * A reminder, an escalation or a deadline that is still to come: gets the new one.
@@ -29,6 +30,7 @@ from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.internal_pb2 import ClosedForm
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, FirstForm, UserTaskRun
+from konik.api.programs.steps.forms import folded
 from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.rejection import failed_precondition
@@ -116,14 +118,17 @@ def inherit(at: At, form: UserTaskRun, found: Predecessor | None) -> None:
     if earlier.status == DONE:
         form.events.extend(filter(votes.is_comment, earlier.events))
         return user_tasks.save(context, form)
-    for event in earlier.events:
-        if event.WhichOneof("event") in _WORK:
-            form.events.append(event)
-    for name, value in earlier.results.items():
-        form.results[name].CopyFrom(value)
-    form.secret_fields.extend(each for each in earlier.secret_fields if each not in form.secret_fields)
     assignee = four_eyes.of(context, form).allowed(earlier.user_id, earlier.user_group)
-    if _is_claimed(earlier) and assignee is not None and assignee != (form.user_id or None, form.user_group or None):
+    keeps_claim = _is_claimed(earlier) and assignee is not None
+    keeps_draft = keeps_claim or folded(form.guest) in ("", folded(earlier.guest))  # A guest reads no other's draft.
+    for event in earlier.events:
+        if event.WhichOneof("event") in _WORK and (keeps_draft or not event.HasField("saved")):
+            form.events.append(event)
+    if keeps_draft:
+        for name, value in earlier.results.items():
+            form.results[name].CopyFrom(value)
+    form.secret_fields.extend(each for each in earlier.secret_fields if each not in form.secret_fields)
+    if keeps_claim and assignee is not None and assignee != (form.user_id or None, form.user_group or None):
         user_tasks.hand_over(at, form, *assignee)
     user_tasks.save(context, form)
 

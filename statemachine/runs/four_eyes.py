@@ -49,7 +49,7 @@ def record(context: Context, form: UserTaskRun, names: Iterable[str]) -> None:
 def on_form_dropped(context: Context, form: UserTaskRun) -> None:
     """Removes the rows of its answer if that no longer counts. Call it while the form's NodeRun is stored."""
     if form.distinct:
-        for name in (form.user_id, *(each.caller for each in form.events if each.HasField("completed"))):
+        for name in (form.user_id or form.guest, *(each.caller for each in form.events if each.HasField("completed"))):
             if counted_answer(context, form, name) is None:
                 context.txn.delete(_key(context, form, name))
 

@@ -1,8 +1,11 @@
 """What a caller may do with one form, once its ACLs have admitted the call.
 
 A *backend* has RUN on the form's definition, and acts for any name. A *person* has ANSWER without RUN, and acts only as
-themselves, on the forms of their own and of their groups. A *lead* has SUPERVISE for a form's group.
+themselves, on the forms of their own and of their groups. A *lead* has SUPERVISE for a form's group. While a *guest*
+has a form, nobody else acts on it.
 """
+
+from typing import Final
 
 from konik.api.pb.security_pb2 import ACL_USER_TASK, ANSWER, READ, RUN, ACLAction
 from konik.api.pb.user_task_pb2 import UserTaskRun
@@ -11,6 +14,8 @@ from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.rejection import Code, Rejection, failed_precondition
 from konik.statemachine.security.identity import group_name
+
+GUEST_REFUSAL: Final = "this form is a guest's, so only its link can save or answer it, until it is reassigned"
 
 
 def has(reader: Reader, task: UserTaskRun, action: ACLAction) -> bool:
@@ -59,6 +64,10 @@ def require_visible(reader: Reader, task: UserTaskRun) -> None:
 
 def acting_name(reader: Reader, task: UserTaskRun, given: str) -> str:
     """Returns the name under which the caller acts on the form. Raises PERMISSION_DENIED."""
+    if task.guest:
+        if not reader.identity.is_guest:
+            raise denied(GUEST_REFUSAL)
+        return ""
     if not is_person(reader, task):
         return given
     if not _is_assignee(reader, task):

@@ -8,9 +8,18 @@ from konik.api.pb.expressions_pb2 import TaskNode, UTActionTrigger, VariableAssi
 from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.internal_pb2 import Timer, UserTaskAction
 from konik.api.pb.task_run_pb2 import TaskRun
-from konik.api.pb.user_task_pb2 import ASSIGNED, CANCELLED, UNASSIGNED, UserTaskEvent, UserTaskRun, UserTaskRunStatus
-from konik.statemachine import version
-from konik.statemachine.context import Context
+from konik.api.pb.user_task_pb2 import (
+    ASSIGNED,
+    CANCELLED,
+    UNASSIGNED,
+    GuestGrant,
+    UserTaskEvent,
+    UserTaskRun,
+    UserTaskRunStatus,
+)
+from konik.statemachine import limits, version
+from konik.statemachine.context import Context, Reader
+from konik.statemachine.meta import guest_links, signatures
 from konik.statemachine.plan.compiled import fresh_task_run
 from konik.statemachine.rejection import Rejection, not_found
 from konik.statemachine.runs import dispatch, escalations, siblings, votes, wf_runs
@@ -56,7 +65,7 @@ def add_event(context: Context, task: UserTaskRun) -> UserTaskEvent:
 
 
 def set_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
-    """Sets the task's user and group. None clears the field."""
+    """Sets the task's user and group. None clears the field. Either of them takes the form from its guest."""
     assigned = add_event(context, task).assigned
     assigned.SetInParent()
     for field, new in (("user_id", user_id), ("user_group", user_group)):
@@ -67,8 +76,10 @@ def set_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_
         else:
             setattr(task, field, new)
             setattr(assigned, f"new_{field}", new)
+    if user_id is not None or user_group is not None:
+        task.ClearField("guest")
     task.epoch += 1
-    task.status = UNASSIGNED if user_id is None else ASSIGNED
+    task.status = UNASSIGNED if user_id is None and not task.guest else ASSIGNED
 
 
 def correct_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_group: str | None) -> None:
@@ -198,18 +209,37 @@ def escalate(at: At, task: UserTaskRun) -> bool:
 def notify(at: At, task: UserTaskRun, caller: str = "") -> None:
     """Starts the task that tells of the current assignment, if the node has one. It is treated like a reminder."""
     for action in _notification(at):
-        named = _named(at.run.context, task)
-        id = keys.wf_run_text(task.id.wf_run_id), named.id.user_task_guid, str(milliseconds(named.scheduled_time))
-        assignment: dict[str, Json] = {
-            "id": "~".join(id),  # As `FormId` in the SDK writes it.
-            "title": task.title,
-            "user": task.user_id or None,
-            "group": task.user_group or None,
-            "caller": caller,
-        }
-        call = deepcopy(action.task.task)
-        call.variables[0].CopyFrom(VariableAssignment(literal_value=json_text.to_value(assignment)))
-        _start_task(at, task, call, is_notification=True)
+        _start_task(at, task, action, caller)
+
+
+def _with_assignment(context: Context, task: UserTaskRun, call: TaskNode, caller: str) -> TaskNode:
+    """Returns the call with the form's `Assignment` as its first argument."""
+    named = _named(context, task)
+    id = keys.wf_run_text(task.id.wf_run_id), named.id.user_task_guid, str(milliseconds(named.scheduled_time))
+    assignment: dict[str, Json] = {
+        "id": "~".join(id),  # As `FormId` in the SDK writes it.
+        "title": task.title,
+        "user": task.user_id or task.guest or None,
+        "group": task.user_group or None,
+        "caller": caller,
+    }
+    if task.guest:
+        assignment["url"] = guest_links.BLANK
+    filled = deepcopy(call)
+    filled.variables[0].CopyFrom(VariableAssignment(literal_value=json_text.to_value(assignment)))
+    return filled
+
+
+def guest_grant(reader: Reader, task: UserTaskRun, expiry_ms: int) -> GuestGrant:
+    """Returns the grant for the guest who has the form now."""
+    return GuestGrant(
+        tenant=reader.tenant,
+        user_task_run_id=task.id,
+        scheduled_ms=milliseconds(task.scheduled_time),
+        epoch=task.epoch,
+        address_digest=guest_links.address_digest(signatures.secret(reader.txn) or b"", task.guest),
+        expiry_ms=expiry_ms,
+    )
 
 
 def _named(context: Context, task: UserTaskRun) -> UserTaskRun:
@@ -252,7 +282,8 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
     action = at.plan.node.user_task.actions[subject.action]
     match action.WhichOneof("action"):
         case "task" if not action.is_notification:  # A migration can put one in the place of an overdue reminder.
-            _start_task(at, task, action.task.task)
+            assignments = (event for event in reversed(task.events) if event.HasField("assigned"))
+            _start_task(at, task, action, next(assignments, UserTaskEvent()).caller)
         case "reassign":
             _reassign(at, task, action, subject.epoch)
         case "cancel":
@@ -260,23 +291,28 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
             wf_runs.wake_thread(context, at.node_run.id)
 
 
-def _start_task(at: At, task: UserTaskRun, call: TaskNode, *, is_notification: bool = False) -> None:
+def _start_task(at: At, task: UserTaskRun, action: UTActionTrigger, caller: str = "") -> None:
     """Schedules a reminder task for the current assignee. Its outcome does not affect the WfRun."""
     if siblings.is_spare(at.run.context, task):
         return
+    takes_assignment = action.is_notification or action.takes_assignment
+    call = _with_assignment(at.run.context, task, action.task.task, caller) if takes_assignment else action.task.task
     reminder = fresh_task_run(call, at.node_run.wf_spec_id)
     reminder.id.task_guid = f"ut-{task.id.user_task_guid}-{len(task.events)}{at.run.guid_suffix(call)}"
     trigger = reminder.source.user_task_trigger
     trigger.node_run_id.CopyFrom(at.node_run.id)
     trigger.user_task_event_number = len(task.events)
     _address(reminder, task)
+    if takes_assignment and task.guest:
+        trigger.guest_grant.CopyFrom(guest_grant(at.run.context, task, at.run.now_ms + limits.GUEST_LINK_MS))
+        reminder.masked = True  # Its errors and its log could quote the link.
     try:
         creation.create(at.run, reminder, call, Scope(at.run, at.thread), may_be_paused=True)
     except (NodeFailure, EvaluationError, Rejection):
         return
     executed = add_event(at.run.context, task).task_executed
     executed.task_run.CopyFrom(reminder.id)
-    executed.is_notification = is_notification
+    executed.is_notification = action.is_notification
     save(at.run.context, task)
 
 

@@ -140,6 +140,13 @@ def query_alternatives(permission: Permission) -> tuple[ACLAction, ...]:
     return (VIEW,) if permission is not None and permission[1] == READ else ()
 
 
+def require_kind_of_caller(principal: str, *, is_guest: bool) -> None:
+    """Raises PERMISSION_DENIED unless the caller is a guest, or is none, as the method needs."""
+    if identity.unpack(principal).is_guest != is_guest:
+        problem = "this call needs a guest's link on the public listener" if is_guest else "a guest cannot call this"
+        raise Rejection(Code.PERMISSION_DENIED, problem)
+
+
 def require_tenant(state: Readable, tenant: str) -> None:
     """Raises PERMISSION_DENIED for a tenant that does not exist."""
     if not is_tenant(state, tenant):

@@ -18,6 +18,7 @@ from google.protobuf.message_factory import GetMessageClass
 from konik.api.pb import (
     bulk_job_pb2,
     changes_pb2,
+    forms_pb2,
     ids_pb2,
     limits_pb2,
     runs_pb2,
@@ -56,6 +57,7 @@ _CONTRACT: Final = {
     **service_pb2.DESCRIPTOR.services_by_name["LittleHorse"].methods_by_name,
     **runs_pb2.DESCRIPTOR.services_by_name["Runs"].methods_by_name,
     **schedule_control_pb2.DESCRIPTOR.services_by_name["Schedules"].methods_by_name,
+    **forms_pb2.DESCRIPTOR.services_by_name["Forms"].methods_by_name,
     **limits_pb2.DESCRIPTOR.services_by_name["Limits"].methods_by_name,
     **changes_pb2.DESCRIPTOR.services_by_name["Changes"].methods_by_name,
 }

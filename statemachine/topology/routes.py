@@ -155,6 +155,9 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         AssignUserTaskRun CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress
         PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment GetForm ConvertAnswer
     """,
+    _by(slots.of_wf_run, "grant.user_task_run_id.wf_run_id"): """
+        GetGuestForm SaveGuestForm AnswerGuestForm ChargeGuestUpload
+    """,
     # The keys of limits and of correlations, schedules and bulk jobs.
     _override_limit: "OverrideLimit",
     _by(slots.of_limit, "id"): "GetLimitKey",

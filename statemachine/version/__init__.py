@@ -568,6 +568,8 @@ CHILD_ANSWERS: Final = Change(8)
 """An answer is also indexed under the workflows that await its run."""
 WHOLE_VOTES: Final = Change(8)
 """A vote has one id and one thread of comments, and a command acts on its user's seat, whichever seat it names."""
+GUESTS: Final = Change(8)
+"""A form can go to a guest, a reminder can get the assignment, and the cluster stores the setting `public.url`."""
 SINGLE_SEATS: Final = Change(8)
 """An escalation gives a person no second form with the same `distinct` key."""
 PARTIAL_VOTES: Final = Change(8)

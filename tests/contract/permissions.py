@@ -22,7 +22,7 @@ def _table() -> list[str]:
     for name, method in sorted(METHODS.items()):
         if method.kind is not MethodKind.INTERNAL:
             pairs = [(ACLResource.Name(resource), ACLAction.Name(action)) for resource, action in method.permissions]
-            for pair in pairs or [("none", "")]:
+            for pair in pairs or [("a guest's link" if method.traits.for_guests else "none", "")]:
                 calls[pair].append(name)
     rows = [f"| {resource} | {action} | {', '.join(names)} |" for (resource, action), names in sorted(calls.items())]
     return ["| resource | action | calls |", "|---|---|---|", *rows]

@@ -79,6 +79,7 @@ EXTENSION_MESSAGES = {
     "FailureHold",
     "FirstForm",
     "GroupRun",
+    "GuestGrant",
     "Header",
     "IndexedInput",
     "InputIndex",

@@ -9,7 +9,7 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 from littlehorse.workflow import WorkflowThread
 
-from konik.api.pb import changes_pb2, limits_pb2, runs_pb2, schedule_control_pb2, service_pb2
+from konik.api.pb import changes_pb2, forms_pb2, limits_pb2, runs_pb2, schedule_control_pb2, service_pb2
 from konik.api.pb.bulk_job_pb2 import CreateBulkJobRequest
 from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
 from konik.api.pb.cluster_pb2 import AuditRecord
@@ -29,6 +29,7 @@ CONTRACT = {
     **service_pb2.DESCRIPTOR.services_by_name["LittleHorse"].methods_by_name,
     **runs_pb2.DESCRIPTOR.services_by_name["Runs"].methods_by_name,
     **schedule_control_pb2.DESCRIPTOR.services_by_name["Schedules"].methods_by_name,
+    **forms_pb2.DESCRIPTOR.services_by_name["Forms"].methods_by_name,
     **limits_pb2.DESCRIPTOR.services_by_name["Limits"].methods_by_name,
     **changes_pb2.DESCRIPTOR.services_by_name["Changes"].methods_by_name,
 }

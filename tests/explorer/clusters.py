@@ -1,17 +1,19 @@
 """The clusters that are explored: real state machines in memory, whose state can be saved and restored."""
 
 from contextlib import contextmanager
-from itertools import count
+from itertools import count, product
 from unittest.mock import patch
 
 from google.protobuf.empty_pb2 import Empty
 
+from konik.api.pb.forms_pb2 import GuestRequest
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, WfRunId
 from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest
 from konik.api.pb.limits_pb2 import GetLimitKeyRequest, LimitKeyDetails
 from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
+from konik.api.pb.task_run_pb2 import TaskRun
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine import limits
@@ -22,6 +24,7 @@ from konik.statemachine.storage.tables import DEFINITIONS, WF_RUNS
 from konik.statemachine.topology import slots
 from konik.testing.client import EngineClient
 from konik.testing.engine import Endless, Engine, MemoryView
+from konik.testing.guests import as_guest, provide_public_url
 from tests.engine.partitions import routed
 from tests.engine.partitions.harness import Partitioned
 from tests.explorer import library
@@ -73,6 +76,8 @@ class OnePartition:
             self.home.view.write = self._write_and_keep_replaced
         for version in filter(None, (program.revised, program)):
             workflows = [library.next_waiter.compiled, *version.workflows]
+            for engine, workflow in product(self.engines, workflows):
+                provide_public_url(engine, workflow.request)
             run_blocking(register_workflows(EngineClient(self.engines[0]), workflows, is_deploy=True))
         self._settle()
         self.start_worker()
@@ -123,6 +128,19 @@ class OnePartition:
     def get(self, method, request, response):
         """Answers a query about a run."""
         return self.home.get(method, request, response)
+
+    def call_as_guest(self, method, form, response=Empty, **fields):
+        """Uses the grant of the form's notification. Raises Refused."""
+        sent = next(event.task_executed.task_run for event in form.events if event.HasField("task_executed"))
+        request = GuestRequest(
+            grant=self.get("GetTaskRun", sent, TaskRun).source.user_task_trigger.guest_grant, **fields
+        )
+        with as_guest(self.home):
+            is_query = METHODS[method].kind is MethodKind.QUERY
+            answer = (self.home.get if is_query else self.home.call)(method, request, response)
+        if not is_query:
+            self._settle()
+        return answer
 
     def _command(self, method, request, response):
         return self.home.call(method, request, response)

@@ -53,7 +53,10 @@ class SignOff(Form):
         to.line(f"stage({site.call})")
         content = f"title={site.call}, show=key, initial=Approval(key), due=timedelta(seconds=1), comments=True"
         options = f'{content}, exclude=[started_by()], distinct="signers", {self.actions(site)}{to.correction("notes")}'
-        to.mark(site, "returned", f'ask.answer(Approval, group="sales", {options}).user')
+        to.mark(site, "returned", f"ask.answer(Approval, {self.assignee(site)}, {options}).user")
+
+    def assignee(self, site):
+        return 'group="sales"'
 
     def actions(self, site):
         time = f"timedelta(seconds={self.timers_s(site)[0]})"
@@ -69,6 +72,14 @@ class Announced(SignOff):
 
     def actions(self, site):
         return "notify=announce"
+
+
+@construct
+class Invited(Announced):
+    """A guest's form. The guest's address is the name of its call."""
+
+    def assignee(self, site):
+        return f"guest={site.call}"
 
 
 @construct
@@ -150,6 +161,6 @@ def _replacements(statement, is_racing):
     if isinstance(statement, Task | RetriedTask):
         return [[statement], [CalledBack()], [CalledBack()]]
     if isinstance(statement, Form | Sleep):
-        sign_offs = [[SignOff(), Announced()], [Announced(), SignOff()], [Votes()], [Ballots()]]
+        sign_offs = [[SignOff(), Announced()], [Announced(), SignOff()], [Invited(), SignOff()], [Votes()], [Ballots()]]
         return [[statement, statement], [statement, Publish()], [statement, Spawn()], *sign_offs]
     return [[statement]]

@@ -173,7 +173,10 @@ def work_on(step, form, cluster):
     user = f"clerk of {form.id.user_task_guid}"
     draft = {"text": {"str": f"draft of {step.call}"}}
     save = SaveUserTaskRunProgressRequest(user_task_run_id=form.id, user_id=user, results=draft)
-    cluster.call("SaveUserTaskRunProgress", save, UserTaskRun)
+    if form.guest:
+        cluster.call_as_guest("SaveGuestForm", form, results=save.results)
+    else:
+        cluster.call("SaveUserTaskRunProgress", save, UserTaskRun)
     comment = PutUserTaskRunCommentRequest(user_task_run_id=form.id, user_id=user, comment=step.call)
     cluster.call("PutUserTaskRunComment", comment, UserTaskRun)
 

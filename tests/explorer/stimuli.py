@@ -338,7 +338,10 @@ def _answer(step, ledger, cluster):
     request = CompleteUserTaskRunRequest(user_task_run_id=form.id, scheduled_time=form.scheduled_time)
     request.user_id = request.results["text"].str = step.call
     try:
-        cluster.call("CompleteUserTaskRun", request, Empty)
+        if form.guest:
+            cluster.call_as_guest("AnswerGuestForm", form, results=request.results)
+        else:
+            cluster.call("CompleteUserTaskRun", request, Empty)
     except Refused as refusal:
         is_second_seat = step.call in ledger.answered and form.status != DONE and "another form" in str(refusal)
         is_overtaken = "first()" in str(refusal) and _has_thread_in_line(ledger, cluster)

@@ -76,3 +76,16 @@ def test_the_laws_hold_for_sign_offs(cluster):
     stimuli = "Start(), Pause(), Time(), Migrate(), Answer(0), Resume(), Rewind(0, False), Answer(0), Answer(0)"
     script = parse(f"Script([Repairable(), SignOff(), Announced()], [{stimuli}], {cluster})")
     assert not script.replay()[1], script.described()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "stimuli",
+    [
+        "Work(), Rewind(0, False), Pause(), Migrate(), Answer(0), AnswerAgain(), Resume(), Answer(0)",
+        "Work(), Abort()",
+    ],
+)
+def test_the_laws_hold_for_a_guest(stimuli):
+    script = parse(f"Script([Repairable(), Invited(), SignOff()], [Start(), {stimuli}], TwoPartitions)")
+    assert not script.replay()[1], script.described()

@@ -17,6 +17,7 @@ from unittest.mock import patch
 from konik.api.pb.bulk_migration_pb2 import MigrationPreview, PreviewMigrationRequest
 from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING, LHStatus
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest, PutExternalEventRequest
+from konik.api.pb.forms_pb2 import GuestRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.limits_pb2 import OverrideLimitRequest
@@ -48,6 +49,7 @@ from konik.statemachine.storage.tables import TASK_QUEUE, wf_spec_key, wf_spec_p
 from konik.statemachine.version import KNOWN
 from konik.testing.client import EngineClient
 from konik.testing.engine import Engine, MemoryView, Refused
+from konik.testing.guests import as_guest, current_grant, provide_public_url
 from tests.earlier_versions import dropped_fields, sdk_of_any_version
 from tests.migrations.records import Records
 from tests.straight import oracle
@@ -160,6 +162,8 @@ class Cluster:
     def register(self, flow, **options):
         """Returns its `Code`. Raises WorkflowError."""
         workflows = [each.compiled for each in with_children(flow)]
+        for each in workflows:
+            provide_public_url(self.engine, each.request)
         messages = [message for each in workflows for message in (each.request, *each.limits)]
         if lacking := set().union(*(dropped_fields(each, self.engine.machine.version) for each in messages)):
             raise WorkflowError(f"the workflow needs a later version for {lacking}")
@@ -340,9 +344,17 @@ class Cluster:
         for form in forms[:1]:
             asked = self.engine.get("GetUserTaskDef", form.user_task_def_id, UserTaskDef).fields
             results = {each.name: to_value(fields[each.name]) for each in asked if each.name in fields}
+            if form.guest:
+                self._answer_as_guest(form, results)
+                continue
             user = f"signer-{len(self.answers)}" if form.distinct else "bob"
             request = CompleteUserTaskRunRequest(user_task_run_id=form.id, results=results, user_id=user)
             self._command("CompleteUserTaskRun", request)
+
+    def _answer_as_guest(self, form, results):
+        request = GuestRequest(grant=current_grant(self.engine, form), results=results)
+        with as_guest(self.engine):
+            self._command("AnswerGuestForm", request)
 
     def report(self, index=0):
         """Ends one of the attempts that are in flight."""

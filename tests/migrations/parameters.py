@@ -88,6 +88,7 @@ CALLEES = {
             "form": ("Review",),
             "user": ('"bob"',),
             "group": ('"legal"',),
+            "guest": ('"cy@example.com"',),
             "notes": (*_TEXT, None),
             "reminders": ("[reminder({duration}, note, {text})]", None),
             "deadline": _TIME,

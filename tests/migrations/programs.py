@@ -344,7 +344,8 @@ class Author:
         content = f", title={self.text(scope)}, show={self.text(scope)}"
         options = self.pick("", content) + self.pick("", ", notify=announce") + self.pick("", ", distinct=key")
         options += f', escalate=[reassign({self.duration()}, group="heads")]'
-        asked = f'ask.answer(Approval, group="sales", exclude=[started_by()]{options})'
+        assignee = self.pick('group="sales"', "guest=key") if "notify" in options else 'group="sales"'
+        asked = f"ask.answer(Approval, {assignee}, exclude=[started_by()]{options})"
         return f"{scope.text} = {asked}.{self.pick('user', 'value.text', 'time.isoformat()')}"
 
     def votes(self, scope):

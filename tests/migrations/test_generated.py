@@ -37,7 +37,7 @@ RARE = {
     "rewind of a running task before finally": 100651100,
     "condition that has waited since version 4": 754940109,
 }
-LATER_OPTIONS = "title show initial exclude distinct notify escalate due comments"
+LATER_OPTIONS = "guest title show initial exclude distinct notify escalate due comments"
 LATER_EDITS = ("reassign(", "stage(", *(f"ask({each})" for each in LATER_OPTIONS.split()))
 """The seeds of `RARE` draw their cases only without these, and without sign-offs and votes."""
 

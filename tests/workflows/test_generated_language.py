@@ -19,6 +19,7 @@ from tests.workflows.python import module_of
 LIBRARY = LIBRARIES[LANGUAGE]
 FUNCTIONS = LIBRARY.functions.keys() - {
     "konik.answered",
+    "konik.is_guest_answer",
     "konik.comments",
     "konik.started_by",
     "konik.has_own",

@@ -129,6 +129,7 @@ FIELDS: Final[Mapping[Kind, Sequence[StepField]]] = {
         StepField("fixed", OPTION, MOVES, 7),
         StepField("secret_fields", OPTION, MOVES, 7),
         StepField("is_secret", SHAPE, MOVES, 8),
+        StepField("guest", ARGUMENT, MOVES, 8, is_inferred=True),
     ],
     Kind.SLEEP: [
         StepField("raw_seconds", TIME, MOVES),

@@ -3,6 +3,7 @@
 A check raises `error(text)`: a ValueError in a local run, and the failure that stands for one in the engine.
 """
 
+import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeAlias
@@ -15,6 +16,10 @@ _Error: TypeAlias = Callable[[str], Exception]
 
 SEATS: Final = "%seats "
 """Starts the `distinct` key of a vote. Its forms are equal, so a person can answer any one of them."""
+
+GUEST: Final = "guest"
+"""The name of every guest as a caller. Only the form has the address."""
+_ADDRESS: Final = re.compile(r"[^\x00-\x1f\x7f]{1,254}")
 
 
 def folded(name: str) -> str:
@@ -40,6 +45,12 @@ def checked_excluded(names: object, error: _Error) -> list[str]:
 def check_distinct(key: str | None, error: _Error) -> None:
     if key is not None and not _is_name(key):
         raise error("distinct got an empty key")
+
+
+def check_guest(address: str, error: _Error) -> None:
+    """An address often comes from typed input, and goes into the header of a mail."""
+    if not _is_name(address) or not _ADDRESS.fullmatch(address):
+        raise error("guest takes an address of 1 to 254 characters, without control characters")
 
 
 def checked_escalation(names: Iterable[str | None], error: _Error) -> Assignee:

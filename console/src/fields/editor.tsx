@@ -118,8 +118,8 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
     show(new Map(inputs.map((input) => [input.dataset.path!, INCOMPLETE[input.type] ?? input.validationMessage])));
   };
 
-  const sendWith = async (reader: Reader, send: Send, entered = edits) => {
-    const entries = variables.flatMap((variable) => {
+  const entriesOf = (reader: Reader, entered: Edits) =>
+    variables.flatMap((variable) => {
       const { name, field, type, isRequired } = variable;
       const isTrusted = trustsGiven && !(refusesMasks && field.has("x-masked"));
       if (isTrusted && own(given, name) && !own(entered, name)) return [[name, given![name]]];
@@ -132,6 +132,9 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
       if (!value && !isRequired && !sendsDefaults) return [];
       return [[name, value && jsonText(documentOf(value)) === jsonText(document) ? value : encode(type, document)]];
     });
+
+  const sendWith = async (reader: Reader, send: Send, entered = edits) => {
+    const entries = entriesOf(reader, entered);
     if (reader.errors.size > 0) refuse(reader.errors);
     show(new Map());
     try {
@@ -178,6 +181,14 @@ export function useEditor(key: string, variables: Variable[], options: Options) 
       sendWith(new Reader(false, refusesMasks), send, { ...edits, ...chosen }),
     /** Like `submit`, for values that may be incomplete. */
     save: (send: Send) => sendWith(new Reader(true), send),
+    /** The values that `save` could send now, without the wrong ones. It marks nothing, so the user can type on. */
+    draft: (): Values => {
+      const reader = new Reader(true);
+      const entries = entriesOf(reader, edits);
+      const isWrong = (name: string) =>
+        [...reader.errors.keys()].some((at) => `${at}/`.startsWith(`${pointer("", name)}/`));
+      return Object.fromEntries(entries.filter(([name]) => !isWrong(name as string)));
+    },
     reset: () => (keep(), show(new Map())),
   };
 }

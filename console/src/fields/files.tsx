@@ -7,8 +7,17 @@ import { authenticated } from "../api/session";
 import { keepUpload, keptUpload } from "../api/uploads";
 import { isObject, type Json, type JsonObject, parseJson } from "./documents";
 
+type Send = (headers: Record<string, string>) => Promise<Response>;
+
+interface Routes {
+  fetch?: string;
+  upload?: string;
+  /** A guest's headers, in place of the console's login. */
+  headers?: Record<string, string>;
+}
+
 /** The routes for the files of a page. The node decides who may use them. */
-export const FileRoutes = createContext<{ fetch?: string; upload?: string }>({});
+export const FileRoutes = createContext<Routes>({});
 
 export function filesAt(...parts: string[]): string {
   return `/v1/${parts.map(encodeURIComponent).join("/")}/files`;
@@ -40,20 +49,24 @@ async function problemOf(response: Response): Promise<Error> {
 
 const INLINE = /^(image\/(png|jpeg|webp|gif)|application\/pdf)$/;
 
-async function contentOf(route: string | undefined, id: string, signal: AbortSignal): Promise<Blob | undefined> {
+async function contentOf(
+  { fetch: route, headers }: Routes,
+  id: string,
+  signal: AbortSignal,
+): Promise<Blob | undefined> {
   const uploaded = await keptUpload(id).catch(() => undefined);
   if (uploaded || !route) return uploaded;
   const options = { signal: AbortSignal.any([signal, untilOutage()]) };
-  const send = (headers: Record<string, string>) =>
-    fetch(`${route}/${encodeURIComponent(id)}`, { ...options, headers });
-  const response = await overNetwork(() => authenticated(send));
+  const send: Send = (headers) => fetch(`${route}/${encodeURIComponent(id)}`, { ...options, headers });
+  const response = await (headers ? send(headers) : overNetwork(() => authenticated(send)));
   if (!response.ok) throw await problemOf(response);
-  return overNetwork(() => response.blob());
+  return headers ? response.blob() : overNetwork(() => response.blob());
 }
 
 /** The node gives a type only to the few formats that cannot run a script. Anything else can only be saved. */
 export function FileView({ of: file }: { of: StoredFile }) {
-  const route = useContext(FileRoutes).fetch;
+  const routes = useContext(FileRoutes);
+  const route = routes.fetch;
   const [tries, retry] = useState(0);
   const [isWanted, want] = useState(false);
   const [isLarge, enlarge] = useState(false);
@@ -64,7 +77,7 @@ export function FileView({ of: file }: { of: StoredFile }) {
     if (!isLoaded) return;
     const loading = new AbortController();
     const { signal } = loading;
-    contentOf(route, file.id, signal)
+    contentOf(routes, file.id, signal)
       .then((blob) => {
         if (!blob || signal.aborted) return;
         const url = URL.createObjectURL(blob);
@@ -111,8 +124,12 @@ export function FileView({ of: file }: { of: StoredFile }) {
 }
 
 /** `fetch` reports no progress of an upload. */
-async function upload(route: string, file: File, progress: (share: number) => void): Promise<Json> {
-  const send = (headers: Record<string, string>) =>
+async function upload(
+  { upload: route, headers }: Routes,
+  file: File,
+  progress: (share: number) => void,
+): Promise<Json> {
+  const send: Send = (headers) =>
     new Promise<Response>((resolve, reject) => {
       const request = new XMLHttpRequest();
       request.open("POST", `${route}?filename=${encodeURIComponent(file.name)}`);
@@ -124,7 +141,7 @@ async function upload(route: string, file: File, progress: (share: number) => vo
       untilOutage().addEventListener("abort", () => request.abort());
       request.send(file);
     });
-  const response = await authenticated(send);
+  const response = await (headers ? send(headers) : authenticated(send));
   if (!response.ok) throw await problemOf(response);
   const value = parseJson(await response.text());
   const { id, mediaType } = fileOf(value)!;
@@ -135,19 +152,19 @@ async function upload(route: string, file: File, progress: (share: number) => vo
 
 /** While it uploads, its form is not valid, so an answer cannot leave a file behind. */
 export function Uploader(props: { attributes: object; isMultiple: boolean; uploaded: (file: Json) => void }) {
-  const route = useContext(FileRoutes).upload;
+  const routes = useContext(FileRoutes);
   const [share, progress] = useState<number>();
   const [troubles, complain] = useState<string[]>([]);
   const latest = useRef(props); // The user can edit other fields meanwhile.
   latest.current = props;
-  if (!route) return <small>No file can be uploaded here. Use the SDK or the JSON routes.</small>;
+  if (!routes.upload) return <small>No file can be uploaded here. Use the SDK or the JSON routes.</small>;
   const start = async (input: HTMLInputElement) => {
     const failed: string[] = [];
     complain([]);
     input.setCustomValidity("Wait until the upload has finished.");
     for (const file of [...input.files!]) {
       progress(0);
-      await upload(route, file, progress).then(
+      await upload(routes, file, progress).then(
         (value) => latest.current.uploaded(value),
         (error: Error) => failed.push(`${file.name} was not uploaded: ${error.message}.`),
       );

@@ -188,7 +188,7 @@ def _table(forms: list[OpenForm], box: Box) -> Table:
     for form in forms:
         remarks = "".join(f" ({remark})" for remark in (_turnout(form), form.has_draft and "draft") if remark)
         title = (form.title or form.name) + remarks
-        cells = (title, _assignee(form.user, form.group), moment(form.answered or form.due), form.id)
+        cells = (title, _holder(form), moment(form.answered or form.due), form.id)
         table.add_row(*map(Text, cells))
     return table
 
@@ -210,7 +210,7 @@ def _page(form: FormDetails) -> RenderableType:
         "run": form.run,
         "status": form.status,
         "vote": form.vote and f"{form.vote.status.replace('_', ' ')}, {_turnout(form)}",
-        "assignee": _assignee(form.user, form.group),
+        "assignee": _holder(form),
         "created": moment(form.created),
         "due": moment(form.due),
         "answered": form.answered and f"{moment(form.answered)} by {actor(form.user or '', form.caller or '')}",
@@ -265,6 +265,10 @@ def _choices(schema: dict[str, Any]) -> list[str]:
 
 def _text(value: object) -> str:
     return value if isinstance(value, str) else as_json(value)
+
+
+def _holder(form: OpenForm) -> str:
+    return f"the guest {form.user}" if form.is_guest else _assignee(form.user, form.group)
 
 
 def _assignee(user: str | None, group: str | None) -> str:

@@ -143,7 +143,7 @@ def _result(step: Step, run: WfRun) -> str:
     if step.content is not None:
         return shown(step.content)
     if step.form is not None and node_run.status == COMPLETED:
-        return f"filled in by {actor(step.form.user_id, completion(step.form).caller)}"
+        return f"filled in by {actor(step.form.user_id or step.form.guest, completion(step.form).caller)}"
     if node_run.run_child_wf.HasField("child_wf_run_id"):
         return wf_run_id_text(node_run.run_child_wf.child_wf_run_id)
     if node_run.send_event.is_stored:

@@ -179,6 +179,8 @@ def _event(step: Step, run: str) -> str:
 def _assignee(form: UserTaskRun | None) -> str:
     if form is None:
         return "a person"
+    if form.guest:
+        return f"the guest {form.guest}"
     return form.user_id or f"the group {form.user_group}"
 
 

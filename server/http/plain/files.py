@@ -12,7 +12,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import ListVariablesRequest, VariableList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.schemas_pb2 import CallFiles, ListCallFilesRequest
-from konik.api.pb.user_task_pb2 import CANCELLED, DONE, CompleteUserTaskRunRequest
+from konik.api.pb.user_task_pb2 import CANCELLED, DONE, CompleteUserTaskRunRequest, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs.json_schema import has_keyword
@@ -33,7 +33,7 @@ _MEDIA_TYPE_CHARACTERS_MAX: Final = 255
 async def upload_for_start(exchange: HttpExchange) -> Response:
     run = exchange.path["id"]
     await exchange.require_permission("RunWf", RunWfRequest(wf_spec_name=exchange.path["name"], id=run))
-    return await _upload(exchange, run)
+    return await upload(exchange, run)
 
 
 async def upload_for_form(exchange: HttpExchange) -> Response:
@@ -42,18 +42,19 @@ async def upload_for_form(exchange: HttpExchange) -> Response:
     await exchange.require_permission("CompleteUserTaskRun", CompleteUserTaskRunRequest(user_task_run_id=task.id))
     if task.status in (DONE, CANCELLED) or not has_keyword(schema, schema, "x-file"):
         raise Problem.of(Code.FAILED_PRECONDITION, "the form has ended, or has no field for a file")
-    return await _upload(exchange, _root(task.id.wf_run_id))
+    return await upload(exchange, root_of(task.id.wf_run_id))
 
 
 async def upload_for_call(exchange: HttpExchange) -> Response:
-    return await _upload(exchange, _root((await _call_files(exchange)).wf_run_id))
+    return await upload(exchange, root_of((await _call_files(exchange)).wf_run_id))
 
 
-def _root(id: WfRunId) -> str:
-    return _root(id.parent_wf_run_id) if id.HasField("parent_wf_run_id") else id.id
+def root_of(id: WfRunId) -> str:
+    return root_of(id.parent_wf_run_id) if id.HasField("parent_wf_run_id") else id.id
 
 
-async def _upload(exchange: HttpExchange, run: str) -> Response:
+async def upload(exchange: HttpExchange, run: str, chunks: AsyncIterator[bytes] | None = None) -> Response:
+    """Stores a file for the run. `chunks` replaces the request's body."""
     request, owner = exchange.request, Owner(exchange.by.tenant, "runs", (run,))
     name = exchange.query["filename"]
     try:
@@ -77,7 +78,7 @@ async def _upload(exchange: HttpExchange, run: str) -> Response:
         async for chunk in chunks:
             yield chunk
 
-    path, size = await exchange.files.put(owner, judged(bodies.chunks(request)))
+    path, size = await exchange.files.put(owner, judged(chunks or bodies.chunks(request)))
     return success({"name": name, "media_type": media_type, "size": size, "content": {"$stored": f"bytes:{path}"}})
 
 
@@ -102,10 +103,13 @@ async def get_of_run(exchange: HttpExchange) -> Response:
 
 
 async def get_of_form(exchange: HttpExchange) -> Response:
-    """A draft of 0.7.0 was not checked, so of its files only those count that were uploaded for this run."""
     task = (await forms.read(exchange)).user_task_run
-    run = task.id.wf_run_id
-    own = [Owner(exchange.by.tenant, "runs", (id,)) for id in (_root(run), keys.wf_run_text(run))]
+    return await download_of_form(exchange, task, task.id.wf_run_id)
+
+
+async def download_of_form(exchange: HttpExchange, task: UserTaskRun, run: WfRunId) -> Response:
+    """A draft of 0.7.0 was not checked, so of its files only those count that were uploaded for this run."""
+    own = [Owner(exchange.by.tenant, "runs", (id,)) for id in (root_of(run), keys.wf_run_text(run))]
     uploaded = {file: name for file, name in _files_in(task.results.values()).items() if file.owner in own}
     return await _download(exchange, uploaded | _files_in([task.shown, *task.initial.values()]))
 

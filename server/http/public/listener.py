@@ -4,20 +4,23 @@ from collections.abc import Awaitable, Callable
 from contextlib import ExitStack, suppress
 from http import HTTPStatus
 from typing import Final
+from urllib.parse import urlsplit
 
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
 from konik.server.http.plain import dispatch
+from konik.server.http.public import guests
 from konik.server.http.public.requests import PublicRequest, PublicServices
 
 PublicHandler = Callable[[PublicRequest], Awaitable[Response]]
 
 ROUTES: Final = dispatch.RouteTable[PublicHandler](
-    [],
+    [*guests.ROUTES],
     "this address serves only guests' forms and webhooks",
 )
+_FOLDERS: Final = tuple({f"/{route.path.split('/')[1]}/".encode() for route, _ in ROUTES.handlers})
 
 
 class PublicRoutes:
@@ -25,8 +28,12 @@ class PublicRoutes:
 
     def __init__(self, services: PublicServices) -> None:
         self._services = services
+        self._prefix = urlsplit(services.settings.url).path.encode()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        # A proxy may pass on the path of `public.url`, or remove it.
+        if (path := scope["raw_path"].removeprefix(self._prefix)).startswith(_FOLDERS):
+            scope = {**scope, "raw_path": path}
         with ExitStack() as held, suppress(ClientDisconnect):
             response = await self._response(Request(scope, receive), held)
             await response(scope, receive, send)

@@ -54,14 +54,14 @@ class PublicRequest:
             raise Problem.of(Code.INVALID_ARGUMENT, "send the body uncompressed", HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
         return await self.services.budgets.bodies.read(bodies.limited(self.request, BODY_BYTES_MAX))
 
-    async def verified(self, tenant: str, caller: CallerIdentity) -> HttpExchange:
-        """Moves the request to the budget of its caller. The exchange has no body yet."""
+    async def verified(self, tenant: str, caller: CallerIdentity, form: str = "") -> HttpExchange:
+        """Moves the request to the budget of its caller, or of a guest's `form`. The exchange has no body yet."""
         assert caller.is_public
         services = self.services
         principal = caller.pack()
         rate = services.budgets.guests if caller.is_guest else services.budgets.webhooks
         # A request that is refused here counts as unverified, because anybody can repeat a signed one.
-        if not await rate.turn(f"{tenant}/{principal}"):
+        if not await rate.turn(f"{tenant}/{principal}/{form}"):
             raise Problem.of(Code.UNAVAILABLE, "this sender has too many requests. Try again")
         self.held.enter_context(services.capacity.request())
         self.is_verified = True

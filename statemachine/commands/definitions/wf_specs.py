@@ -12,7 +12,7 @@ from konik.api.pb.internal_pb2 import Timer
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest, PutWfSpecRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_WORKFLOW, RUN, WRITE_METADATA
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.statemachine import version
+from konik.statemachine import meta, version
 from konik.statemachine.commands.definitions import declared_events
 from konik.statemachine.commands.definitions.superseded import registered_before
 from konik.statemachine.commands.definitions.usage import require_unused, wf_spec_version
@@ -26,7 +26,7 @@ from konik.statemachine.plan.checks.python import check_use_of_definitions
 from konik.statemachine.plan.checks.references import dialect_for
 from konik.statemachine.plan.versions import copy_sources, succeed
 from konik.statemachine.registry import command, survey
-from konik.statemachine.rejection import already_exists, not_found
+from konik.statemachine.rejection import already_exists, failed_precondition, not_found
 from konik.statemachine.runs.events import receivers
 from konik.statemachine.runs.tasks import job_versions
 from konik.statemachine.storage import counts
@@ -60,6 +60,7 @@ def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
     if request.HasField("if_latest") and (latest is None or latest.id != request.if_latest):
         raise already_exists(f"another version of the workflow {request.name} was deployed at the same time. Try again")
     _require_right_to_send(context, successor)
+    _require_public_url(context, successor)
     set_timestamp(successor.created_at, context.now_ms)
     if version.LITTLEHORSE_DIALECTS.is_active(context.txn):
         successor.json_path_dialect = dialect_for(successor)
@@ -100,6 +101,15 @@ def _require_right_to_send(context: Context, spec: WfSpec) -> None:
     nodes = (node for thread in spec.thread_specs.values() for node in thread.nodes.values())
     for name in sorted({node.send_event.external_event_def_id.name for node in nodes if node.HasField("send_event")}):
         context.require((ACL_EXTERNAL_EVENT, RUN), name)
+
+
+def _require_public_url(reader: Reader, spec: WfSpec) -> None:
+    nodes = (node for thread in spec.thread_specs.values() for node in thread.nodes.values())
+    if any(node.user_task.HasField("guest") for node in nodes) and not meta.members(reader.txn).public_url:
+        raise failed_precondition(
+            f"the workflow {spec.id.name} asks a guest, and the cluster has no address for the link. "
+            "Set public.listen and public.url on every node, and deploy again"
+        )
 
 
 def store(context: Context, spec: WfSpec) -> None:

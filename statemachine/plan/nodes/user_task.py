@@ -30,7 +30,7 @@ def check(node: Node, scope: ThreadScope) -> None:
     name, version = task.user_task_def_name, task.user_task_def_version
     if not task.HasField("user_task_def_version") or scope.definitions.user_task_def(name, version) is None:
         raise invalid(f"Specified UserTaskDef {name}/{version} not found")
-    if not task.HasField("user_id") and not task.HasField("user_group"):
+    if not any(map(task.HasField, ("user_id", "user_group", "guest"))):
         raise invalid("Must specify userGroup or userId")
     for field, what in (("user_id", "UserId"), ("user_group", "UserGroup")):
         if task.HasField(field):
@@ -59,6 +59,8 @@ def _check_options(node: Node, scope: ThreadScope) -> None:
     notifications = [each.task.task for each in task.actions if each.is_notification]
     if len(notifications) > 1 or not all(each.variables for each in notifications):
         raise invalid("A USER_TASK node has one notification at most, which is a task with an argument")
+    if not all(action.task.task.variables for action in task.actions if action.takes_assignment):
+        raise invalid("An action that takes the assignment must be a task with an argument")
     if not all(map(_is_path, task.hidden)):
         raise invalid("Each hidden part of a USER_TASK node must be a JSON list of keys")
 

@@ -37,8 +37,16 @@ def _answered(runtime: Runtime, /) -> Tuple:
         runtime.spend(100 + form.ByteSize() // 16)
         for event in form.events:
             if event.HasField("completed"):
-                return Tuple(runtime, [form.user_id, event.caller, event.time.ToDatetime(UTC)])
+                return Tuple(runtime, [form.user_id or form.guest, event.caller, event.time.ToDatetime(UTC)])
     raise value_error("the last step is no form that has been answered")
+
+
+@function("konik.is_guest_answer", since=version.GUESTS)
+def _is_guest_answer(runtime: Runtime, /) -> bool:
+    """Returns whether a guest has answered the last step's form."""
+    form = runtime.host.form()
+    runtime.spend(100 + (0 if form is None else form.ByteSize() // 16))
+    return form is not None and bool(form.guest)
 
 
 @function("konik.comments", since=version.FORM_COMMENTS)

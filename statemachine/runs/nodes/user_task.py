@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 from konik.api.pb.expressions_pb2 import UTActionTrigger
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, UserTaskRun
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.steps.forms import Assignee
+from konik.api.programs.steps.forms import Assignee, check_guest
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import version
 from konik.statemachine.runs import escalations, form_options, form_successors, four_eyes, user_tasks
@@ -24,7 +24,7 @@ from konik.statemachine.values.text import json_text
 def _arguments(at: At) -> tuple[str | None, str | None, str | None]:
     """Returns the user, the group and the notes. Raises NodeFailure."""
     user_id, user_group, notes = _evaluated(at)
-    if user_id is None and user_group is None:
+    if user_id is None and user_group is None and not at.plan.node.user_task.HasField("guest"):
         raise NodeFailure("VAR_ERROR", "Invalid user task assignment")
     if user_id is not None and not user_id.strip():
         raise NodeFailure("VAR_ERROR", "Invalid user task assignment. UserId can't be empty")
@@ -54,7 +54,10 @@ def question(at: At) -> Question:
     task.user_task_def_id.version = node.user_task_def_version
     set_timestamp(task.scheduled_time, at.run.now_ms)
     form_options.fill(at, task)
-    four_eyes.of(at.run.context, task).check_user(user_id, form_options.invalid_option)
+    if user_id is None and user_group is None:
+        task.guest = form_options.string(at, node.guest) or ""
+        check_guest(task.guest, form_options.invalid_option)
+    four_eyes.of(at.run.context, task).check_user(user_id or task.guest, form_options.invalid_option)
     return Question(task, (user_id, user_group))
 
 

@@ -38,7 +38,7 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.entry import Delivery, Process, ProcessLost, QueueChanged
-from konik.statemachine.meta import signatures
+from konik.statemachine.meta import PUBLIC_URL_KEY, signatures
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.runs.tasks import (
@@ -375,7 +375,10 @@ def _delivery(task: Task, process: tuple[str, bytes], stream: int, number: int) 
     retries = version.SHARED_POLLS.is_in(active), retry_policy.class_names(task), backoff_ms
     keeps_classes = version.KEPT_CLASSES.is_in(active) and keeps_classes_of(task.context, task.plan, task.key)
     details = secret, signs_attempt, permits, *retries, keeps_classes
-    return Delivery(node, nonce, stream, number, task.number, task.task_run, task.key, *details)
+    delivery = Delivery(node, nonce, stream, number, task.number, task.task_run, task.key, *details)
+    if task.is_reminder and task.task_run.source.user_task_trigger.HasField("guest_grant"):
+        return delivery._replace(public_url=(txn.get(PUBLIC_URL_KEY) or b"").decode())
+    return delivery
 
 
 def keeps_classes_of(context: Context, plan: Plan | None, key: bytes) -> bool:

@@ -4,19 +4,20 @@ import json
 from collections import Counter
 
 from konik.api.pb.enums_pb2 import RUNNING
-from konik.api.pb.forms_pb2 import Form, GetFormRequest
+from konik.api.pb.forms_pb2 import Form, GetFormRequest, GuestForm
 from konik.api.pb.ids_pb2 import UserTaskRunId, WfRunId
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.streams_pb2 import ReadStreamRequest
 from konik.api.pb.task_requests_pb2 import ScheduledTask
-from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED
+from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, UserTaskRun
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent
 from konik.sdk import wf_run_id_text
+from konik.testing.engine import Refused
 from konik.testing.streams import Streams
 from tests.explorer import library
 from tests.explorer.constructs import Child, Timeout, Wait
-from tests.explorer.exchanges import Announced, Ballots, Collect, Poll, SignOff, Yield
+from tests.explorer.exchanges import Announced, Ballots, Collect, Invited, Poll, SignOff, Yield
 from tests.explorer.laws.rules import rule
 from tests.explorer.ledger import CANCELLATIONS, OK
 from tests.explorer.stimuli import AnswerAgain, CallBackAgain, deferring_report
@@ -114,6 +115,18 @@ def starter_and_signers_cannot_sign(t):
         for name in ("anonymous", *signers) if _form(t, step).user_task_run.status == UNASSIGNED else ():
             if not _form(t, step, name.upper()).refusal:
                 yield f"{name} may answer {step.site}"
+
+
+@rule
+def link_opens_its_form_while_that_is_open(t):
+    for step in (step for step in _sign_offs(t.after.steps) if step.site.is_a(Invited)):
+        form = t.cluster.get("GetUserTaskRun", UserTaskRunId.FromString(step.work), UserTaskRun)
+        try:
+            title = t.cluster.call_as_guest("GetGuestForm", form, GuestForm).form.user_task_run.title
+        except Refused:
+            title = ""
+        if not form.successor and title != (form.title if form.status == ASSIGNED else ""):
+            yield f"the link of {step.site} shows {title!r} for a form with the status {form.status}"
 
 
 @rule

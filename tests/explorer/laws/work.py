@@ -78,7 +78,10 @@ def _violations_of_correction(t, cluster):
         answer = CompleteUserTaskRunRequest(user_task_run_id=old.id, scheduled_time=old.scheduled_time)
         answer.user_id = old.user_id or step.call
         try:
-            cluster.call("CompleteUserTaskRun", answer, Empty)
+            if old.guest:
+                cluster.call_as_guest("AnswerGuestForm", old)
+            else:
+                cluster.call("CompleteUserTaskRun", answer, Empty)
             yield f"an answer to the earlier title of {step.site} was accepted"
         except Refused as refusal:
-            assert "another title" in refusal.message
+            assert ("is closed" if old.guest else "another title") in refusal.message

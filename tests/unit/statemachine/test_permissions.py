@@ -63,6 +63,7 @@ PAIRS = {
     for resource, names in table.items()
     for name in names.split()
 } | dict.fromkeys("Whoami GetCaller ListSchemas GetServerVersion GetMachineVersion GetUnchangedDefinition".split())
+PAIRS |= dict.fromkeys("GetGuestForm SaveGuestForm AnswerGuestForm ChargeGuestUpload".split())
 
 
 @pytest.mark.parametrize(

@@ -1,45 +1,24 @@
 /** The fields of a form, to fill in or to read. */
 
 import type { ComponentChildren } from "preact";
-import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
 import type { Command } from "../../api/hooks";
 import { useKept } from "../../api/kept";
 import { useAllowed, useDenial } from "../../api/permissions";
 import { Opener } from "../../components/dialog";
 import { Panel, Trouble } from "../../components/layout";
-import { Linked } from "../../components/linked";
 import type { Form, UserTaskRun } from "../../contract";
-import { areEqual, documentOf, type JsonObject, jsonText, MASK, own, type Values } from "../../fields/documents";
+import { areEqual, documentOf, type JsonObject, MASK, own, type Values } from "../../fields/documents";
 import type { Draft } from "../../fields/drafts";
-import { editsInMemory, useEditor, type Variable, variableOf } from "../../fields/editor";
-import { labelOf, parseSchema } from "../../fields/schema";
+import { fieldsOf, useFormFields } from "../../fields/forms";
+import { labelOf } from "../../fields/schema";
 import { entriesOf, Shown, ShownParts } from "../../fields/shown";
 import { columnsOf } from "../../fields/tables";
 import { formLink, requireUser, titleOf } from "./parts";
 
-function fieldsOf({ schema, fields = [], userTaskRun }: Form): { description?: string; variables: Variable[] } {
-  const root = parseSchema(schema);
-  const record = root.members()[0] ?? root; // The other members are its subclasses.
-  const variables = fields.map(({ name = "", displayName, type = "JSON_OBJ", required, description }) => {
-    const part = record.parts().find((each) => each.name === name);
-    const label = part?.title || displayName || labelOf(name);
-    const proposed = own(userTaskRun?.initial, name);
-    const variable = variableOf({ name, label, type, isRequired: required, hint: description }, part?.field);
-    return { ...variable, proposed: proposed && documentOf(proposed) };
-  });
-  const decision = variables.findLast(({ field }) => field.kind === "choice" && field.schema["x-buttons"]);
-  if (decision) decision.isChosenLast = true;
-  return { description: record.schema.description, variables };
-}
-
 function savesOf(task: UserTaskRun) {
   return task.events?.flatMap((each) => each.saved ?? []) ?? [];
-}
-
-/** The proposal and the saved draft. The cluster takes the mask of a secret for the value that it hides. */
-function draftOf({ initial, results }: UserTaskRun): Values {
-  return { ...initial, ...results };
 }
 
 /** It stays the same when a repair opens the form again. */
@@ -60,23 +39,7 @@ interface Props {
 
 export function AnswerForm({ form, user, command, kept: key, sendComment }: Props) {
   const task = form.userTaskRun!;
-  const { description, variables } = useMemo(() => fieldsOf(form), [form.schema]);
-  // A colleague's later draft must not change a field that the user has already read.
-  const [given, give] = useState(draftOf(task));
-  const [replaced, replace] = useState(Object.keys(editsInMemory.get(key) ?? {}));
-  const secrets = variables.filter(({ name }) => task.secretFields?.includes(name) && own(given, name)?.str === MASK);
-  const masks = Object.fromEntries(
-    secrets.flatMap(({ name }) => (replaced.includes(name) ? [] : [[name, given[name]!]])),
-  );
-  const editor = useEditor(
-    key,
-    variables.filter(({ name }) => !own(masks, name)),
-    {
-      given: Object.fromEntries(Object.entries(given).filter(([at]) => !secrets.some(({ name }) => name === at))),
-      sendsDefaults: true,
-      keepsSecrets: true,
-    },
-  );
+  const { editor, fields, masks, draftFrom, restart, replaceGiven, buttons } = useFormFields(form, key);
   const [saved, remember] = useState<object>();
 
   // The number of saves that the fields are based on. It is kept as long as the edits are.
@@ -98,9 +61,7 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
   useLayoutEffect(() => see(seen), []);
   const isReworded = seen !== wording;
   const load = () => {
-    give(draftOf(task));
-    replace([]);
-    editor.reset();
+    restart();
     acknowledge(saves.length);
   };
 
@@ -112,9 +73,7 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
     acknowledge(savesOf(stored).length);
   };
   const save = async (results: Values) => {
-    // Without a value, a field that the user has emptied would show the proposal again.
-    const emptied = Object.fromEntries(Object.keys(task.initial ?? {}).map((name) => [name, {}]));
-    await store({ ...emptied, ...masks, ...results });
+    await store(draftFrom(results));
     remember(editor.edits);
     see(wording);
   };
@@ -143,8 +102,7 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
       throw new Refusal("failed_precondition", "The form has changed, so this answer has no effect. Answer it again.");
     await sendComment();
     await answer({ ...masks, ...results });
-    give({ ...masks, ...results });
-    editor.reset();
+    replaceGiven({ ...masks, ...results });
   };
   const button = (work: () => Promise<void>) => ({
     type: "button" as const,
@@ -152,29 +110,11 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
     onClick: (event: { currentTarget: HTMLButtonElement }) =>
       event.currentTarget.form!.reportValidity() && command.run(work),
   });
-  const decision = variables.find((each) => each.isChosenLast);
   return (
     // An answer cannot be taken back, so Enter in a field must not send it.
     <form class="panel" aria-label="Your answer" onSubmit={(event) => event.preventDefault()}>
       <h2>Your answer</h2>
-      {description && (
-        <p class="faint">
-          <Linked text={description} />
-        </p>
-      )}
-      {editor.fields}
-      {secrets
-        .filter(({ name }) => own(masks, name))
-        .map(({ name, label, field }) => (
-          <p key={name}>
-            {label} has a secret value, which is kept.{" "}
-            {!field.has("x-fixed") && (
-              <button type="button" class="small" onClick={() => replace([...replaced, name])}>
-                Replace<span class="unseen"> {label}</span>
-              </button>
-            )}
-          </p>
-        ))}
+      {fields}
       <Trouble of={command.trouble} />
       {isReworded && (
         <p class="notice still" role="status">
@@ -194,20 +134,7 @@ export function AnswerForm({ form, user, command, kept: key, sendComment }: Prop
         </p>
       )}
       <footer>
-        {decision ? (
-          decision.field.choices().map(({ value, label }, index) => (
-            <button
-              class={index === 0 ? "primary" : undefined}
-              {...button(() => editor.submit(submit, { [decision.name]: { text: jsonText(value) } }))}
-            >
-              {labelOf(label)}
-            </button>
-          ))
-        ) : (
-          <button class="primary" {...button(() => editor.submit(submit))}>
-            Answer
-          </button>
-        )}
+        {buttons("Answer", submit, button)}
         <button {...button(() => editor.save(save))}>Save</button>
         <span class="faint" role="status">
           {command.isBusy ? "Sending…" : saved === editor.edits && "The draft is saved."}

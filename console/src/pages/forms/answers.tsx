@@ -13,10 +13,10 @@ import { Time } from "../../components/time";
 import type { AnsweredForm } from "../../contract";
 import { isObject, type JsonObject, parseJson } from "../../fields/documents";
 import { labelOf } from "../../fields/schema";
+import { Details } from "../../fields/forms";
 import { link, useQuery } from "../../routes";
 import { WorkflowChoice } from "../runs/filters";
 import { changedFields, Results } from "./answer";
-import { Details } from "./page";
 import { actorText, formLink } from "./parts";
 
 const PAGE_ANSWERS = 25;

@@ -45,7 +45,7 @@ export function Assign({ task }: { task: UserTaskRun }) {
   const question = task.seats
     ? `Give one seat of the vote to a person${mayChangeGroup ? ", or all its free seats to another group" : ""}.`
     : mayChangeGroup
-      ? "Assign the form to a person, to a group, or to a person in a group."
+      ? `Assign the form to a person, to a group, or to a person in a group.${task.guest ? " That ends the guest's link." : ""}`
       : `Assign the form to a person in ${task.userGroup}. Without a name, anybody in the group can claim it.`;
   return (
     <Action

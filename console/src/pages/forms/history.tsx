@@ -47,7 +47,7 @@ function eventText(event: UserTaskEvent, task: UserTaskRun, vote?: FormVote): st
   const caller = event.caller === "anonymous" ? undefined : event.caller;
   if (event.assigned) return assignmentText(event.assigned, caller);
   if (event.saved) return `saved ${by(event.saved)}`;
-  if (event.completed) return `answered ${by(vote ? event.completed : task)}`;
+  if (event.completed) return `answered ${by(vote ? event.completed : { userId: task.userId ?? task.guest })}`;
   if (event.decided) return "decided";
   if (event.commentEdited) return `a comment was edited ${by(event.commentEdited)}`;
   if (event.commentDeleted) return `a comment was deleted ${by(event.commentDeleted)}`;
@@ -59,6 +59,7 @@ function eventText(event: UserTaskEvent, task: UserTaskRun, vote?: FormVote): st
 
 function assignmentText(assigned: UserTaskEvent_UTEAssigned, caller?: string): string {
   const { oldUserId, oldUserGroup, newUserId: userId, newUserGroup: userGroup } = assigned;
+  if (!userId && !userGroup) return "sent to a guest";
   if (assigned.isEscalation) return `escalated to ${assigneeOf({ userId, userGroup })}`;
   if (caller && userGroup === oldUserGroup) {
     if (userId === caller && !oldUserId) return `claimed by ${caller}`;

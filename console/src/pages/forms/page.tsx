@@ -1,21 +1,18 @@
 /** The page of one form: what it shows, its fields, and its history. */
 
-import { useEffect, useMemo, useRef } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { call, Refusal } from "../../api/calls";
 import { useCommand, useFollowed } from "../../api/hooks";
 import { idText } from "../../api/ids";
 import { useKept } from "../../api/kept";
 import { READING, useAllowed } from "../../api/permissions";
 import { Action } from "../../components/dialog";
-import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
-import { Linked } from "../../components/linked";
+import { Empty, Fact, Facts, Header, Trouble } from "../../components/layout";
 import { Status } from "../../components/status";
 import { Deadline, Time } from "../../components/time";
 import type { Form, FormVote, GetFormRequest, UserTaskRun } from "../../contract";
-import { documentOf } from "../../fields/documents";
 import { FileRoutes } from "../../fields/files";
-import { parseSchema } from "../../fields/schema";
-import { Shown } from "../../fields/shown";
+import { Details } from "../../fields/forms";
 import { link } from "../../routes";
 import { AnswerForm, firstLink, NoAnswer, Results, Unsent } from "./answer";
 import { Assign, assign, useMayAssign } from "./assignment";
@@ -74,7 +71,7 @@ export function FormPage({ id }: { id: GetFormRequest }) {
     write();
   };
   const refusal = user && mayAnswer && form.refusal;
-  const isEditable = isOpen(task) && mayAnswer && !refusal && (!isColleagues || (mayAnswerAny && !vote));
+  const isEditable = isOpen(task) && mayAnswer && !refusal && !task.guest && (!isColleagues || (mayAnswerAny && !vote));
   wasEditable.current ||= isEditable;
   const claim = () =>
     call("littlehorse.LittleHorse/AssignUserTaskRun", {
@@ -95,7 +92,7 @@ export function FormPage({ id }: { id: GetFormRequest }) {
         }
       >
         {field}
-        {isOpen(task) && mayAnswer && (task.userId ? !isColleagues && task.userGroup : !refusal) && (
+        {isOpen(task) && mayAnswer && (task.userId ? !isColleagues && task.userGroup : !refusal && !task.guest) && (
           // It is one button, so that it keeps the focus. The second half of a double click would undo the first.
           <button onClick={(event) => event.detail < 2 && claiming.run(task.userId ? release : claim)}>
             {task.userId ? "Release" : "Claim"}
@@ -228,7 +225,7 @@ function Outcome({ form, user }: { form: Form; user: string }) {
   const caller = task.events?.findLast((each) => each.completed)?.caller;
   const ending =
     task.status === "DONE"
-      ? `Answered by ${actorText(task.userId, caller)}.`
+      ? `Answered by ${actorText(task.userId ?? task.guest, caller)}.`
       : hasExpired(task)
         ? "Nobody answered this form before its deadline."
         : "This form was cancelled.";
@@ -244,21 +241,5 @@ function Outcome({ form, user }: { form: Form; user: string }) {
       {verdict}{" "}
       {askedAgain ? <a href={linkTo(askedAgain)}>Open the new form</a> : <a href={link("forms")}>Back to the inbox</a>}
     </p>
-  );
-}
-
-export function Details({ form, title = "Details" }: { form: Form; title?: string }) {
-  const { notes, shown } = form.userTaskRun!;
-  const field = useMemo(() => parseSchema(form.shownSchema), [form.shownSchema]);
-  if (!notes && !shown) return null;
-  return (
-    <Panel title={title}>
-      {notes && (
-        <p>
-          <Linked text={notes} />
-        </p>
-      )}
-      {shown && <Shown field={field} value={documentOf(shown)} />}
-    </Panel>
   );
 }

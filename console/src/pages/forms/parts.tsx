@@ -51,13 +51,15 @@ export function isSameUser(name: string | undefined, other: string | undefined):
   return !!name && name.toLowerCase() === other?.toLowerCase();
 }
 
-export function assigneeOf({ userId, userGroup }: { userId?: string; userGroup?: string }): string {
+export function assigneeOf({ userId, userGroup, guest }: Pick<UserTaskRun, "userId" | "userGroup" | "guest">): string {
+  if (guest) return `the guest ${guest}`;
   return userId || (userGroup ? `anybody in ${userGroup}` : "anybody");
 }
 
 /** The name that was given, and the authenticated caller if that is somebody else. */
 export function actorText(name?: string, caller?: string): string {
   if (!caller || caller === "anonymous") return name || "somebody";
+  if (caller === "guest" && name !== caller) return name ? `the guest ${name}` : "the guest";
   return name && name !== caller ? `${name}, through ${caller}` : caller;
 }
 

@@ -23,6 +23,7 @@ from konik.sdk.errors import TaskSignatureError
 from konik.sdk.language import primitives
 from konik.sdk.language import votes as vote_code
 from konik.sdk.language.forms import Answer, Assignment, Comment, CommentedAnswer, Escalation, form_definition
+from konik.sdk.language.local_forms import needs_assignment
 from konik.sdk.language.validation import Arrival
 from konik.sdk.values import marked_fields, rules, schema, shown_values
 from konik.sdk.values.records import is_record
@@ -36,6 +37,7 @@ _COLLECTIONS: Final = (list, tuple, set, frozenset, dict)
 class _Reminder:
     delay_seconds: tree.Expression
     call: tasks.TaskCall
+    takes_assignment: bool
 
 
 @dataclass(frozen=True)
@@ -64,17 +66,22 @@ def _valid_answer(
 ) -> Operand:
     """Asks the same person again, with the reason and their values, until the form's class accepts the answer."""
     form: Any = given["form"].value if isinstance(given["form"], Known) else None
+    _check_guest(given, node, to)
     if not is_record(form) or not rules.needing_python(form):
         return asked(given, node, to)
     given = {name: _kept(name, operand, node, to) for name, operand in given.items()}
     answer, value, user, is_valid = to.temporary(), to.temporary(form), to.temporary(str), to.temporary(bool)
     reason = to.temporary(str)
+    guest = None if is_none(given["guest"]) else to.temporary(str)
 
     def take(arguments: Mapping[str, Operand]) -> Annotation:
         found = asked(arguments, node, to)
         to.assign(answer, to.code(found, node))
         to.assign(value, answer if asked is _ask else tree.Attribute(answer, "value"))
         to.assign(user, tree.Item(ir.call("konik.answered"), 0))
+        if guest is not None:  # After an escalation, the answer is a user's.
+            to.assign(guest, tree.Choose(ir.call("konik.is_guest_answer"), user, None))
+            to.assign(user, tree.Choose(ir.call("konik.is_guest_answer"), None, user))
         to.assign(is_valid, arrivals.is_output_validated())
         return type_of(found)
 
@@ -91,6 +98,8 @@ def _valid_answer(
         to.emit(ir.Try(attempt, [ir.Handler([to.exception_name(ValueError, node)], refusal, refused)]))
         again = {"user": Computed(user, str), "notes": _with_notes(reason, given["notes"], node, to), "distinct": NONE}
         again["initial"] = Computed(value, form)
+        if guest is not None:
+            again["guest"] = Computed(guest, str)
         if not is_none(given["distinct"]):  # A colleague who took it over could answer twice.
             again |= {"group": NONE, "escalate": Known(())}
         take(given | again)
@@ -100,6 +109,15 @@ def _valid_answer(
     names = [each.name for each in fields(_answer_class(given["comments"]))]
     parts = {name: value if name == "value" else tree.Attribute(answer, name) for name in names}
     return Computed(tree.New(to.class_id(_answer_class(given["comments"]), node), parts), kind)
+
+
+def _check_guest(given: Mapping[str, Operand], node: ast.AST, to: Translator) -> None:
+    if is_none(given["guest"]):
+        return
+    if not is_none(given["user"]) or not is_none(given["group"]):
+        raise to.refuse(node, "a guest's form has no user or group. Leave them out, or pass it on with escalate=")
+    if is_none(given["notify"]):
+        raise to.refuse(node, "guest= needs notify=, a task that sends Assignment.url. Otherwise nobody gets the link")
 
 
 def _kept(name: str, operand: Operand, node: ast.AST, to: Translator) -> Operand:
@@ -120,8 +138,8 @@ def _ask(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operan
     form: Any = given["form"].value if isinstance(given["form"], Known) else None
     if not is_record(form):
         raise to.refuse(node, "ask() takes the class of a form, such as a dataclass: ask(Approval, group='finance')")
-    if is_none(given["user"]) and is_none(given["group"]):
-        raise to.refuse(node, "ask() needs the user or the group that gets the form. Pass user=, group= or both")
+    if all(is_none(given[name]) for name in ("user", "group", "guest")):
+        raise to.refuse(node, "ask() needs the user or the group that gets the form. Pass user=, group= or guest=")
     to.check_round_trip(form, node)
     tasks.require_distinct(form, node, to)
     with to.refusing(node, TaskSignatureError):
@@ -132,7 +150,7 @@ def _ask(given: Mapping[str, Operand], node: ast.Call, to: Translator) -> Operan
     step = to.step(definition.name, Node(user_task={"user_task_def_name": definition.name}), node)
     task = step.node.user_task
     strings = {"user": task.user_id, "group": task.user_group, "notes": task.notes}
-    for name, field in (strings | {"title": task.title, "distinct": task.distinct}).items():
+    for name, field in (strings | {"title": task.title, "distinct": task.distinct, "guest": task.guest}).items():
         _string(step, field, given[name], name, node, to)
     task.is_secret = given.get("secret") == Known(True)
     _add_content(step, form, given, node, to)
@@ -221,7 +239,7 @@ def _add_due(step: ir.Step, due: Operand, node: ast.AST, to: Translator) -> None
 def _string(step: ir.Step, field: VariableAssignment, given: Operand, name: str, node: ast.AST, to: Translator) -> None:
     if not is_none(given):
         to.check_type(given, str, node, name)
-        if name in ("user", "group") and isinstance(given, Known) and not str(given.value).strip():
+        if name in ("user", "group", "guest") and isinstance(given, Known) and not str(given.value).strip():
             raise to.refuse(node, f"the form's {name} is empty. Name a {name}, or leave {name}= out")
         to.show(code := to.code(given, node), None, node, f"the form's {name}")
         to.argument(step, field, code, "str")
@@ -274,7 +292,9 @@ def _add_reminders(step: ir.Step, given: Operand, node: ast.AST, to: Translator)
     if (reminders := _listed(given, _Reminder)) is None:
         raise to.refuse(node, "the reminders must be written out in the workflow: reminders=[reminder(…), …]")
     for each in reminders:
-        action = step.node.user_task.actions.add(hook=UTActionTrigger.ON_ARRIVAL)
+        action = step.node.user_task.actions.add(
+            hook=UTActionTrigger.ON_ARRIVAL, takes_assignment=each.takes_assignment
+        )
         to.show(each.delay_seconds, None, node, "the time of a reminder")
         to.argument(step, action.delay_seconds, each.delay_seconds, "int")
         tasks.fill(step, action.task.task, each.call, node, to)
@@ -282,13 +302,11 @@ def _add_reminders(step: ir.Step, given: Operand, node: ast.AST, to: Translator)
 
 
 def _add_notification(step: ir.Step, task: Operand, node: ast.AST, to: Translator) -> None:
-    """The engine replaces the blank argument. A deploy needs its type, to compare the call with the task."""
     if is_none(task):
         return
     if not isinstance(task, Known) or not tasks.is_task(task.value):
         raise to.refuse(node, "notify takes a @task with one parameter, an Assignment. Write notify=send_link")
-    blank = tree.New(to.class_id(Assignment, node), {each.name: "" for each in fields(Assignment)})
-    call = tasks.task_call(task.value, Arguments([Computed(blank, Assignment)], {}), node, to)
+    call = tasks.task_call(task.value, _blank_assignment(node, to), node, to)
     called = call.configured.task
     if class_of(wanted := next(it.annotation for it in called.parameters if not it.is_context)) is not Assignment:
         raise to.refuse(node, f"notify passes an Assignment, and {called.name} takes {named(wanted)}. Change its type")
@@ -297,6 +315,12 @@ def _add_notification(step: ir.Step, task: Operand, node: ast.AST, to: Translato
     action = step.node.user_task.actions.add(is_notification=True)
     action.delay_seconds.literal_value.int = 0
     tasks.fill(step, action.task.task, call, node, to)
+
+
+def _blank_assignment(node: ast.AST, to: Translator) -> Arguments:
+    """The engine replaces the argument. A deploy needs its type, to compare the call with the task."""
+    blank = tree.New(to.class_id(Assignment, node), {field.name: "" for field in fields(Assignment)})
+    return Arguments([Computed(blank, Assignment)], {})
 
 
 def _add_escalations(step: ir.Step, given: Operand, node: ast.AST, to: Translator) -> None:
@@ -329,10 +353,12 @@ def reminder(node: ast.Call, to: Translator) -> Operand:
     if not isinstance(task, Known) or not tasks.is_task(task.value):
         raise to.refuse(node, "reminder() takes a timedelta or a datetime, a task, and the task's arguments")
     del arguments.positional[:2]
-    call = tasks.task_call(task.value, arguments, node, to)
+    called = task.value.task if isinstance(task.value, tasks.Configured) else task.value
+    takes_assignment = not arguments.positional and not arguments.keywords and needs_assignment(called)
+    call = tasks.task_call(task.value, _blank_assignment(node, to) if takes_assignment else arguments, node, to)
     if call.configured.task.is_async:
         raise to.refuse(node, f"{call.configured.task.name} is async, and a reminder awaits nothing. Use a plain task")
-    return Known(_Reminder(_delay_seconds(after, "reminder()", node, to), call))
+    return Known(_Reminder(_delay_seconds(after, "reminder()", node, to), call, takes_assignment))
 
 
 def reassign(node: ast.Call, to: Translator) -> Operand:
