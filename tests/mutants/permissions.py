@@ -7,6 +7,7 @@ MATRIX = PEOPLE_TESTS + "test_each_caller_may_do_what_the_matrix_says"
 FALLBACK = PEOPLE_TESTS + "test_with_groups_nobody_falls_back_to_anonymous_or_to_a_group_of_their_name"
 INBOX_TESTS = "workflows/test_inbox.py::"
 OPTION_TESTS = "workflows/test_form_options.py::"
+GUEST_TESTS = "workflows/guests/test_"
 BULK_TESTS = "workflows/test_bulk_control.py::"
 
 PEOPLE, COMMANDS = "konik.statemachine.runs.people", "konik.statemachine.commands.user_tasks"
@@ -23,6 +24,41 @@ MUTANTS = (
     ),
     Mutant(
         "people: a person acts only as themselves", PEOPLE, "given and not is_caller(reader, given)", "False", MATRIX
+    ),
+    Mutant(
+        "guests: no login answers a guest's form",
+        PEOPLE,
+        "if not reader.identity.is_guest:",
+        "if False:",
+        GUEST_TESTS + "asking.py::test_no_login_acts_as_the_guest_whatever_its_name_and_permissions",
+    ),
+    Mutant(
+        "guests: only a guest has the guests' calls",
+        ACCESS,
+        "identity.unpack(principal).is_guest != is_guest",
+        "False",
+        GUEST_TESTS + "routes.py::test_a_guest_has_its_four_rpcs_and_nobody_else_has_them",
+    ),
+    Mutant(
+        "guests: a link needs its signature",
+        "konik.statemachine.meta.guest_links",
+        "if not compare_digest(",
+        "if not content and not compare_digest(",
+        GUEST_TESTS + "routes.py::test_a_wrong_link_says_so_and_reaches_no_log",
+    ),
+    Mutant(
+        "guests: a command checks the grant",
+        "konik.statemachine.runs.guests",
+        " or grant != user_tasks.guest_grant(reader, named, grant.expiry_ms)",
+        "",
+        GUEST_TESTS + "routes.py::test_the_state_machine_checks_the_grant_again",
+    ),
+    Mutant(
+        "guests: an assignment ends the link",
+        "konik.statemachine.runs.user_tasks",
+        'task.ClearField("guest")',
+        "pass",
+        GUEST_TESTS + "asking.py::test_an_assignment_ends_the_link_and_keeps_the_draft",
     ),
     Mutant("people: a foreign form is closed", PEOPLE, "if not _is_assignee(reader, task)", "if False", MATRIX),
     Mutant("people: a colleague's claim holds", PEOPLE, "not is_caller(reader, task.user_id)", "False", MATRIX),
