@@ -36,7 +36,7 @@ class InputMatch(_message.Message):
     def __init__(self, path: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
 
 class SearchWfRunRequest(_message.Message):
-    __slots__ = ("bookmark", "limit", "wf_spec_name", "wf_spec_major_version", "wf_spec_revision", "status", "earliest_start", "latest_start", "variable_filters", "parent_wf_run_id", "show_full_tree", "id_prefix", "roots_only", "input_filters", "statuses", "call_state", "held_only")
+    __slots__ = ("bookmark", "limit", "wf_spec_name", "wf_spec_major_version", "wf_spec_revision", "status", "earliest_start", "latest_start", "variable_filters", "parent_wf_run_id", "show_full_tree", "id_prefix", "roots_only", "input_filters", "statuses", "call_state", "held_only", "started_by")
     BOOKMARK_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
@@ -54,6 +54,7 @@ class SearchWfRunRequest(_message.Message):
     STATUSES_FIELD_NUMBER: _ClassVar[int]
     CALL_STATE_FIELD_NUMBER: _ClassVar[int]
     HELD_ONLY_FIELD_NUMBER: _ClassVar[int]
+    STARTED_BY_FIELD_NUMBER: _ClassVar[int]
     bookmark: bytes
     limit: int
     wf_spec_name: str
@@ -71,7 +72,8 @@ class SearchWfRunRequest(_message.Message):
     statuses: _containers.RepeatedScalarFieldContainer[_enums_pb2.LHStatus]
     call_state: _calls_pb2.OpenCall.State
     held_only: bool
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_spec_name: _Optional[str] = ..., wf_spec_major_version: _Optional[int] = ..., wf_spec_revision: _Optional[int] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., variable_filters: _Optional[_Iterable[_Union[VariableMatch, _Mapping]]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., show_full_tree: bool = ..., id_prefix: _Optional[str] = ..., roots_only: bool = ..., input_filters: _Optional[_Iterable[_Union[InputMatch, _Mapping]]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ..., held_only: bool = ...) -> None: ...
+    started_by: str
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_spec_name: _Optional[str] = ..., wf_spec_major_version: _Optional[int] = ..., wf_spec_revision: _Optional[int] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., variable_filters: _Optional[_Iterable[_Union[VariableMatch, _Mapping]]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., show_full_tree: bool = ..., id_prefix: _Optional[str] = ..., roots_only: bool = ..., input_filters: _Optional[_Iterable[_Union[InputMatch, _Mapping]]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ..., held_only: bool = ..., started_by: _Optional[str] = ...) -> None: ...
 
 class WfRunIdList(_message.Message):
     __slots__ = ("results", "bookmark")

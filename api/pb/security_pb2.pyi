@@ -37,6 +37,7 @@ class ACLAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REASSIGN: _ClassVar[ACLAction]
     VIEW: _ClassVar[ACLAction]
     SUPERVISE: _ClassVar[ACLAction]
+    REQUEST: _ClassVar[ACLAction]
 ACL_WORKFLOW: ACLResource
 ACL_TASK: ACLResource
 ACL_EXTERNAL_EVENT: ACLResource
@@ -57,6 +58,7 @@ ANSWER: ACLAction
 REASSIGN: ACLAction
 VIEW: ACLAction
 SUPERVISE: ACLAction
+REQUEST: ACLAction
 
 class Principal(_message.Message):
     __slots__ = ("id", "created_at", "per_tenant_acls", "global_acls", "credential")

@@ -60,6 +60,7 @@ _SEARCHING: Final[Mapping[str, Schema]] = {
         enum=["running", "paused", "held", "completed", "failed"],
     ),
     "stage": _text("Only runs of the named workflow that are at this stage.", minLength=1),
+    "started_by": _text("Only runs that this user or service has started.", minLength=1),
     "since": _text("Only runs that started then or later.", format="date-time"),
     "until": _text("Only runs that started then or earlier.", format="date-time"),
     "id_prefix": _text("Only runs whose id starts with this. Without `stage`, they are ordered by id.", minLength=1),

@@ -19,6 +19,8 @@ from konik.statemachine.rejection import Code
 ADDS_DATA: Final = frozenset(
     (
         "RunWf",
+        "StartOwnRun",
+        "SendOwnRequest",
         "PutExternalEvent",
         "PutCorrelatedEvent",
         "PutRequest",

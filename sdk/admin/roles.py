@@ -7,12 +7,12 @@ from typing import Final, NamedTuple
 from konik.api.pb.credentials_pb2 import ANY_CREDENTIAL, CredentialKind
 from konik.api.pb.ids_pb2 import PrincipalId
 from konik.api.pb.queries_pb2 import PrincipalIdList, SearchPrincipalRequest
-from konik.api.pb.security_pb2 import Principal, PutPrincipalRequest, ServerACL, ServerACLs
+from konik.api.pb.security_pb2 import ACL_WORKFLOW, REQUEST, Principal, PutPrincipalRequest, ServerACL, ServerACLs
 from konik.sdk.admin.credentials import Credential, binding
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, WorkflowError
 from konik.sdk.names import ANONYMOUS
-from konik.sdk.resources.machine_version import require_konik
+from konik.sdk.resources.machine_version import require_konik, require_latest
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.searches import every_page
 
@@ -20,6 +20,8 @@ GROUP_PREFIX: Final = "/"
 """Starts the id of the principal that holds a group's ACLs."""
 LEAD: Final = "lead"
 """Its ACL also names the groups that it leads."""
+REQUESTER: Final = "requester"
+"""It has one ACL for each of its workflows."""
 
 
 class Role(NamedTuple):
@@ -37,6 +39,7 @@ def _acls(*grants: tuple[str, str]) -> ServerACLs:
 
 
 ROLES: Final = {
+    REQUESTER: Role("Starts the named workflows, and follows only their own runs.", _acls(("REQUEST", "WORKFLOW"))),
     "reviewer": Role("Answers their own forms and those of their groups.", _acls(("ANSWER", "USER_TASK"))),
     "supervisor": Role(
         "A reviewer who also sees and reassigns all forms. They can assign any form to themselves, and answer it.",
@@ -84,14 +87,22 @@ def group_id(name: str) -> str:
 
 
 def roles_in(acls: Sequence[ServerACL]) -> list[str]:
-    held = [_without_groups(acl) for acl in acls]
+    held = [_without_scope(acl) for acl in acls]
     return [name for name, role in ROLES.items() if all(acl in held for acl in role.acls.acls)]
 
 
-def _without_groups(acl: ServerACL) -> ServerACL:
+def _without_scope(acl: ServerACL) -> ServerACL:
+    """Returns the ACL without a lead's groups or a requester's workflow."""
     plain = deepcopy(acl)
     plain.ClearField("user_groups")
+    if plain.allowed_actions == [REQUEST] and plain.name:
+        plain.ClearField("name")
     return plain
+
+
+def requested_in(acls: Sequence[ServerACL]) -> list[str]:
+    """Returns the workflows for which the ACLs have the role requester."""
+    return [acl.name for acl in acls if _without_scope(acl) in ROLES[REQUESTER].acls.acls]
 
 
 def acls_in(principal: Principal, tenant: str) -> Sequence[ServerACL]:
@@ -99,30 +110,39 @@ def acls_in(principal: Principal, tenant: str) -> Sequence[ServerACL]:
 
 
 async def grant(
-    client: Client, role: str, id: str, led_groups: Sequence[str] = (), credential: Credential | None = None
+    client: Client, role: str, id: str, scope: Sequence[str] = (), credential: Credential | None = None
 ) -> bool:
     """Adds the role's ACLs to a principal or group, in the client's tenant. Returns False if it has them already.
 
-    For a lead, `led_groups` add to the earlier ones. A new principal is bound to a kind of credential, as `binding`
-    chooses it.
+    `scope` has a lead's groups or a requester's workflows, which add to the earlier ones. A new principal is bound to
+    a kind of credential, as `binding` chooses it.
     """
     principal, added = await principal_of(client, id), deepcopy(ROLES[role].acls).acls
     current = list(acls_in(principal, tenant_of(client)))
     if role == LEAD:
         await require_konik(client, "the role lead")
         earlier = {group for acl in current for group in acl.user_groups}
-        current = [acl for acl in current if _without_groups(acl) not in added]
-        added[0].user_groups.extend(sorted(earlier.union(led_groups)))
+        current = [acl for acl in current if _without_scope(acl) not in added]
+        added[0].user_groups.extend(sorted(earlier.union(scope)))
+    if role == REQUESTER:
+        await require_latest(client, "the role requester")
+        added.pop()
+        for workflow in dict.fromkeys(scope):
+            added.add(resources=[ACL_WORKFLOW], allowed_actions=[REQUEST], name=workflow)
     is_shared = id == ANONYMOUS or id.startswith(GROUP_PREFIX)
     kind = ANY_CREDENTIAL if is_shared else await binding(client, principal, credential)
     return await _replace(client, principal, [*current, *(acl for acl in added if acl not in current)], kind)
 
 
-async def revoke(client: Client, role: str, id: str) -> bool:
-    """The opposite of `grant`. The principal stays, because a caller without one can fall back to `anonymous`."""
+async def revoke(client: Client, role: str, id: str, workflows: Sequence[str] = ()) -> bool:
+    """The opposite of `grant`. The principal stays, because a caller without one can fall back to `anonymous`.
+
+    With `workflows`, a requester keeps the others.
+    """
     principal = await principal_of(client, id)
     current = acls_in(principal, tenant_of(client))
-    others = [acl for acl in current if _without_groups(acl) not in ROLES[role].acls.acls]
+    removed = [acl for acl in current if _without_scope(acl) in ROLES[role].acls.acls]
+    others = [acl for acl in current if acl not in removed or (workflows and acl.name not in workflows)]
     return role in roles_in(current) and await _replace(client, principal, others, principal.credential)
 
 

@@ -475,6 +475,7 @@ class Client(Connection):
         with them. `since` and `until` bound the start time. A filter that cannot be applied raises InvalidArgument, or
         FailedPrecondition if an earlier version did not index the input. `state` selects the runs with a call in that
         state, which `Queue` describes. `stage` selects those whose latest `stage` has exactly that text.
+        `started_by` is the authenticated caller's name, in any letter case.
         """
         require_workflow(typed := standalone.typed(workflow))
         require_searchable(typed, filters.get("where") or ())

@@ -178,19 +178,23 @@ class Request[T, R](Event[T]):
     """An event whose `@interrupt` handler replies: `change_address = Request("change-address", str, reply=bool)`.
 
     `run.request(change_address, "Rome")` returns what the handler returns, or raises its exception. The exception is
-    not raised in the workflow. Without `reply`, the handler returns None.
+    not raised in the workflow. Without `reply`, the handler returns None. With `by_starter`, the run's requester gets a
+    button that sends it.
     """
 
     @overload
-    def __init__[C](self: "Request[C, None]", name: str, content: type[C]) -> None: ...
+    def __init__[C](self: "Request[C, None]", name: str, content: type[C], *, by_starter: bool = False) -> None: ...
     @overload
-    def __init__(self, name: str, content: type[T], reply: type[R]) -> None: ...
+    def __init__(self, name: str, content: type[T], reply: type[R], *, by_starter: bool = False) -> None: ...
     @overload
-    def __init__(self: "Request[None, None]", name: str, content: None = None) -> None: ...
+    def __init__(self: "Request[None, None]", name: str, content: None = None, *, by_starter: bool = False) -> None: ...
     @overload
-    def __init__[C](self: "Request[None, C]", name: str, content: None = None, reply: type[C] = ...) -> None: ...
-    def __init__(self, name: str, content: Any = None, reply: Any = None) -> None:
+    def __init__[C](
+        self: "Request[None, C]", name: str, content: None = None, reply: type[C] = ..., *, by_starter: bool = False
+    ) -> None: ...
+    def __init__(self, name: str, content: Any = None, reply: Any = None, *, by_starter: bool = False) -> None:
         super().__init__(name, content)
+        self.by_starter = by_starter
         self.reply = cast(type[R], NoneType if reply is None else reply)
 
 

@@ -26,7 +26,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList, SearchWfRunRequest, WfRunIdList
 from konik.api.programs import stages
 from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
-from konik.sdk.resources.machine_version import require_konik
+from konik.sdk.resources.machine_version import require_konik, require_latest
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import is_record, record_of
@@ -64,6 +64,7 @@ class RunFilters(TypedDict, total=False):
     state: CallState | None
     where: Mapping[str, object] | None
     stage: str | None
+    started_by: str | None
     since: datetime | None
     until: datetime | None
 
@@ -125,11 +126,14 @@ def search_request(
     state: str | None = None,
     where: Mapping[str, object] | None = None,
     stage: str | None = None,
+    started_by: str | None = None,
     since: datetime | None = None,
     until: datetime | None = None,
 ) -> SearchWfRunRequest:
     """Builds the request for `Client.runs`. Raises ValueError for an unknown status, and ValueConversionError."""
-    request = SearchWfRunRequest(wf_spec_name=workflow)
+    if started_by is not None and not started_by.strip():
+        raise ValueError("the name of the starter is empty; give a name, or leave the filter out")
+    request = SearchWfRunRequest(wf_spec_name=workflow, started_by=started_by)
     if state is not None:
         if (call_state := STATES.get(state.strip().lower())) is None:
             raise ValueError(f"{state!r} is not the state of a call; write one of {', '.join(STATES)}")
@@ -191,6 +195,8 @@ async def matching_ids(client: "SearchClient", request: SearchWfRunRequest) -> A
     """Yields the ids of the matching runs, the latest first. It asks for each page when the previous one is used up."""
     if request.input_filters or request.statuses or request.call_state:
         await require_konik(client, "a search by inputs, for failed runs, or by the state of a call")
+    if request.started_by:
+        await require_latest(client, "a search by starter")
     page, seen = WfRunIdList(bookmark=b""), set[bytes]()
     while page.HasField("bookmark"):
         request.bookmark = page.bookmark

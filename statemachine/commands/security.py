@@ -16,6 +16,7 @@ from konik.api.pb.security_pb2 import (
     ANSWER,
     REASSIGN,
     REPAIR,
+    REQUEST,
     SUPERVISE,
     VIEW,
     WRITE_METADATA,
@@ -46,6 +47,7 @@ from konik.statemachine.storage.transaction import View
 
 _ACTIONS_SINCE = {REPAIR: version.REPAIR_PERMISSION, **dict.fromkeys((ANSWER, REASSIGN, VIEW), version.PEOPLE)}
 _ACTIONS_SINCE[SUPERVISE] = version.SUPERVISED_GROUPS
+_ACTIONS_SINCE[REQUEST] = version.REQUESTERS
 
 # The initial state: the tenant `default`, and the principal `anonymous` with all permissions.
 #

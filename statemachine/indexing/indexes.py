@@ -32,7 +32,7 @@ from konik.statemachine.indexing import samples, word_entries
 from konik.statemachine.indexing.index_keys import ANY, bounded_text, letter, optional, under, version
 from konik.statemachine.limits.names import TASK_PREFIX, is_task_name
 from konik.statemachine.plan.compiled import Plan
-from konik.statemachine.security.access import is_admin
+from konik.statemachine.security.access import ANONYMOUS, is_admin
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import (
@@ -84,13 +84,16 @@ _WF_RUN_BY_INPUT: Final = b"\x20"
 _WF_RUN_BY_SWITCH: Final = b"\x28"
 _WF_SPEC_BY_FINGERPRINT: Final = b"\x30"
 _WF_SPEC_WITH_MODULE: Final = b"\x31"
+STARTERS: Final = b"\x35"
 RANKED_FORMS: Final = b"\x61"
 ANSWERS: Final = b"\x62"
 INPUT_WORDS: Final = b"\x81"
 VARIABLE_WORDS: Final = b"\x82"
 CHILD_IDS: Final = b"\x83"
 
-_BY_VALUE: Final = frozenset({_WF_RUN_BY_INPUT, _VARIABLE, _WF_RUN_BY_PARENT, INPUT_WORDS, VARIABLE_WORDS, CHILD_IDS})
+_BY_VALUE: Final = frozenset(
+    {_WF_RUN_BY_INPUT, _VARIABLE, _WF_RUN_BY_PARENT, INPUT_WORDS, VARIABLE_WORDS, CHILD_IDS, STARTERS}
+)
 
 LAST_RANK: Final = 2**63
 """The rank of an open form without a due time."""
@@ -171,6 +174,17 @@ def wf_runs_of_parent(tenant: str, parent: WfRunId) -> bytes:
     return under(tenant, _WF_RUN_BY_PARENT, keys.wf_run_text(parent))
 
 
+def wf_runs_of_starter(tenant: str, name: str, is_child: bool) -> tuple[bytes, ...]:
+    """WfRuns by `started_by`, in any letter case. There is no prefix for a schedule or an unauthenticated caller."""
+    name = folded(name)
+    return () if name in ("", ANONYMOUS) else (_cached_under(tenant, STARTERS, name) + bytes([is_child]),)
+
+
+def requested_wf_runs(tenant: str, name: str, credential: int) -> bytes:
+    """The WfRuns of exactly one requester, so that no bookmark has the id of a namesake's run."""
+    return under(tenant, STARTERS, name) + b"\2" + keys.number(credential)
+
+
 def all_inputs(tenant: str) -> bytes:
     """The common prefix of `wf_runs_with_input`."""
     return keys.INDEX + keys.text(tenant) + _WF_RUN_BY_INPUT
@@ -193,11 +207,11 @@ def all_words(tenant: str, index: bytes) -> bytes:
 
 def with_words(tenant: str, index: bytes, wf_spec: str, entries: Sequence[str]) -> list[bytes]:
     """Objects with each of these entries in INPUT_WORDS, VARIABLE_WORDS or CHILD_IDS, whatever their field."""
-    prefix = _words_of_wf_spec(tenant, index, wf_spec)
+    prefix = _cached_under(tenant, index, wf_spec)
     return [prefix + bounded_text(entry, keys.rare_text) for entry in entries]
 
 
-_words_of_wf_spec: Final = keys.cached(CACHED_GROUPS)(under)
+_cached_under: Final = keys.cached(CACHED_GROUPS)(under)
 
 
 def task_runs(tenant: str, task_def: str, status: int | None = None) -> bytes:
@@ -352,17 +366,22 @@ def _wf_run_facts(context: IndexedContext, wf_run: WfRun) -> Facts:
     origin = _version_of(wf_run.switched_from) if wf_run.HasField("switched_from") else None
     spec = _version_of(wf_run.wf_spec_id)
     child = None if parent is None else id.id
-    return child, spec, parent, origin, samples.top_level(spec[0], keys.wf_run_text(id)), wf_run.status
+    credential = wf_run.requester_credential if wf_run.HasField("requester_credential") else None
+    level = samples.top_level(spec[0], keys.wf_run_text(id))
+    return (child, wf_run.started_by, credential), spec, parent, origin, level, wf_run.status
 
 
 def _wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
     """A child is also found by its own id, which its parent shows. The table of runs has it after the parent's."""
-    shared = _shared_wf_run_groups(tenant, facts[1:])
-    return shared if facts[0] is None else (*shared, *with_words(tenant, CHILD_IDS, facts[1][0], facts[:1]))
+    child, starter, credential = facts[0]
+    groups = shared_wf_run_groups(tenant, facts[1:]) + wf_runs_of_starter(tenant, starter, child is not None)
+    if credential is not None:
+        groups += (requested_wf_runs(tenant, starter, credential),)
+    return groups if child is None else (*groups, *with_words(tenant, CHILD_IDS, facts[1][0], [child]))
 
 
 @lru_cache(maxsize=CACHED_GROUPS)
-def _shared_wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
+def shared_wf_run_groups(tenant: str, facts: Facts) -> tuple[bytes, ...]:
     (name, *version), parent, origin, level, status = facts
     known = [(None, None)] if is_task_name(name) else [(None, None), (version[0], None), version]
     groups = [wf_runs(tenant, name, major, revision, end) for major, revision in known for end in (None, status)]

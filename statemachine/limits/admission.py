@@ -95,6 +95,7 @@ _FIELDS_BY_LIMIT: Final = {
         AssignUserTaskRunRequest.reason CancelUserTaskRunRequest.reason CreateBulkJobRequest.reason
         ApplyWorkflowMigrationPlanRequest.reason ApplyWorkflowMigrationPlanRequest.caller MigrateWfSpecRequest.reason
         SwitchRule.reason SwitchRule.caller ServerACL.user_groups[]
+        GetStartFormRequest.key SendOwnRequestRequest.name
     """,
     CRON_BYTES_MAX: "ScheduleWfRequest.cron_expression EditScheduleRequest.cron_expression",
     RUN_ID_BYTES_MAX: "RunWfRequest.id ConvertInputsRequest.id",
@@ -139,7 +140,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListCallsRequest.bookmark ListFormsRequest.bookmark ListFormsRequest.user_id GetFormRequest.user_id
         ListAnswersRequest.bookmark ListAnswersRequest.user_id ListRunRowsRequest.bookmark
         ListFormsRequest.assignee ConvertAnswerRequest.user_id
-        ListSchemasRequest.bookmark
+        ListSchemasRequest.bookmark ListOwnRunsRequest.bookmark SearchWfRunRequest.started_by
         FindRunsRequest.bookmark FindRunsRequest.text
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
     """,
@@ -178,6 +179,9 @@ _FIELDS_BY_LIMIT: Final = {
         AuditRequest.wf_run_id AuditRequest.principal AwaitWorkflowEventsRequest.after
         CountNodeRunRequest.WfSpecFilter.wf_spec_name CountRecentRunsRequest.wf_spec_name
         GetStepTimesRequest.wf_spec_name
+        GetStartFormRequest.wf_spec_name StartOwnRunRequest.wf_spec_name StartOwnRunRequest.inputs[]
+        SendOwnRequestRequest.wf_spec_name AnswerOwnFormRequest.wf_spec_name AnswerOwnFormRequest.results[]
+        CheckOwnUploadRequest.wf_spec_name
         CountTaskRunRequest.task_def_name GetLatestUserTaskDefRequest.name GetLatestWfSpecRequest.name
         ListIncidentRunsRequest.wf_spec_name ListIncidentsRequest.wf_spec_name ListSchedulesRequest.wf_spec_name
         SearchExternalEventDefRequest.prefix SearchPrincipalRequest.tenant_id SearchQuotaRequest.tenant_id
@@ -236,6 +240,7 @@ _FIELDS_BY_LIMIT: Final = {
         RunWfRequest.variables ScheduleWfRequest.variables TimeZone.transitions TimeZone.offsets
         EditScheduleRequest.variables EditScheduleRequest.removed_variables
         CompleteUserTaskRunRequest.results SaveUserTaskRunProgressRequest.results GuestRequest.results
+        StartOwnRunRequest.inputs AnswerOwnFormRequest.results
         PutPrincipalRequest.per_tenant_acls ServerACLs.acls
         AwaitWorkflowEventRequest.workflow_events_to_ignore HeldAttempts.attempts TaskSet.queues
     """,

@@ -196,16 +196,16 @@ def get_outcome(reader: Reader, request: GetOutcomeRequest) -> Outcome:
         raise not_found(f"{id} is a run of {wf_run.wf_spec_id.name}, and not of {request.wf_spec_name}")
     try:
         if not request.HasField("request"):
-            return _finished(reader, wf_run, outcomes.await_wf_run(reader, wf_run.id).thread_runs[0], ("result", ""))
+            return finished(reader, wf_run, outcomes.await_wf_run(reader, wf_run.id).thread_runs[0], ("result", ""))
         event = ExternalEventId(wf_run_id=wf_run.id, external_event_def_id=request.request, guid=request.request_guid)
-        return _finished(reader, wf_run, outcomes.await_reply(reader, event), ("reply", request.request.name))
+        return finished(reader, wf_run, outcomes.await_reply(reader, event), ("reply", request.request.name))
     except Rejection as rejection:
         if request.wait or not rejection.awaits:
             raise
     return Outcome(status=wf_run.status, is_held=wf_run.threads_held > 0)
 
 
-def _finished(reader: Reader, wf_run: WfRun, thread: ThreadRun, output: Key) -> Outcome:
+def finished(reader: Reader, wf_run: WfRun, thread: ThreadRun, output: Key) -> Outcome:
     plan, outcome = reader.plan(tables.wf_spec_key(reader.tenant, thread.wf_spec_id)), Outcome(status=thread.status)
 
     def as_json(value: VariableValue, key: Key) -> str:

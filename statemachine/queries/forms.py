@@ -185,20 +185,25 @@ def _supervised(reader: Reader, request: ListFormsRequest) -> list[_Selection]:
 
 def _with_spellings(reader: Reader, selections: list[_Selection]) -> list[_Selection]:
     """Adds the other spellings under which forms were given to the selected user."""
-
-    def seek(prefix: bytes, start: bytes) -> Pair | None:
-        return reader.first(prefix + start, keys.after(prefix))
-
     found = dict.fromkeys(selections)
     for status, user in dict.fromkeys((selection.status, selection.user) for selection in selections):
         if user is None or not _matches_any_case(reader, user):
             continue
-        prefix = indexes.users_with_forms(reader.tenant, status)
-        similar = map(keys.shown, skip_scans.matching(seek, prefix, typed_text.folded(user), equal=True))
-        names = [name for name in similar if folded(name) == folded(user)]
+        names = spellings(reader, status, user)
         own = [selection for selection in selections if (selection.status, selection.user) == (status, user)]
         found |= dict.fromkeys(selection._replace(user=name) for name in names for selection in own)
     return list(found)
+
+
+def spellings(reader: Reader, status: UserTaskRunStatus, user: str) -> list[str]:
+    """Returns the user's name, and its other spellings under which forms with this status are stored."""
+
+    def seek(prefix: bytes, start: bytes) -> Pair | None:
+        return reader.first(prefix + start, keys.after(prefix))
+
+    prefix = indexes.users_with_forms(reader.tenant, status)
+    similar = map(keys.shown, skip_scans.matching(seek, prefix, typed_text.folded(user), equal=True))
+    return [user, *(name for name in similar if name != user and folded(name) == folded(user))]
 
 
 def _matches_any_case(reader: Reader, user: str) -> bool:

@@ -43,7 +43,8 @@ def list_run_rows(reader: Reader, request: ListRunRowsRequest) -> RunRowList:
 def _row(reader: Reader, wf_run: WfRun, request: ListRunRowsRequest) -> ExportRow:
     spec = wf_run.wf_spec_id
     plan = reader.plan(tables.wf_spec_key(reader.tenant, spec))
-    inputs = {} if plan is None else _inputs(reader, wf_run, plan, {path.partition(".")[0] for path in request.inputs})
+    wanted = {path.partition(".")[0] for path in request.inputs}
+    inputs = {} if plan is None else inputs_of(reader, wf_run, plan, wanted)
     row = ExportRow(run=keys.wf_run_text(wf_run.id))
     if request.inputs:
         chosen: dict[str, Part] = {}
@@ -67,7 +68,7 @@ def _row(reader: Reader, wf_run: WfRun, request: ListRunRowsRequest) -> ExportRo
     return row
 
 
-def _inputs(reader: Reader, wf_run: WfRun, plan: Plan, wanted: set[str]) -> dict[str, Part]:
+def inputs_of(reader: Reader, wf_run: WfRun, plan: Plan, wanted: set[str]) -> dict[str, Part]:
     """Returns the values with which a `@workflow` run has started, and a builder workflow's current variables."""
     prefix = keys.wf_run(reader.tenant, wf_run.id)
     module = plan.programs.typed.document

@@ -29,7 +29,7 @@ _OF_PARTS = (ACL_EXTERNAL_EVENT, RUN), (ACL_USER_TASK, READ), (ACL_USER_TASK, RU
 @query("ListSchemas", ListSchemasRequest, None)
 def list_schemas(reader: Reader, request: ListSchemasRequest) -> SchemaList:
     """Describes the current versions. Raises FAILED_PRECONDITION for too many names, or an outdated bookmark."""
-    page, names, size = SchemaList(), _names(reader, request.prefix), 0
+    page, names, size = SchemaList(), wf_spec_names(reader, request.prefix), 0
     may_use_parts = any(reader.allows(each, None) for each in _OF_PARTS)
     may_serve = all(reader.allows((ACL_TASK, each), None) for each in (RUN, READ))
     if not (may_use_parts or may_serve) and not any(reader.allows((ACL_WORKFLOW, each), None) for each in (RUN, READ)):
@@ -54,7 +54,7 @@ def list_schemas(reader: Reader, request: ListSchemasRequest) -> SchemaList:
 def failures_of(reader: Reader, task: str) -> set[str]:
     """Returns the business errors that are listed for a declared task: those of each current version that calls it."""
     found = set[str]()
-    for name in _names(reader, ""):
+    for name in wf_spec_names(reader, ""):
         stored = reader.txn.get(latest_key(reader, name, None, None) or b"") or b""
         if task.encode() in stored:  # This spares the other versions their parsing.
             typed = Programs(WfSpec.FromString(stored)).typed
@@ -67,7 +67,7 @@ def _bookmark(name: str) -> bytes:
     return blake2b(name.encode(), digest_size=16).digest()
 
 
-def _names(reader: Reader, prefix: str) -> Iterator[str]:
+def wf_spec_names(reader: Reader, prefix: str) -> Iterator[str]:
     """Yields the WfSpecs of the workflows and jobs with that prefix. Their older versions cost nothing."""
     every, count = indexes.wf_specs(reader.tenant), 0
     for each in [prefix] if TASK_PREFIX.startswith(prefix) else [prefix, TASK_PREFIX + prefix]:

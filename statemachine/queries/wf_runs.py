@@ -11,6 +11,7 @@ from konik.api.pb.incidents_pb2 import Incident, IncidentRun
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.programs.steps.forms import folded
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits import PAGE_ENTRIES_MIN, PAGE_LOOKUPS_MIN, PAGE_MISSES_MAX, PAGE_SKIPPED_IDS_MAX
@@ -86,6 +87,8 @@ def find[Page: Results](reader: Reader, request: SearchWfRunRequest, page: Page,
             pick = _then(pick, partial(_with_call, reader, request))
         if request.held_only:
             pick = _then(pick, partial(_with_hold, reader))
+        if request.started_by:
+            pick = _then(pick, partial(_with_starter, reader, request.started_by))
         is_index_only = pick is None and scan is None
         if request.roots_only or request.id_prefix:
             pick = _then(pick, partial(_by_id, request))
@@ -111,7 +114,7 @@ def find[Page: Results](reader: Reader, request: SearchWfRunRequest, page: Page,
         if reader.last_first:
             raise invalid("a search with id_prefix cannot be reversed; use the default order")
         return add(*_starting_with(reader, request.id_prefix, request, filters), looks_up=True)
-    if request.input_filters or request.statuses:
+    if request.input_filters or request.statuses or _of_starter(reader, request):
         is_by_arguments = bool(request.input_filters) and is_task_name(request.wf_spec_name)
         arguments = argument_filters(reader, request) if is_by_arguments else []
         conditions = _conditions(reader, request, arguments)
@@ -178,6 +181,20 @@ def _with_hold(reader: Reader, id: bytes) -> bytes | None:
     return id if get(reader, WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id))).threads_held else None
 
 
+def _with_starter(reader: Reader, name: str, id: bytes) -> bytes | None:
+    wf_run = get(reader, WF_RUNS, wf_run_key(reader.tenant, WfRunId.FromString(id)))
+    return id if folded(wf_run.started_by) == folded(name) else None
+
+
+def _of_starter(reader: Reader, request: SearchWfRunRequest) -> list[bytes]:
+    """Returns the groups of the request's starter, or nothing if that index does not serve the search."""
+    if not request.started_by or request.HasField("parent_wf_run_id"):
+        return []
+    roots = indexes.wf_runs_of_starter(reader.tenant, request.started_by, False)
+    children = () if request.roots_only else indexes.wf_runs_of_starter(reader.tenant, request.started_by, True)
+    return [*roots, *children]
+
+
 def _by_id(request: SearchWfRunRequest, raw: bytes) -> bytes | None:
     """Applies the criteria that the id alone decides."""
     id = WfRunId.FromString(raw)
@@ -201,7 +218,7 @@ def _check(request: SearchWfRunRequest) -> None:
 
 
 def _conditions(reader: Reader, request: SearchWfRunRequest, arguments: Sequence[ArgumentFilter]) -> list[Condition]:
-    """Returns the index groups for a search by inputs or by several statuses. An empty condition matches nothing."""
+    """Returns the index groups for a search by inputs, starter or statuses. An empty condition matches nothing."""
     if request.HasField("parent_wf_run_id") and request.show_full_tree:
         raise invalid("show_full_tree cannot be combined with input_filters or statuses; search each parent's children")
     statuses: list[int | None] = [each for each in sorted(set(request.statuses)) if in_key(each)]
@@ -215,7 +232,9 @@ def _conditions(reader: Reader, request: SearchWfRunRequest, arguments: Sequence
         conditions = [_indexes(reader, request), *(each.groups for each in arguments if each.groups)]
     else:
         conditions = [[group] for group in groups_of(reader, request, statuses)]
-    if statuses != [None] or request.HasField("wf_spec_major_version"):
+    if of_starter := _of_starter(reader, request):
+        conditions.insert(0, of_starter)  # A search waits for the backfill of its first group.
+    if statuses != [None] or request.HasField("wf_spec_major_version") or (of_starter and request.wf_spec_name):
         conditions.append([group for status in statuses for group in _indexes(reader, request, status)])
     if request.HasField("parent_wf_run_id"):
         conditions.append([indexes.wf_runs_of_parent(reader.tenant, request.parent_wf_run_id)])

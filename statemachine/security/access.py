@@ -40,6 +40,7 @@ from konik.api.pb.security_pb2 import (
     ALL_ACTIONS,
     ANSWER,
     READ,
+    REQUEST,
     RUN,
     SUPERVISE,
     VIEW,
@@ -79,9 +80,11 @@ class Holder(NamedTuple):
         return self.principal.global_acls.acls
 
 
-_VISITOR: Final = Holder(
-    Principal(global_acls=ServerACLs(acls=[ServerACL(resources=[ACL_USER_TASK], allowed_actions=[ANSWER])])), False
+_VISITOR_ACLS: Final = (
+    ServerACL(resources=[ACL_USER_TASK], allowed_actions=[ANSWER]),
+    ServerACL(resources=[ACL_WORKFLOW], allowed_actions=[REQUEST]),
 )
+_VISITOR: Final = Holder(Principal(global_acls=ServerACLs(acls=_VISITOR_ACLS)), False)
 
 
 def authorise(

@@ -28,7 +28,7 @@ class CallerIdentity(NamedTuple):
     is_login: bool = False
     """Whether the caller has a user's token, and not a service's token or a certificate."""
     is_visitor: bool = False
-    """Whether it is a user of `konik dev`, who may answer forms without an ACL."""
+    """Whether it is a user of `konik dev`, who is a reviewer and a requester without an ACL."""
     ignores_case: bool = False
     """Whether its name in any letter case is this caller."""
     is_service: bool = False

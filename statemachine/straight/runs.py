@@ -38,9 +38,9 @@ class Runs:
         self._has_words = version.INDEXED_WORDS.is_active(context.txn)
         self.subject = tenant, WORKFLOW_METRIC, *spec
         self.node_runs = counts.node_runs(tenant, *spec)
-        groups = indexes.INDEXED[WF_RUNS].groups
-        self.running = groups(tenant, (None, spec, None, None, 0, RUNNING))
-        self.completed = groups(tenant, (None, spec, None, None, 0, COMPLETED))
+        self._has_starters = version.REQUESTERS.is_active(context.txn)
+        self.running = indexes.shared_wf_run_groups(tenant, (spec, None, None, 0, RUNNING))
+        self.completed = indexes.shared_wf_run_groups(tenant, (spec, None, None, 0, COMPLETED))
         self.moves = [(old, new) for old, new in zip(self.running, self.completed, strict=True) if old != new]
         self.retention = retention_rules.choose(context, plan.name, plan.retention)
         self.is_retention_declared = self.retention == plan.retention
@@ -56,6 +56,10 @@ class Runs:
         level = samples.top_level(self._spec[0], id)
         is_sampled = level and version.SAMPLED_RUNS.is_active(context.txn)
         return samples.groups(context.tenant, level, *self._spec) if is_sampled else []
+
+    def of_starter(self, context: Context, wf_run: WfRun) -> tuple[bytes, ...]:
+        """Returns the run's key prefix in the index of starters, if it has one."""
+        return indexes.wf_runs_of_starter(context.tenant, wf_run.started_by, False) if self._has_starters else ()
 
     def with_inputs(self, context: Context, inputs: Sequence[tuple[str, str]]) -> list[bytes]:
         """Returns the run's key prefixes for the paths and texts of its inputs."""
@@ -128,7 +132,8 @@ def on_retention_expired(context: Context, timer: Timer) -> None:
 
     context.effects.append(KeyChanged(prefix))
     suffix, offset, node_runs = keys.long(milliseconds(wf_run.start_time)) + keys.rare_text(name), len(prefix), 0
-    deleted = [key, *[group + suffix for group in (*runs.completed, *runs.sampled(context, name))]]
+    groups = *runs.completed, *runs.sampled(context, name), *runs.of_starter(context, wf_run)
+    deleted = [key, *[group + suffix for group in groups]]
     for key, raw in parts:
         part = key[offset : offset + 1]
         if part in runs.bare_parts:

@@ -148,7 +148,7 @@ class RunTemplate:
         context.counted.append((runs.subject, "started", 0))
 
         writes = self._new_variables(context, prefix, name, values)
-        groups = [*runs.running, *runs.sampled(context, name)]
+        groups = [*runs.running, *runs.sampled(context, name), *runs.of_starter(context, wf_run)]
         if texts := self._texts(values):
             record = RunInputs(id=id, wf_spec_name=plan.name, start_time=now)
             for path, text in texts:

@@ -133,8 +133,9 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _list_run_rows: "ListRunRows",
     _by_optional_run("wf_run_id", ALL): "PreviewMigration",
     _by_optional_run("wf_run_id", DEFINITIONS): "ConvertEvent",
-    _by(slots.of_wf_run): "GetWfRun AwaitWfRun",
-    _by(slots.of_wf_run, "id"): "DeleteWfRun",
+    _by(slots.of_wf_run): "GetWfRun AwaitWfRun GetOwnRun",
+    _by(slots.of_wf_run, "id"): "DeleteWfRun StartOwnRun SendOwnRequest CheckOwnUpload",
+    _by(slots.of_wf_run, "id.wf_run_id"): "AnswerOwnForm",
     _by(slots.of_wf_run, "wfRun_id"): "ApplyWorkflowMigrationPlan",
     _by(slots.of_wf_run, "task_run_id.wf_run_id"): """
         ReportTask PutCheckpoint AwaitTaskPermit RenewLease ConvertCall ConvertReport ListCallFiles
@@ -185,6 +186,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutTenant SearchTenant PutPrincipal DeletePrincipal SearchPrincipal PutQuota DeleteQuota SearchQuota
         RegisterTaskWorker GetTaskWorkerGroup ListQuotaUsageMetrics GetMachineVersion
         PutSubscription DeleteSubscription PauseQueues CheckEvent ListSchemas GetUnchangedDefinition
+        ListStartForms GetStartForm
     """,
     # Reads of one definition, of which every partition has a copy.
     _always(ANY): """
@@ -195,7 +197,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     # Indexes, counts, metric windows and task queues, which each partition keeps for its own objects.
     _always(ALL): """
         SearchVariable SearchNodeRun SearchTaskRun SearchUserTaskRun SearchScheduledWfRun ListSchedules
-        FindRuns ListRetentionChanges ListForms ListAnswers
+        FindRuns ListOwnRuns ListRetentionChanges ListForms ListAnswers
         SearchExternalEvent SearchWorkflowEvent SearchCorrelatedEvent ListIncidents ListIncidentRuns
         CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues ListCalls GetTaskTimes GetStepTimes
         ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow

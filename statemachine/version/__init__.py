@@ -542,6 +542,8 @@ STRICT_COMPLETIONS: Final = Change(8)
 """A result that `CompleteTask` sends to a job or a strict workflow gets the strict check."""
 BOUND_PRINCIPALS: Final = Change(8)
 """A principal can be bound to one kind of credential."""
+REQUESTERS: Final = Change(8)
+"""The action REQUEST can be granted, and runs are indexed by their starter. See `runs/requesters.py`."""
 SECRET_FIELDS: Final = Change(8)
 """Every masked field of a form is secret. The compiler of an earlier language version lists only `Masked` ones."""
 SHOWN_REPLIES: Final = Change(8)

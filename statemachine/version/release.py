@@ -230,6 +230,10 @@ _ADDED_IN_8: Final = {
     "RunSelection": "wf_spec_name runs",
     "RunSelection.Run": "id instance",
     "PutPrincipalRequest": "credential",
+    "InterruptDef": "by_starter",
+    "StartOwnRunRequest": "wf_spec_name id inputs",
+    "SendOwnRequestRequest": "wf_spec_name id name content",
+    "AnswerOwnFormRequest": "wf_spec_name id scheduled_time results",
     "PutStandaloneTaskRequest": "has_default_name",
     "RepairAction.Assign": "accept",
     "VariableValue": "claim",
@@ -291,6 +295,7 @@ INDEXES: Final[Mapping[bytes, NewIndex]] = MappingProxyType(
     {
         indexes.RANKED_FORMS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS),
         samples.LETTER: NewIndex(version.SAMPLED_RUNS, WF_RUNS, _RUNS),
+        indexes.STARTERS: NewIndex(version.REQUESTERS, WF_RUNS, _RUNS),
         indexes.ANSWERS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS),
         indexes.INPUT_WORDS: NewIndex(version.INDEXED_WORDS, RUN_INPUTS, _INPUTS),
         indexes.VARIABLE_WORDS: NewIndex(version.INDEXED_WORDS, VARIABLES, keys.WF_RUN),

@@ -38,6 +38,9 @@ Users = Annotated[
     list[str] | None,
     typer.Option("--user", metavar="NAME", help="A user or service, as its token or certificate names it. Repeatable."),
 ]
+Workflows = Annotated[
+    list[str] | None, typer.Option("--workflow", metavar="NAME", help="For a requester: a workflow. Repeatable.")
+]
 CredentialOption = Annotated[
     Credential | None,
     typer.Option(
@@ -58,19 +61,22 @@ def grant(
     led: Annotated[
         list[str] | None, typer.Option("--of", metavar="GROUP", help="For a lead: a group that they lead. Repeatable.")
     ] = None,
+    workflows: Workflows = None,
     credential: CredentialOption = None,
 ) -> None:
     """Add a role's permissions in the tenant. Groups count on listeners that have oauth.groups_claim."""
     role, ids = _known(role), _ids(groups, users)
     if (role == roles.LEAD) != bool(led):
         raise UsageError("the role lead, and no other, needs the groups that it leads: --of GROUP")
+    if (role == roles.REQUESTER) != bool(workflows) or not all(workflows or ()):
+        raise UsageError("the role requester, and no other, needs the names of its workflows: --workflow NAME")
     if credential is not None and not users:
         raise UsageError("--credential is for a principal; name one with --user")
 
     async def grant_all(client: Client) -> None:
         for id in ids:
-            is_changed = await roles.grant(client, role, id, led or (), credential)
-            _report(client, id, "now has" if is_changed else "already has", role)
+            is_changed = await roles.grant(client, role, id, led or workflows or (), credential)
+            _report(client, id, "now has" if is_changed else "already has", _with_workflows(role, workflows))
             if (kind := (await roles.principal_of(client, id)).credential) != ANY_CREDENTIAL:
                 typer.echo(f"note: the role applies only to the {name_of(kind)} with that name", err=True)
         if role == "supervisor":
@@ -84,14 +90,22 @@ def grant(
 
 @app.command()
 def revoke(
-    role: Role, groups: Groups = None, users: Users = None, server: Server = None, certificates: Certificates = None
+    role: Role,
+    groups: Groups = None,
+    users: Users = None,
+    server: Server = None,
+    certificates: Certificates = None,
+    workflows: Workflows = None,
 ) -> None:
     """Remove a role's permissions in the tenant. A user keeps the roles of their groups."""
     role, ids = _known(role), _ids(groups, users)
+    if workflows and role != roles.REQUESTER:
+        raise UsageError("--workflow is only for the role requester")
 
     async def revoke_all(client: Client) -> None:
         for id in ids:
-            _report(client, id, "no longer has" if await roles.revoke(client, role, id) else "did not have", role)
+            is_changed = await roles.revoke(client, role, id, workflows or ())
+            _report(client, id, "no longer has" if is_changed else "did not have", _with_workflows(role, workflows))
 
     ask_cluster(server, certificates, revoke_all)
 
@@ -115,6 +129,10 @@ def _kind_and_name(id: str) -> tuple[str, str]:
     return "group" if id.startswith(roles.GROUP_PREFIX) else "user", id.removeprefix(roles.GROUP_PREFIX)
 
 
+def _with_workflows(role: str, workflows: list[str] | None) -> str:
+    return f"{role} of {printable(' and '.join(workflows))}" if workflows and role == roles.REQUESTER else role
+
+
 def _report(client: Client, id: str, verb: str, role: str) -> None:
     kind, name = _kind_and_name(id)
     typer.echo(f"the {kind} {printable(name)} {verb} the role {role} in the tenant {tenant_of(client)}")
@@ -136,9 +154,13 @@ async def _holders(client: Client) -> list[dict[str, Any]]:
     for principal in await roles.principals(client):
         if acls := roles.acls_in(principal, tenant_of(client)):
             (kind, name), held = _kind_and_name(principal.id.id), roles.roles_in(acls)
-            others = len(acls) - sum(len(roles.ROLES[each].acls.acls) for each in held)
+            workflows = roles.requested_in(acls)
+            of_roles = sum(len(roles.ROLES[role].acls.acls) for role in held if role != roles.REQUESTER)
+            others = len(acls) - of_roles - len(workflows)
             credential = name_of(principal.credential)
             found.append({"kind": kind, "name": name, "credential": credential, "roles": held, "other_acls": others})
+            if workflows:
+                found[-1]["workflows"] = workflows
     return found
 
 
@@ -146,5 +168,6 @@ def _table(found: list[dict[str, Any]]) -> Table:
     table = Table("kind", "name", "credential", "roles", "other ACLs")
     for each in found:
         name = Text(printable(each["name"]))
-        table.add_row(each["kind"], name, each["credential"], ", ".join(each["roles"]), str(each["other_acls"]))
+        held = Text(", ".join(_with_workflows(role, each.get("workflows")) for role in each["roles"]))
+        table.add_row(each["kind"], name, each["credential"], held, str(each["other_acls"]))
     return table

@@ -73,6 +73,9 @@ def list_runs(
         str | None, typer.Option(help=f"Only runs with a call of a task in this state: {', '.join(STATES)}.")
     ] = None,
     stage: Annotated[str | None, typer.Option(help="Only runs of the named workflow that are at this stage.")] = None,
+    started_by: Annotated[
+        str | None, typer.Option(metavar="NAME", help="Only runs that this user or service has started.")
+    ] = None,
     version: Annotated[
         str | None, typer.Option(help="Only runs that are in this version of the workflow now, such as 0.3.")
     ] = None,
@@ -120,7 +123,9 @@ def list_runs(
             raise UsageError(f"--{option} filters by a {option} of one workflow; name the workflow")
     start, end = period(since, until)
     with as_usage_error(ValueError):
-        request = search_request(workflow, status=status, state=state, stage=stage, since=start, until=end)
+        request = search_request(
+            workflow, status=status, state=state, stage=stage, started_by=started_by, since=start, until=end
+        )
     request.id_prefix, request.roots_only = (id or "").strip(), not children and workflow is None
 
     # An export first looks for one run, so that a wrong filter is refused before any file is replaced.

@@ -1,15 +1,17 @@
 """The routes that upload and fetch a `File`. A caller gets only a file that is in a value which it can read."""
 
 import json
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from http import HTTPStatus
 from typing import Final
 
+from google.protobuf.message import Message
 from starlette.responses import Response
 
 from konik.api.inputs import media_types
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import ListVariablesRequest, VariableList
+from konik.api.pb.requesters_pb2 import CheckOwnUploadRequest, OwnRun
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.schemas_pb2 import CallFiles, ListCallFilesRequest
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, CompleteUserTaskRunRequest, UserTaskRun
@@ -32,8 +34,22 @@ _MEDIA_TYPE_CHARACTERS_MAX: Final = 255
 
 async def upload_for_start(exchange: HttpExchange) -> Response:
     run = exchange.path["id"]
-    await exchange.require_permission("RunWf", RunWfRequest(wf_spec_name=exchange.path["name"], id=run))
+    try:
+        await exchange.require_permission("RunWf", RunWfRequest(wf_spec_name=exchange.path["name"], id=run))
+    except Problem as problem:
+        own = CheckOwnUploadRequest(wf_spec_name=exchange.path["name"], id=WfRunId(id=run))
+        await _as_requester(exchange, problem, "CheckOwnUpload", own)
     return await upload(exchange, run)
+
+
+async def _as_requester(exchange: HttpExchange, refusal: Problem, method: str, request: Message) -> bytes:
+    """Asks a requester's query after the general call was refused. A caller who is no requester gets that refusal."""
+    if refusal.status is not HTTPStatus.FORBIDDEN:
+        raise refusal
+    try:
+        return await exchange.ask(method, request)
+    except Problem as problem:
+        raise (refusal if problem.result.code in (Code.PERMISSION_DENIED, Code.UNIMPLEMENTED) else problem) from None
 
 
 async def upload_for_form(exchange: HttpExchange) -> Response:
@@ -92,7 +108,11 @@ def _media_type(name: str, start: bytes, claimed: str) -> str:
 
 async def get_of_run(exchange: HttpExchange) -> Response:
     id = WfRunId(id=exchange.path["id"])
-    values = [WfRun.FromString(await exchange.ask("GetWfRun", id)).thread_runs[0].output]
+    try:
+        values = [WfRun.FromString(await exchange.ask("GetWfRun", id)).thread_runs[0].output]
+    except Problem as problem:
+        own = OwnRun.FromString(await _as_requester(exchange, problem, "GetOwnRun", id))
+        return await _download(exchange, _files_in(_values_of(own)))
     request = ListVariablesRequest(wf_run_id=id)
     while True:
         page = VariableList.FromString(await exchange.ask("ListVariables", request))
@@ -100,6 +120,13 @@ async def get_of_run(exchange: HttpExchange) -> Response:
         if not page.bookmark:
             return await _download(exchange, _files_in(values))
         request.bookmark = page.bookmark
+
+
+def _values_of(run: OwnRun) -> Iterator[VariableValue]:
+    for text in (run.inputs, run.outcome.json, *(offer.reply.json for offer in run.requests)):
+        yield VariableValue(json_arr=f"[{text}]")
+    for task in (form.user_task_run for form in run.forms):
+        yield from (task.shown, *task.initial.values(), *task.results.values())
 
 
 async def get_of_form(exchange: HttpExchange) -> Response:

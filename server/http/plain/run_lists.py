@@ -14,6 +14,7 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.programs import stages
 from konik.server.http.plain.exchange import HttpExchange
 from konik.server.http.plain.responses import success
+from konik.statemachine import version
 from konik.statemachine.rejection import invalid
 
 _STATUSES: Final = {
@@ -26,6 +27,8 @@ _STATUSES: Final = {
 
 async def list_runs(exchange: HttpExchange) -> Response:
     given = exchange.query
+    if "started_by" in given:
+        await exchange.require_version(version.REQUESTERS, "started_by")
     request = ListRunRowsRequest(
         search=_search(given),
         inputs=given["inputs"].split(",") if "inputs" in given else [],
@@ -40,6 +43,7 @@ async def list_runs(exchange: HttpExchange) -> Response:
 def _search(given: Mapping[str, str]) -> SearchWfRunRequest:
     search = SearchWfRunRequest(
         wf_spec_name=given.get("workflow"),
+        started_by=given.get("started_by"),
         id_prefix=given.get("id_prefix"),
         statuses=_STATUSES.get(given.get("status", ""), ()),
         held_only=given.get("status") == "held",

@@ -13,6 +13,7 @@ from konik.api.pb.forms_pb2 import AnswerList
 from konik.api.pb.incidents_pb2 import IncidentRunList
 from konik.api.pb.limits_pb2 import LimitKeyList, LimitList
 from konik.api.pb.overview_pb2 import RunList, RunMatchList, ScheduleList
+from konik.api.pb.requesters_pb2 import OwnRunList
 from konik.api.pb.retention_pb2 import RetentionChangeList
 from konik.api.pb.shares_pb2 import Share
 from konik.statemachine.context import Reader
@@ -33,6 +34,7 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
         "SearchWfRun": paged(queries.WfRunIdList),
         "ListRuns": paged(RunList),
         "ListRunRows": paged(RunRowList),
+        "ListOwnRuns": paged(OwnRunList),
         "FindRuns": paged(RunMatchList),
         "SearchVariable": paged(queries.VariableIdList),
         "SearchTaskRun": paged(queries.TaskRunIdList),

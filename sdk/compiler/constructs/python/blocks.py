@@ -166,4 +166,5 @@ def _interrupt(
             (thread.mutated if access.is_mutation else thread.assigned).add(access.variable)
     added = InterruptDef(external_event_def_id={"name": event.name}, handler_spec_name=thread.name, replies=replies)
     added.drops_earlier, added.concurrent = event.before_run is False, not pauses
+    added.by_starter = isinstance(event, primitives.Request) and event.by_starter
     to.interrupts.append(added)
