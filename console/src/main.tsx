@@ -6,7 +6,7 @@ import { Refusal } from "./api/calls";
 import { Outage, useOutage, watchConnection } from "./api/connection";
 import { useCalled } from "./api/hooks";
 import { finishLogin, followLogouts } from "./api/login";
-import { CurrentCaller, hasOnlyForms, IsReadOnly, isReader, OF_CLUSTER } from "./api/permissions";
+import { CurrentCaller, hasOnlyForms, IsReadOnly, isReader, isRequester, maySee, OF_CLUSTER } from "./api/permissions";
 import { session, store, stored } from "./api/session";
 import { Empty, Trouble } from "./components/layout";
 import type { Caller } from "./contract";
@@ -20,6 +20,9 @@ import { IncidentPage, Incidents } from "./pages/incidents/page";
 import { JobList } from "./pages/job_list";
 import { Limit, Limits } from "./pages/limits";
 import { QueuePage, Queues } from "./pages/queues/page";
+import { Requests } from "./pages/requests/list";
+import { RequestPage } from "./pages/requests/page";
+import { NewRequest } from "./pages/requests/start";
 import { Run } from "./pages/run/page";
 import { FindBox, Matches } from "./pages/runs/find";
 import { Runs } from "./pages/runs/list";
@@ -35,6 +38,11 @@ import { OutageNotice } from "./shell/outage";
 import { type Entry, Sidebar } from "./shell/sidebar";
 
 const FORMS: Entry = { path: "forms", title: "Forms", icon: "person", shows: ["ACL_USER_TASK"] };
+
+const REQUESTS: Entry[] = [
+  { path: "new", title: "New request", icon: "plus" },
+  { path: "requests", title: "My requests", icon: "runs" },
+];
 
 /** Stands for the page of an address that cannot be decoded. */
 const MALFORMED = "%";
@@ -75,7 +83,11 @@ function Console({ loginError }: { loginError?: Error }) {
   const isUnknown = trouble instanceof Refusal && trouble.code === "unauthenticated";
   const isReady = !isUnknown && !!(caller ?? trouble);
   const isReviewer = !!caller && hasOnlyForms(caller);
-  const [page = "runs", ...rest] = isReviewer && route?.[0] !== FORMS.path ? [FORMS.path] : (route ?? [MALFORMED]);
+  const requests = caller && isRequester(caller) ? REQUESTS : [];
+  const personal = requests.length > 0 && !maySee(caller, ["ACL_USER_TASK"]) ? requests : [FORMS, ...requests];
+  const isPersonal = personal.some(({ path }) => path === route?.[0]);
+  const [page = "runs", ...rest] = isReviewer && !isPersonal ? [personal[0]!.path] : (route ?? [MALFORMED]);
+  const menu = isReviewer ? [personal] : requests.length > 0 ? [requests, ...PAGES] : PAGES;
   const isOld = !!outage && (outage.isSilent || page !== "cluster");
   const [searches, count] = useState(0);
   const search = isReady && !isReviewer && (
@@ -83,14 +95,14 @@ function Console({ loginError }: { loginError?: Error }) {
   );
   return (
     <CurrentCaller.Provider value={caller}>
-      <Sidebar groups={!isReady ? [] : isReviewer ? [[FORMS]] : PAGES} current={page} search={search}>
+      <Sidebar groups={isReady ? menu : []} current={page} search={search}>
         {(isReady || (isUnknown && (session.tokens ?? session.visitor))) && <Account />}
       </Sidebar>
       <div class={isOld ? "is-old" : ""}>
         {outage && <OutageNotice of={outage} isPageOld={isOld} />}
         <Trouble of={loginError} />
         {isUnknown && <Login trouble={trouble} hasExpired={!!caller} />}
-        <IsReadOnly.Provider value={!!caller && isReader(caller) && page !== FORMS.path}>
+        <IsReadOnly.Provider value={!!caller && isReader(caller) && page !== FORMS.path && !isPersonal}>
           {isReady &&
             (caller && !caller.acls?.acls ? (
               <NoAccess caller={caller} />
@@ -132,6 +144,8 @@ function Page({ name, rest }: { name: string; rest: string[] }) {
     if (id) return <FormPage key={rest.join("/")} id={id} />;
     if (!first?.includes("~")) return <Inbox tab={first} />;
   }
+  if (name === "new") return <NewRequest workflow={first} />;
+  if (name === "requests") return first ? <RequestPage key={first} id={first} /> : <Requests />;
   if (name === "events") return <Events />;
   if (name === "schedules") return first ? <Schedule key={first} id={first} /> : <Schedules />;
   if (name === "access") return <Access />;

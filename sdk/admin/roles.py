@@ -39,7 +39,6 @@ def _acls(*grants: tuple[str, str]) -> ServerACLs:
 
 
 ROLES: Final = {
-    REQUESTER: Role("Starts the named workflows, and follows only their own runs.", _acls(("REQUEST", "WORKFLOW"))),
     "reviewer": Role("Answers their own forms and those of their groups.", _acls(("ANSWER", "USER_TASK"))),
     "supervisor": Role(
         "A reviewer who also sees and reassigns all forms. They can assign any form to themselves, and answer it.",
@@ -49,6 +48,7 @@ ROLES: Final = {
         "Sees the forms of the named groups, and passes them to other people. Cannot take them.",
         _acls(("SUPERVISE", "USER_TASK")),
     ),
+    REQUESTER: Role("Starts the named workflows, and follows only their own runs.", _acls(("REQUEST", "WORKFLOW"))),
     "support": Role(
         "Finds and reads runs and jobs, and the times of their steps. Changes nothing.",
         _acls(("VIEW", "WORKFLOW TASK USER_TASK EXTERNAL_EVENT WORKFLOW_EVENT STRUCT TASK_WORKER_GROUP")),

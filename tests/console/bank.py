@@ -114,7 +114,7 @@ def serving(history, directory):
 
     async def prepare(client):
         for role in roles.ROLES:
-            await roles.grant(client, role, roles.group_id(role))
+            await roles.grant(client, role, roles.group_id(role), ["loan"] * (role == roles.REQUESTER))
         async for _ in follow_split(client, await start_split(client, 0)):
             pass
 

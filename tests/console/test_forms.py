@@ -387,6 +387,8 @@ def test_a_visitor_reaches_every_form_of_its_group_the_most_urgent_first(page, c
     page.go_back()
     tabs = page.get_by_role("navigation", name="Inbox").get_by_role("link")
     expect(tabs).to_have_text(["Mine 1", "My groups 29", "All open 30", "Answered 0"])
+    page.get_by_role("link", name="My requests").click()
+    expect(page.get_by_text("You have no requests.")).to_be_visible()
     button(page, "Log out").click()
     expect(page.get_by_role("heading", level=1)).to_have_text("Runs")
 

@@ -232,7 +232,8 @@ def test_a_role_sees_its_pages_and_can_do_what_they_enable(visit, served, role):
     for _ in every_page(page):
         expect(page.locator("main [role=alert]")).to_have_count(0)
     if role not in WITH_ACTIONS:
-        expect(page.get_by_role("navigation", name="Console").get_by_role("link")).to_have_text(["Forms"])
+        menu = ["New request", "My requests"] if role == "requester" else ["Forms"]
+        expect(page.get_by_role("navigation", name="Console").get_by_role("link")).to_have_text(menu)
         return
     for path, actions in ACTIONS.items():
         if path.split("/")[0] in HIDDEN.get(role, ()):

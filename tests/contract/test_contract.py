@@ -51,6 +51,7 @@ ADDITIONS = {
     "recovery_pb2",
     "registrations_pb2",
     "repairs_pb2",
+    "requesters_pb2",
     "retention_pb2",
     "retracing_pb2",
     "routing_pb2",

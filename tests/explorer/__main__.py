@@ -18,6 +18,7 @@ from tests.explorer import (
     exchanges,
     failure_holds,
     permits,
+    requesters,
     scripts,
     switches,
     variants,
@@ -26,6 +27,7 @@ from tests.explorer import (
 CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
 CLUSTERS |= {each.__name__: each for each in (failure_holds.Holding, delays.Delaying, delays.DelayingInTwoPartitions)}
 CLUSTERS["InBulk"] = bulk_jobs.InBulk
+CLUSTERS["Requested"] = requesters.Requested
 
 
 def _arguments():

@@ -11,6 +11,7 @@ from tests.explorer.exchanges import Exchanging
 from tests.explorer.failure_holds import Holding
 from tests.explorer.mixed import Mixed
 from tests.explorer.permits import Limited, Locking
+from tests.explorer.requesters import Requested
 from tests.explorer.restarts import Restarting
 from tests.explorer.switches import Switched
 from tests.explorer.variants import Varied
@@ -37,6 +38,7 @@ QUICK = (
     Sampled(range(40, 42), SmallBatches, walks=4),
     Sampled(range(50, 52), Holding, walks=4),
     Sampled(range(110, 112), InBulk, walks=4),
+    Sampled(range(350, 352), Requested, walks=3),
     Repaired(Sampled(range(50, 52), walks=4)),
     Limited(Sampled(range(60, 62), walks=4)),
     Varied(Sampled(range(70, 72), walks=4)),
@@ -68,6 +70,7 @@ FRESH = (
     Sampled(_seeds(250, 300), SmallBatches),
     Sampled(_seeds(300, 360), Holding),
     Sampled(_seeds(360, 380), InBulk),
+    Sampled(_seeds(3500, 3520), Requested),
     Repaired(_share(Exhaustive(size=1, depth=3), one_in=4)),
     Repaired(_share(Exhaustive(size=2, depth=2, only_basic=True), one_in=5)),
     Repaired(Sampled(_seeds(400, 480))),

@@ -341,6 +341,7 @@ class OnInterrupt(Construct):
 
     action: str
     declaration = "Event"
+    options = ""
     pauses = True
 
     @property
@@ -353,7 +354,7 @@ class OnInterrupt(Construct):
 
     def write(self, site, to):
         to.line(f"@interrupt({self.action}{'' if self.pauses else ', pauses=False'})")
-        to.declare(f'{self.action} = {self.declaration}("{self.event}", str)')
+        to.declare(f'{self.action} = {self.declaration}("{self.event}", str{self.options})')
         with to.indented(f"def on_{self.action}(scope: str) -> None:"):
             to.mark(site, "handles")
             to.block(site.blocks[0])
@@ -362,6 +363,7 @@ class OnInterrupt(Construct):
 @construct
 class OnRequest(OnInterrupt):
     declaration = "Request"
+    options = ", by_starter=True"
     is_basic = False
 
     @property

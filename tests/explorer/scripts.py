@@ -6,7 +6,18 @@ from textwrap import indent
 from typing import NamedTuple
 
 from konik.sdk import WorkflowSyntaxError
-from tests.explorer import bulk_jobs, clusters, constructs, delays, exchanges, failure_holds, repairs, stimuli, variants
+from tests.explorer import (
+    bulk_jobs,
+    clusters,
+    constructs,
+    delays,
+    exchanges,
+    failure_holds,
+    repairs,
+    requesters,
+    stimuli,
+    variants,
+)
 from tests.explorer.constructs import Compound, Deadline, OnInterrupt
 from tests.explorer.programs import Program
 from tests.explorer.search import Space
@@ -82,7 +93,7 @@ class Script(NamedTuple):
 
 
 def parse(text):
-    modules = constructs, exchanges, stimuli, repairs, clusters, bulk_jobs, delays, failure_holds, variants
+    modules = constructs, exchanges, stimuli, repairs, clusters, bulk_jobs, requesters, delays, failure_holds, variants
     return eval(text, {name: each for module in modules for name, each in vars(module).items()} | {"Script": Script})
 
 

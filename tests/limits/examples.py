@@ -1,12 +1,18 @@
 """A cluster with one of everything, and requests that it accepts, for every method."""
 
+from dataclasses import dataclass
 from functools import cache
 
 from konik.api.pb.changes_pb2 import Subscription
 from konik.api.pb.incidents_pb2 import IncidentList
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.queries_pb2 import UserTaskRunIdList
+from konik.api.pb.requesters_pb2 import OwnRun, StartForm
+from konik.sdk import Request, ask, interrupt, started_by, workflow
+from konik.sdk.language.attempts import run_blocking
+from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine.registry import METHODS, MethodKind
+from konik.testing.client import EngineClient
 from tests.engine.python import specs
 from tests.engine.workshop import Cluster
 
@@ -129,6 +135,23 @@ def _definitions():
     yield "PutSubscription", {"name": "feed"}
 
 
+_AMEND = Request("amend", str, by_starter=True)
+
+
+@dataclass
+class Reason:
+    text: str
+
+
+@workflow(name="requested")
+def _requested(text: str) -> None:
+    @interrupt(_AMEND)
+    def on_amend(text: str) -> None:
+        pass
+
+    ask(Reason, user=started_by())
+
+
 @cache
 def world():
     """Returns the cluster, and a list of methods with requests. Do not change either."""
@@ -174,6 +197,7 @@ def world():
     call("PutPrincipal", id="ada", global_acls=ACLS)
     call("PutTenant", id="acme")
     call("PutQuota", tenant={"id": "acme"}, write_requests_per_second=5)
+    of_requester = _requester_examples(cluster)
     cluster.wait(1)
     search = request("SearchUserTaskRun", user_task_def_name="form")
     form = {
@@ -192,6 +216,7 @@ def world():
         (f"Delete{kind}", {"id": {"name": "unused"}})
         for kind in ("StructDef", "TaskDef", "UserTaskDef", "ExternalEventDef", "WorkflowEventDef", "WfSpec")
     ]
+    examples += of_requester
     listed = {"id": RUN, "instance": "0"}
     examples += [(f"{verb}Schedule", SCHEDULE) for verb in ("Pause", "Resume", "Trigger")]
     examples += [(f"{verb}WfRun", {"wf_run_id": PYTHON_RUN}) for verb in ("Stop", "Resume", "Abort", "Terminate")]
@@ -296,6 +321,25 @@ def world():
     made += [("PutWfSpec", spec) for spec in (*_builder_specs(), _python_spec())]
     made += [(name, _plain_query(method)) for name, method in METHODS.items() if method.kind is MethodKind.QUERY]
     return cluster, made
+
+
+def _requester_examples(cluster):
+    """Gives the caller a name, which has the permissions of `anonymous`, and a run with a form."""
+    cluster.principal = "rita"
+    run_blocking(register_workflows(EngineClient(cluster), [_requested.compiled], is_deploy=True))
+    named = {"wf_spec_name": "requested"}
+    started, unused = (
+        {**named, "id": cluster.get("GetStartForm", request("GetStartForm", **named, key=key), StartForm).id}
+        for key in "ab"
+    )
+    cluster.call("StartOwnRun", request("StartOwnRun", **started, inputs={"text": {"str": "1"}}))
+    form = cluster.get("GetOwnRun", started["id"], OwnRun).forms[0].user_task_run
+    answer = {"id": form.id, "scheduled_time": form.scheduled_time, "results": {"text": {"str": "1"}}}
+    return [
+        ("StartOwnRun", {**unused, "inputs": {"text": {"str": "1"}}}),
+        ("SendOwnRequest", {**started, "name": _AMEND.name, "content": {"str": "1"}}),
+        ("AnswerOwnForm", {**named, **answer}),
+    ]
 
 
 def _plain_query(method):

@@ -43,10 +43,17 @@ function isAllowed(caller: Caller | undefined, resource: ACLResource, actions: A
 function actionsBeyondForms({ acls }: Caller): ACLAction[] {
   return (acls?.acls ?? [])
     .filter(({ resources = [] }) => resources.some((each) => each !== "ACL_USER_TASK"))
-    .flatMap(({ allowedActions = [] }) => allowedActions.filter((each) => !OF_FORMS.includes(each)));
+    .flatMap(({ allowedActions = [] }) =>
+      allowedActions.filter((each) => !OF_FORMS.includes(each) && each !== "REQUEST"),
+    );
 }
 
-/** Whether no page but the inbox has anything for this caller. */
+/** An admin may request too, but starts runs on the page of their workflow. */
+export function isRequester({ acls }: Caller): boolean {
+  return !!acls?.acls?.some(({ allowedActions = [] }) => allowedActions.includes("REQUEST"));
+}
+
+/** Whether no page but the inbox and a requester's has anything for this caller. */
 export function hasOnlyForms(caller: Caller): boolean {
   return actionsBeyondForms(caller).length === 0;
 }

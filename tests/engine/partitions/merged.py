@@ -75,9 +75,15 @@ class Gateway:
         return _Partition(self, number)
 
     async def query(
-        self, method: str, request: Message, *, last_first: bool = False, deadline_s: float | None = None
+        self,
+        method: str,
+        request: Message,
+        *,
+        last_first: bool = False,
+        deadline_s: float | None = None,
+        principal: str = "anonymous",
     ) -> Result:
-        call = Call(method, "default", "anonymous", last_first=last_first)
+        call = Call(method, "default", principal, last_first=last_first)
         return await merging.query(cast(Partitions, self), call, request.SerializeToString(), deadline_s)
 
     def follow(self, method: str, request: Message) -> AsyncGenerator[Result]:

@@ -85,6 +85,7 @@ async def test_several_partitions_answer_like_one(
                 with_results.add(method)
     tested = set(MERGES) - {"PreviewMigration"}  # It needs workflow functions, which test_bulk_migrations.py has.
     tested.remove("ListSubscriptions")  # Its ids and sizes depend on the partitions, so test_feed.py has it.
+    tested.remove("ListOwnRuns")  # It needs a login, which tests/requesters/test_partitions.py has.
     assert with_results == tested, "the workload must give every merged query something to find"
 
 

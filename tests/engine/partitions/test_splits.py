@@ -361,4 +361,5 @@ def test_a_decision_exists_for_every_table_and_index() -> None:
         indexes.INPUT_WORDS,
         indexes.VARIABLE_WORDS,
         indexes.CHILD_IDS,
+        indexes.STARTERS,
     } == belonging._INDEXES.keys()

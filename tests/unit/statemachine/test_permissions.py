@@ -57,9 +57,19 @@ WRITERS = {
     "ACL_STRUCT": "PutStructDef DeleteStructDef",
 }
 REPAIRERS = {"ACL_WORKFLOW": "FailWfRun RetryCompensations RepairWfRun MigrateWfRuns PutSwitchRule"}
+REQUESTERS = {
+    "ACL_WORKFLOW": "ListStartForms GetStartForm StartOwnRun ListOwnRuns GetOwnRun SendOwnRequest AnswerOwnForm "
+    "CheckOwnUpload"
+}
 PAIRS = {
     name: (resource, action)
-    for action, table in (("READ", READERS), ("RUN", RUNNERS), ("WRITE_METADATA", WRITERS), ("REPAIR", REPAIRERS))
+    for action, table in (
+        ("READ", READERS),
+        ("RUN", RUNNERS),
+        ("WRITE_METADATA", WRITERS),
+        ("REPAIR", REPAIRERS),
+        ("REQUEST", REQUESTERS),
+    )
     for resource, names in table.items()
     for name in names.split()
 } | dict.fromkeys("Whoami GetCaller ListSchemas GetServerVersion GetMachineVersion GetUnchangedDefinition".split())

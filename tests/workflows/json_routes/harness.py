@@ -62,6 +62,8 @@ class Gateway:
         except Rejection as rejection:
             return rejected(rejection)
 
+    admit = admit_at_home
+
     async def query(self, call, raw, seconds):
         engine = (call.stale and self.stale) or self._engine(call, raw)
         return engine.machine.query(call.method, call.tenant, call.principal, raw, last_first=call.last_first)

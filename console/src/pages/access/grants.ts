@@ -9,6 +9,7 @@ export const GROUP_PREFIX = "/";
 export const EVERYWHERE = "";
 
 export const LEAD = "lead";
+export const REQUESTER = "requester";
 
 export const PRESETS: typeof ROLES = {
   ...ROLES,
@@ -23,11 +24,13 @@ export interface Grants {
   roles: string[];
   /** The groups of a lead. */
   led: string[];
+  /** The workflows of a requester. */
+  requested: string[];
   /** The ACLs that belong to none of the roles. */
   others: ServerACL[];
 }
 
-export const NOTHING: Grants = { roles: [], led: [], others: [] };
+export const NOTHING: Grants = { roles: [], led: [], requested: [], others: [] };
 
 export type Scopes = Map<string, Grants>;
 
@@ -38,10 +41,14 @@ function has(acls: ServerACL[], acl: ServerACL): boolean {
 }
 
 function grantsOf(acls: ServerACL[] = []): Grants {
-  const roles = Object.keys(PRESETS).filter((role) => PRESETS[role]!.acls.every((acl) => has(acls, acl)));
-  const others = acls.filter((acl) => !roles.some((role) => has(PRESETS[role]!.acls, acl)));
+  const named = acls.filter((acl) => acl.name && has(PRESETS[REQUESTER]!.acls, { ...acl, name: undefined }));
+  const whole = Object.keys(PRESETS).filter(
+    (role) => role !== REQUESTER && PRESETS[role]!.acls.every((acl) => has(acls, acl)),
+  );
+  const roles = named.length > 0 ? [...whole, REQUESTER] : whole;
+  const others = acls.filter((acl) => !named.includes(acl) && !whole.some((role) => has(PRESETS[role]!.acls, acl)));
   const led = acls.filter((acl) => !others.includes(acl)).flatMap((acl) => acl.userGroups ?? []);
-  return { roles, led, others };
+  return { roles, led, requested: named.map((acl) => acl.name!), others };
 }
 
 export function scopesOf({ globalAcls, perTenantAcls = {} }: Principal): Scopes {
@@ -61,8 +68,12 @@ export function aclText(acl: ServerACL): string {
   return `${words(acl.allowedActions)}: ${words(acl.resources)}${about}${acl.userGroups ? ` of ${acl.userGroups.join(", ")}` : ""}`;
 }
 
-export function grantsText({ roles, led, others }: Grants): string {
-  const named = roles.map((role) => (role === LEAD ? `${role} of ${led.join(", ") || "no group"}` : role));
+export function grantsText({ roles, led, requested, others }: Grants): string {
+  const scopes: Record<string, string> = {
+    [LEAD]: ` of ${led.join(", ") || "no group"}`,
+    [REQUESTER]: ` of ${requested.join(", ") || "no workflow"}`,
+  };
+  const named = roles.map((role) => role + (scopes[role] ?? ""));
   return [...named, ...others.map(aclText)].join("; ") || "nothing";
 }
 
@@ -77,8 +88,11 @@ function changedAcls(acls: ServerACL[] | undefined, before: Grants, after: Grant
   const current = grantsOf(acls);
   const names = (typed: string[]) => typed.flatMap((group) => group.trim() || []);
   const userGroups = [...new Set(merged(current.led, names(before.led), names(after.led)))].sort();
+  const workflows = [...new Set(merged(current.requested, names(before.requested), names(after.requested)))];
   const ofRoles = merged(current.roles, before.roles, after.roles).flatMap((role) =>
-    PRESETS[role]!.acls.map((acl) => (role === LEAD ? { ...acl, userGroups } : acl)),
+    PRESETS[role]!.acls.flatMap((acl): ServerACL[] =>
+      role === REQUESTER ? workflows.map((name) => ({ ...acl, name })) : [role === LEAD ? { ...acl, userGroups } : acl],
+    ),
   );
   return [...merged(current.others, before.others, after.others), ...ofRoles];
 }

@@ -18,12 +18,13 @@ import {
   LEAD,
   NOTHING,
   PRESETS,
+  REQUESTER,
   type Scopes,
   scopesOf,
   scopeText,
   withChanges,
 } from "./grants";
-import { usePrincipalDenial } from "./roles";
+import { REQUESTED, usePrincipalDenial } from "./roles";
 
 const ANONYMOUS = "anonymous";
 const GROUPS_NAMED_MAX = 20;
@@ -145,7 +146,7 @@ function toggled<T>(items: T[], item: T): T[] {
 }
 
 function GrantFields({ before, after, change }: { before: Grants; after: Grants; change: (grants: Grants) => void }) {
-  const { roles, led, others } = after;
+  const { roles, led, requested, others } = after;
   return (
     <>
       <div class="roles">
@@ -170,6 +171,13 @@ function GrantFields({ before, after, change }: { before: Grants; after: Grants;
           {aclText(acl)}
         </label>
       ))}
+      {roles.includes(REQUESTER) && (
+        <Fields
+          of={[REQUESTED]}
+          values={{ requested: requested.join(",") }}
+          set={(values) => change({ ...after, requested: values.requested.split(",") })}
+        />
+      )}
       {roles.includes(LEAD) && (
         <Fields
           of={[{ name: "led", label: "Leads the groups", type: "STR", isRequired: true, hint: "With commas." }]}

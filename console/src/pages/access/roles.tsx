@@ -3,10 +3,28 @@
 import { call, Refusal } from "../../api/calls";
 import { useDenial } from "../../api/permissions";
 import { session } from "../../api/session";
-import { Action, Choice, Dialog, type Draft, Fields, Opener } from "../../components/dialog";
+import { Action, type Asked, Choice, Dialog, type Draft, Fields, Opener } from "../../components/dialog";
 import { type Principal, ROLES } from "../../contract";
 import { useCredential } from "./credentials";
-import { EVERYWHERE, type Grants, GROUP_PREFIX, LEAD, NOTHING, PRESETS, scopesOf, withChanges } from "./grants";
+import {
+  EVERYWHERE,
+  type Grants,
+  GROUP_PREFIX,
+  LEAD,
+  NOTHING,
+  PRESETS,
+  REQUESTER,
+  scopesOf,
+  withChanges,
+} from "./grants";
+
+export const REQUESTED: Asked = {
+  name: "requested",
+  label: "Requests the workflows",
+  type: "STR",
+  isRequired: true,
+  hint: "With commas.",
+};
 
 export function usePrincipalDenial(id?: string): string | undefined {
   return useDenial("ACL_PRINCIPAL", "WRITE_METADATA", id);
@@ -36,9 +54,9 @@ export function Grant(props: { toGroup: boolean; done: () => void }) {
 function GrantDialog({ toGroup, done }: { toGroup: boolean; done: () => void }) {
   const kind = useCredential();
   const roles = Object.keys(ROLES);
-  const initial = { name: "", role: roles[0]!, led: "" };
+  const initial = { name: "", role: roles[0]!, led: "", requested: "" };
   const hint = toGroup ? "As in the tokens of your identity provider." : "As in its certificate or token.";
-  const grant = async ({ name, role, led }: typeof initial) => {
+  const grant = async ({ name, role, led, requested }: typeof initial) => {
     const id = toGroup && !name.startsWith(GROUP_PREFIX) ? GROUP_PREFIX + name : name;
     const principal = await call("littlehorse.LittleHorse/GetPrincipal", { id }).catch((error: unknown): Principal => {
       if (error instanceof Refusal && error.code === "not_found") return { id: { id } };
@@ -49,7 +67,8 @@ function GrantDialog({ toGroup, done }: { toGroup: boolean; done: () => void }) 
       throw Error(
         `${id} has permissions everywhere, and a role in the tenant ${session.tenant} would replace them there. Use Change in its row.`,
       );
-    const request = inTenant(principal, {}, { roles: [role], led: role === LEAD ? led.split(",") : [] });
+    const scope = role === LEAD ? { led: led.split(",") } : role === REQUESTER && { requested: requested.split(",") };
+    const request = inTenant(principal, {}, { roles: [role], ...scope });
     const credential = request.overwrite || id.startsWith(GROUP_PREFIX) ? undefined : kind.credential;
     await call("littlehorse.LittleHorse/PutPrincipal", { ...request, credential });
   };
@@ -69,6 +88,7 @@ function GrantDialog({ toGroup, done }: { toGroup: boolean; done: () => void }) 
           />
           {!toGroup && kind.field}
           <RoleField roles={roles} {...draft} />
+          {draft.values.role === REQUESTER && <Fields of={[REQUESTED]} {...draft} />}
           {draft.values.role === LEAD && (
             <Fields
               of={[{ name: "led", label: "Leads the groups", type: "STR", isRequired: true, hint: "With commas." }]}

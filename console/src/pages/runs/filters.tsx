@@ -61,6 +61,16 @@ export function FilterFields(props: {
       {filters.workflow && hasStages(props.spec) && (
         <Stage workflow={filters.workflow} value={filters.stage ?? ""} changed={(stage) => change({ stage })} />
       )}
+      <label>
+        Started by
+        <input
+          type="search"
+          size={10}
+          value={filters.starter}
+          placeholder="anybody"
+          onInput={(event) => change({ starter: event.currentTarget.value })}
+        />
+      </label>
       <Moment name="From" value={filters.from} changed={(from) => change({ from })} />
       <Moment name="Until" value={filters.until} changed={(until) => change({ until })} />
       {!filters.workflow && (

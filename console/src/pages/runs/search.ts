@@ -17,6 +17,7 @@ export interface Filters {
   version: string;
   where: string;
   stage: string;
+  starter: string;
   /** Both are minutes in UTC, so that a link gives the same runs in every time zone. Both are included. */
   from: string;
   until: string;
@@ -30,6 +31,7 @@ export const NO_FILTERS: Filters = {
   version: "",
   where: "",
   stage: "",
+  starter: "",
   from: "",
   until: "",
   id: "",
@@ -87,6 +89,7 @@ export function searchFor(filters: Filters, spec: Known<WfSpec | undefined>): Se
     wfSpecRevision,
     earliestStart: earliest?.toISOString(),
     latestStart: latest && new Date(latest.getTime() + MINUTE_MS - 1).toISOString(),
+    startedBy: filters.starter.trim() || undefined,
     idPrefix: filters.id.trim(),
     rootsOnly: !workflow && !filters.withChildren,
   };

@@ -103,6 +103,10 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "SearchWorkflowMigrationPlan": {"wf_spec_name": "order"},
     "ApplyWorkflowMigrationPlan": {"id": PLAN, "wfRun_id": RUN},
     "GetWfRun": {"id": "run"},
+    "GetOwnRun": {"id": "run"},
+    **dict.fromkeys(
+        ("GetStartForm", "StartOwnRun", "SendOwnRequest", "AnswerOwnForm", "CheckOwnUpload"), {"wf_spec_name": "order"}
+    ),
     "SearchWfRun": {"wf_spec_name": "order"},
     "ListRunRows": {"search": {"wf_spec_name": "order"}},
     "ListRuns": {"wf_spec_name": "order"},
@@ -228,6 +232,8 @@ OF_MANY_NAMES: dict[str, dict[str, Any]] = {
     "SearchNodeRun": {},
     "FindRuns": {"text": "ada"},
     "ListForms": {},
+    "ListStartForms": {},
+    "ListOwnRuns": {},
     "ListAnswers": {},
     "ListTaskQueues": {},
     "ListSubscriptions": {},
