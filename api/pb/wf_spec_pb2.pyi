@@ -217,18 +217,20 @@ class ThreadRetentionPolicy(_message.Message):
     def __init__(self, seconds_after_thread_termination: _Optional[int] = ...) -> None: ...
 
 class InterruptDef(_message.Message):
-    __slots__ = ("external_event_def_id", "handler_spec_name", "replies", "concurrent", "drops_earlier")
+    __slots__ = ("external_event_def_id", "handler_spec_name", "replies", "concurrent", "drops_earlier", "by_starter")
     EXTERNAL_EVENT_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     HANDLER_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     REPLIES_FIELD_NUMBER: _ClassVar[int]
     CONCURRENT_FIELD_NUMBER: _ClassVar[int]
     DROPS_EARLIER_FIELD_NUMBER: _ClassVar[int]
+    BY_STARTER_FIELD_NUMBER: _ClassVar[int]
     external_event_def_id: _ids_pb2.ExternalEventDefId
     handler_spec_name: str
     replies: bool
     concurrent: bool
     drops_earlier: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., replies: bool = ..., concurrent: bool = ..., drops_earlier: bool = ...) -> None: ...
+    by_starter: bool
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., replies: bool = ..., concurrent: bool = ..., drops_earlier: bool = ..., by_starter: bool = ...) -> None: ...
 
 class StartThreadNode(_message.Message):
     __slots__ = ("thread_spec_name", "variables")

@@ -1,6 +1,6 @@
 // Written by scripts/console_contract.py from the contract of the API.
 
-export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR" | "ANSWER" | "REASSIGN" | "VIEW" | "SUPERVISE";
+export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR" | "ANSWER" | "REASSIGN" | "VIEW" | "SUPERVISE" | "REQUEST";
 export type ACLResource = "ACL_WORKFLOW" | "ACL_TASK" | "ACL_EXTERNAL_EVENT" | "ACL_USER_TASK" | "ACL_PRINCIPAL" | "ACL_TENANT" | "ACL_ALL_RESOURCES" | "ACL_TASK_WORKER_GROUP" | "ACL_WORKFLOW_EVENT" | "ACL_STRUCT" | "ACL_QUOTA";
 export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_UPDATES";
 export type BackupReport_Kind = "SINGLE" | "CONTINUOUS" | "VERIFICATION";
@@ -112,6 +112,13 @@ export interface AddMemberRequest {
 export interface AnswerList {
   results?: AnsweredForm[];
   bookmark?: string;
+}
+
+export interface AnswerOwnFormRequest {
+  wfSpecName?: string;
+  id?: UserTaskRunId;
+  scheduledTime?: string;
+  results?: Record<string, VariableValue>;
 }
 
 export interface AnsweredForm {
@@ -389,6 +396,11 @@ export interface CheckEventRequest {
   externalEventDefId?: ExternalEventDefId;
   content?: VariableValue;
   wfSpecId?: WfSpecId;
+}
+
+export interface CheckOwnUploadRequest {
+  wfSpecName?: string;
+  id?: WfRunId;
 }
 
 export interface Checkpoint {
@@ -1015,6 +1027,11 @@ export interface GetRetentionRequest {
 export interface GetSplitRequest {
 }
 
+export interface GetStartFormRequest {
+  wfSpecName?: string;
+  key?: string;
+}
+
 export interface GetStepTimesRequest {
   wfSpecName?: string;
   wfSpecMajorVersion?: number;
@@ -1219,6 +1236,7 @@ export interface InterruptDef {
   replies?: boolean;
   concurrent?: boolean;
   dropsEarlier?: boolean;
+  byStarter?: boolean;
 }
 
 export interface Interrupted {
@@ -1445,6 +1463,11 @@ export interface ListLimitsRequest {
 export interface ListNodeRunsRequest {
   wfRunId?: WfRunId;
   threadRunNumber?: number;
+  bookmark?: string;
+  limit?: number;
+}
+
+export interface ListOwnRunsRequest {
   bookmark?: string;
   limit?: number;
 }
@@ -1860,6 +1883,13 @@ export interface NopNode {
   masked?: boolean;
 }
 
+export interface OfferedRequest {
+  name?: string;
+  schema?: string;
+  type?: TypeDefinition;
+  reply?: OwnOutcome;
+}
+
 export interface OpenCall {
   id?: TaskRunId;
   wfSpecName?: string;
@@ -1905,6 +1935,33 @@ export interface OverrideLimitRequest {
   settings?: LimitSettings;
   reset?: boolean;
   exceptOverridden?: boolean;
+}
+
+export interface OwnOutcome {
+  status?: LHStatus;
+  json?: string;
+  failureName?: string;
+  failureMessage?: string;
+}
+
+export interface OwnRun {
+  id?: WfRunId;
+  wfSpecName?: string;
+  startTime?: string;
+  endTime?: string;
+  stage?: string;
+  inputs?: string;
+  outcome?: OwnOutcome;
+  needsAnswer?: boolean;
+  inputsSchema?: string;
+  resultSchema?: string;
+  forms?: Form[];
+  requests?: OfferedRequest[];
+}
+
+export interface OwnRunList {
+  results?: OwnRun[];
+  bookmark?: string;
 }
 
 export interface ParentHalted {
@@ -2905,6 +2962,7 @@ export interface SearchWfRunRequest {
   statuses?: LHStatus[];
   callState?: OpenCall_State;
   heldOnly?: boolean;
+  startedBy?: string;
 }
 
 export interface SearchWfSpecRequest {
@@ -2956,6 +3014,13 @@ export interface SendEventRun {
   refusal?: string;
 }
 
+export interface SendOwnRequestRequest {
+  wfSpecName?: string;
+  id?: WfRunId;
+  name?: string;
+  content?: VariableValue;
+}
+
 export interface ServerACL {
   resources?: ACLResource[];
   allowedActions?: ACLAction[];
@@ -3002,6 +3067,16 @@ export interface SplitPartitionRequest {
   partition?: number;
 }
 
+export interface StartForm {
+  id?: WfRunId;
+  schema?: string;
+  types?: Record<string, TypeDefinition>;
+}
+
+export interface StartFormList {
+  wfSpecNames?: string[];
+}
+
 export interface StartMultipleThreadsNode {
   threadSpecName?: string;
   variables?: Record<string, VariableAssignment>;
@@ -3013,6 +3088,12 @@ export interface StartMultipleThreadsRun {
   threadSpecName?: string;
   childThreadIds?: number[];
   group?: GroupRun;
+}
+
+export interface StartOwnRunRequest {
+  wfSpecName?: string;
+  id?: WfRunId;
+  inputs?: Record<string, VariableValue>;
 }
 
 export interface StartThreadNode {
@@ -4112,6 +4193,7 @@ export interface WfRun {
   expiresAt?: string;
   retention?: Retention;
   startedBy?: string;
+  requesterCredential?: CredentialKind;
 }
 
 export interface WfRunId {
@@ -4450,6 +4532,14 @@ export interface Methods {
   "konik.v1.Runs/AwaitWfRun": [WfRunId, WfRun];
   "konik.v1.Runs/PutRequest": [PutRequestRequest, ExternalEvent];
   "konik.v1.Runs/AwaitReply": [ExternalEventId, ThreadRun];
+  "konik.v1.Runs/ListStartForms": [Record<string, never>, StartFormList];
+  "konik.v1.Runs/GetStartForm": [GetStartFormRequest, StartForm];
+  "konik.v1.Runs/StartOwnRun": [StartOwnRunRequest, Record<string, never>];
+  "konik.v1.Runs/ListOwnRuns": [ListOwnRunsRequest, OwnRunList];
+  "konik.v1.Runs/GetOwnRun": [WfRunId, OwnRun];
+  "konik.v1.Runs/SendOwnRequest": [SendOwnRequestRequest, Record<string, never>];
+  "konik.v1.Runs/AnswerOwnForm": [AnswerOwnFormRequest, Record<string, never>];
+  "konik.v1.Runs/CheckOwnUpload": [CheckOwnUploadRequest, Record<string, never>];
   "konik.v1.Runs/AwaitWorkflowEvents": [AwaitWorkflowEventsRequest, WorkflowEventBatch];
   "konik.v1.Runs/CompleteTask": [CompleteTaskRequest, Record<string, never>];
   "konik.v1.Runs/RenewLease": [RenewLeaseRequest, RenewLeaseResponse];
@@ -4555,6 +4645,9 @@ export const COMMANDS = new Set<keyof Methods>([
   "konik.v1.Runs/PauseQueues",
   "konik.v1.Runs/CancelBulkJob",
   "konik.v1.Runs/PutRequest",
+  "konik.v1.Runs/StartOwnRun",
+  "konik.v1.Runs/SendOwnRequest",
+  "konik.v1.Runs/AnswerOwnForm",
   "konik.v1.Runs/CompleteTask",
   "konik.v1.Runs/RenewLease",
   "konik.v1.Runs/PutRetention",
@@ -4571,6 +4664,7 @@ export const ROLES: Record<string, { description: string; acls: ServerACL[] }> =
   reviewer: {"description": "Answers their own forms and those of their groups.", "acls": [{"resources": ["ACL_USER_TASK"], "allowedActions": ["ANSWER"]}]},
   supervisor: {"description": "A reviewer who also sees and reassigns all forms. They can assign any form to themselves, and answer it.", "acls": [{"resources": ["ACL_USER_TASK"], "allowedActions": ["READ", "ANSWER", "REASSIGN"]}]},
   lead: {"description": "Sees the forms of the named groups, and passes them to other people. Cannot take them.", "acls": [{"resources": ["ACL_USER_TASK"], "allowedActions": ["SUPERVISE"]}]},
+  requester: {"description": "Starts the named workflows, and follows only their own runs.", "acls": [{"resources": ["ACL_WORKFLOW"], "allowedActions": ["REQUEST"]}]},
   support: {"description": "Finds and reads runs and jobs, and the times of their steps. Changes nothing.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_USER_TASK", "ACL_EXTERNAL_EVENT", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["VIEW"]}]},
   auditor: {"description": "Reads everything in the tenant, and changes nothing.", "acls": [{"resources": ["ACL_ALL_RESOURCES"], "allowedActions": ["VIEW"]}]},
   operator: {"description": "Starts, stops and repairs runs and jobs. Cannot deploy, or answer forms.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_EXTERNAL_EVENT"], "allowedActions": ["READ", "RUN", "REPAIR"]}, {"resources": ["ACL_USER_TASK", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["READ"]}]},

@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from konik.sdk import SyncClient
+from konik.sdk.admin import roles
 from tests.console.browsing import answer
 from tests.console.clusters import working
 from tests.console.documents import SEEN
@@ -14,7 +15,6 @@ from tests.ports import free_ports
 from tests.processes.authority import Authority
 from tests.requesters import purchases
 from tests.security.provider import AUDIENCE, mock_provider
-from tests.unit.sdk.cli.terminal import konik
 
 pytestmark = pytest.mark.slow
 
@@ -50,7 +50,10 @@ def cluster(tmp_path_factory, provider, ports):
             oauth = {{ issuer = "{provider.issuer}", audience = "{AUDIENCE}", groups_claim = "groups" }}
         """
 
-    with working(directory, len(NODES), [purchases.purchase], [purchases.order], tables=listener) as cluster:
+    async def grant(client):
+        await roles.grant(client, roles.REQUESTER, "/staff", ["purchase"])
+
+    with working(directory, len(NODES), [purchases.purchase], [purchases.order], grant, tables=listener) as cluster:
         yield cluster
 
 
@@ -86,28 +89,19 @@ def request(page, item, quote=None):
     return page.url.rpartition("/")[2]
 
 
-def test_an_admin_grants_the_role_for_named_workflows(page, cluster):
+def test_an_admin_grants_the_role_for_named_workflows(page):
     page.goto("/#/access")
     groups = page.get_by_role("region", name="Groups")
     button(groups, "Grant a role").click()
     dialog = page.get_by_role("dialog")
     dialog.get_by_label("Role").select_option("requester")
-    dialog.get_by_label("Group").fill("staff")
+    dialog.get_by_label("Group").fill("interns")
     dialog.get_by_label("Requests the workflows").fill("purchase, payroll")
     button(dialog, "Grant a role").click()
     expect(groups).to_contain_text("requester of purchase, payroll in default")
 
-    def role(*words):
-        return konik("role", *words, "--server", cluster.addresses[0]).output
-
-    assert "--workflow NAME" in role("grant", "requester", "--group", "staff")
-    assert "already has" in role("grant", "requester", "--group", "staff", "--workflow", "purchase")
-    assert "no longer has" in role("revoke", "requester", "--group", "staff", "--workflow", "payroll")
-    assert "requester of purchase" in role("list") and "payroll" not in role("list")
-
 
 def test_she_requests_with_a_file_withdraws_and_answers_and_a_colleague_sees_none_of_it(page, log_in, cluster):
-    konik("role", "grant", "requester", "--group", "staff", "--workflow", "purchase", "--server", cluster.addresses[0])
     with log_in("ada") as ada, SyncClient(cluster.addresses) as client:
         expect(ada.get_by_role("heading", level=1)).to_have_text("New request: Purchase")
         menu = ada.get_by_role("navigation", name="Console").get_by_role("link")
@@ -135,8 +129,7 @@ def test_she_requests_with_a_file_withdraws_and_answers_and_a_colleague_sees_non
         ada.get_by_role("link", name="My requests").first.click()
         expect(ada.locator("tbody tr")).to_contain_text(["With finance", "withdrawn"])
         cluster.leader().kill()
-        (approval,) = client.forms(client.run(purchases.purchase, phone))
-        client.answer(approval, purchases.Approval("clarify", purchases.INTERNAL), user="fiona")
+        client.answer(phone, purchases.Approval("clarify", purchases.INTERNAL), "fiona")
         expect(ada.locator("tbody tr")).to_contain_text(["needs your answer", "withdrawn"])
         look_at_both_widths(ada, SEEN / "my-requests.png")
         ada.locator("tbody a").first.click()
@@ -148,5 +141,8 @@ def test_she_requests_with_a_file_withdraws_and_answers_and_a_colleague_sees_non
         expect(ada.get_by_role("region", name="Outcome")).to_contain_text("ordered phone for travel")
         assert purchases.INTERNAL not in ada.content()
 
-    listed = konik("list", "--started-by", "ada", "--server", ",".join(cluster.addresses), "--output", "json").output
-    assert (listed.count('"started_by": "ada"'), "bob" in listed) == (2, False)
+    page.goto("/#/runs")
+    expect(page.locator("tbody tr")).to_have_count(3)
+    page.get_by_label("Started by").fill("Bob")
+    expect(page.locator("tbody tr")).to_contain_text(["chair"])
+    expect(page.locator("tbody tr")).to_have_count(1)

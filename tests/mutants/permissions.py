@@ -13,8 +13,52 @@ BULK_TESTS = "workflows/test_bulk_control.py::"
 PEOPLE, COMMANDS = "konik.statemachine.runs.people", "konik.statemachine.commands.user_tasks"
 ACCESS = "konik.statemachine.security.access"
 QUERIES = "konik.statemachine.queries.forms"
+REQUESTERS, OWN_RUNS = "konik.statemachine.runs.requesters", "requesters/test_own_runs.py::"
+OWN_COMMANDS, OWN_QUERIES = "konik.statemachine.commands.requesters", "konik.statemachine.queries.requesters"
 
 MUTANTS = (
+    Mutant(
+        "requesters: a namesake with another credential is another person",
+        REQUESTERS,
+        "(wf_run.started_by, wf_run.requester_credential) == (reader.principal, reader.identity.credential)",
+        "wf_run.started_by == reader.principal",
+        OWN_RUNS + "test_anothers_run_looks_like_a_missing_one",
+    ),
+    Mutant(
+        "requesters: an id is bound to its caller",
+        OWN_COMMANDS,
+        "requesters.require_own_id(context, request.wf_spec_name, request.id)",
+        "pass",
+        OWN_RUNS + "test_she_can_use_no_id_but_her_own_and_learns_nothing_from_trying",
+    ),
+    Mutant(
+        "requesters: only an offered request is sent",
+        REQUESTERS,
+        "handler.replies and handler.by_starter",
+        "handler.replies",
+        OWN_RUNS + "test_she_withdraws_where_the_workflow_offers_it",
+    ),
+    Mutant(
+        "requesters: only a form that names them is theirs",
+        REQUESTERS,
+        "id == wf_run.id and people.is_caller(reader, form.user_id)",
+        "id == wf_run.id",
+        OWN_RUNS + "test_she_cannot_answer_her_groups_form_or_her_form_in_a_colleagues_run",
+    ),
+    Mutant(
+        "requesters: a file must be their run's",
+        OWN_COMMANDS,
+        "ownership.require_own_objects(context, request)",
+        "pass",
+        OWN_RUNS + "test_she_gives_only_inputs_that_fit",
+    ),
+    Mutant(
+        "requesters: an operator's reason stays hidden",
+        OWN_QUERIES,
+        "shown.failure_name and _is_declared(reader, wf_run, thread)",
+        "shown.failure_name",
+        OWN_RUNS + "test_an_outcome_has_a_message_only_for_a_declared_business_error",
+    ),
     Mutant(
         "an unchanged definition needs its command's permission",
         "konik.statemachine.commands.definitions.unchanged",

@@ -68,7 +68,7 @@ def grant(
     role, ids = _known(role), _ids(groups, users)
     if (role == roles.LEAD) != bool(led):
         raise UsageError("the role lead, and no other, needs the groups that it leads: --of GROUP")
-    if (role == roles.REQUESTER) != bool(workflows) or not all(workflows or ()):
+    if (role == roles.REQUESTER) != bool(workflows):
         raise UsageError("the role requester, and no other, needs the names of its workflows: --workflow NAME")
     if credential is not None and not users:
         raise UsageError("--credential is for a principal; name one with --user")

@@ -8,14 +8,14 @@ import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/lay
 import { Linked } from "../../components/linked";
 import { Deadline, Time } from "../../components/time";
 import type { Form, OfferedRequest, OwnOutcome, OwnRun } from "../../contract";
-import { type JsonObject, jsonText, parseJson, type Values } from "../../fields/documents";
+import { type JsonObject, parseJson, type Values } from "../../fields/documents";
 import { useEditor } from "../../fields/editor";
 import { FileRoutes, filesAt } from "../../fields/files";
+import { Details, useFormFields } from "../../fields/forms";
 import { labelOf, parseSchema } from "../../fields/schema";
 import { Shown, ShownParts } from "../../fields/shown";
 import { link, useQuery } from "../../routes";
-import { fieldsOf, Results } from "../forms/answer";
-import { Details } from "../forms/page";
+import { Results } from "../forms/answer";
 import { formLink, isOpen, titleOf } from "../forms/parts";
 import { failureTitle, RequestStatus, variableFor, titleFor } from "./parts";
 
@@ -158,21 +158,19 @@ function OwnForm({ form, ...props }: Props & { form: Form }) {
 
 function Question({ run, form, changed }: Props & { form: Form }) {
   const task = form.userTaskRun!;
-  const { description, variables } = useMemo(() => fieldsOf(form), [form.schema]);
-  // The cluster takes the mask of a secret for the proposal that it hides.
-  const editor = useEditor(keyOf(form), variables, { given: task.initial, sendsDefaults: true });
+  const { editor, fields, masks, buttons } = useFormFields(form, keyOf(form));
   const command = useCommand();
   const send = async (results: Values) => {
-    const seen = { id: task.id, scheduledTime: task.scheduledTime };
-    await call("konik.v1.Runs/AnswerOwnForm", { wfSpecName: run.wfSpecName, ...seen, results });
+    const seen = { wfSpecName: run.wfSpecName, id: task.id, scheduledTime: task.scheduledTime };
+    await call("konik.v1.Runs/AnswerOwnForm", { ...seen, results: { ...masks, ...results } });
     editor.reset();
     changed();
   };
-  const decision = variables.find((variable) => variable.isChosenLast);
-  const buttons = decision?.field.choices().map(({ value, label }) => ({
-    label: labelOf(label),
-    chosen: { [decision.name]: { text: jsonText(value) } },
-  })) ?? [{ label: "Answer", chosen: {} }];
+  const button = (work: () => Promise<void>) => ({
+    type: "button",
+    onClick: (event: { currentTarget: HTMLButtonElement }) =>
+      event.currentTarget.form!.reportValidity() && command.run(work),
+  });
   return (
     <form class="panel" aria-label={titleOf(task)} onSubmit={(event) => event.preventDefault()}>
       <h2>{titleOf(task)}</h2>
@@ -181,26 +179,9 @@ function Question({ run, form, changed }: Props & { form: Form }) {
           Due <Deadline of={task.dueTime} />
         </p>
       )}
-      {description && (
-        <p class="faint">
-          <Linked text={description} />
-        </p>
-      )}
-      {editor.fields}
+      {fields}
       <Trouble of={command.trouble} />
-      <footer>
-        {buttons.map(({ label, chosen }, index) => (
-          <button
-            type="button"
-            class={index === 0 ? "primary" : undefined}
-            onClick={(event) =>
-              event.currentTarget.form!.reportValidity() && command.run(() => editor.submit(send, chosen))
-            }
-          >
-            {label}
-          </button>
-        ))}
-      </footer>
+      <footer>{buttons("Answer", send, button)}</footer>
     </form>
   );
 }
