@@ -18,8 +18,12 @@ def role(verb, *workflows, code=0):
     return konik("role", verb, "requester", "--group", "staff", *options, code=code)
 
 
+def rows(*command):
+    return [json.loads(line) for line in konik(*command, "--output", "json").stdout.splitlines()]
+
+
 def holders():
-    return {row["name"]: row for row in json.loads(konik("role", "list", "--output", "json").stdout)}
+    return {row["name"]: row for row in rows("role", "list")}
 
 
 def test_the_role_is_granted_and_revoked_by_workflow():
@@ -43,6 +47,5 @@ def test_the_role_is_granted_and_revoked_by_workflow():
 def test_runs_are_listed_by_their_starter(call):
     start(call)
     his = start(call, BOB)
-    listed = json.loads(konik("list", "--started-by", "bob", "--output", "json").stdout)
-    assert [run["id"] for run in listed] == [his.id]
+    assert [run["id"]["id"] for run in rows("list", "--started-by", "bob")] == [his.id]
     assert "empty" in konik("list", "--started-by", "", code=2).stderr
