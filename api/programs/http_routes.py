@@ -184,6 +184,7 @@ FORM_SUMMARY: Final = _object(
     notes={"type": "string"},
     user={"type": "string"},
     group={"type": "string"},
+    guest={"type": "string"},
     created={"type": "string", "format": "date-time"},
     due=_text("When it should be answered.", format="date-time"),
     seats={"type": "integer", "description": "For a vote, the number of answers that it asks for."},

@@ -8,7 +8,7 @@ import re
 import sys
 import types
 import warnings
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from itertools import count
 from math import inf
 from typing import NamedTuple
@@ -316,7 +316,8 @@ class Cluster:
             if method == "RepairWfRun":
                 self._repair(request)
             else:
-                self.engine.call(method, request)
+                with as_guest(self.engine) if method == "AnswerGuestForm" else nullcontext():
+                    self.engine.call(method, request)
             self.answers += ((self._stimulus, success),)
         except Refused as refused:
             self.answers += ((self._stimulus, refused.code.name),)
@@ -345,16 +346,11 @@ class Cluster:
             asked = self.engine.get("GetUserTaskDef", form.user_task_def_id, UserTaskDef).fields
             results = {each.name: to_value(fields[each.name]) for each in asked if each.name in fields}
             if form.guest:
-                self._answer_as_guest(form, results)
+                self._command("AnswerGuestForm", GuestRequest(grant=current_grant(self.engine, form), results=results))
                 continue
             user = f"signer-{len(self.answers)}" if form.distinct else "bob"
             request = CompleteUserTaskRunRequest(user_task_run_id=form.id, results=results, user_id=user)
             self._command("CompleteUserTaskRun", request)
-
-    def _answer_as_guest(self, form, results):
-        request = GuestRequest(grant=current_grant(self.engine, form), results=results)
-        with as_guest(self.engine):
-            self._command("AnswerGuestForm", request)
 
     def report(self, index=0):
         """Ends one of the attempts that are in flight."""

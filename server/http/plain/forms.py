@@ -84,7 +84,7 @@ def _id(id: UserTaskRunId, scheduled_time: Timestamp) -> str:
 
 def _summary(form: UserTaskRun) -> dict[str, object]:
     run, due = keys.wf_run_text(form.id.wf_run_id), form.due_time.ToJsonString() if form.HasField("due_time") else ""
-    optional = {"user": form.user_id, "group": form.user_group, "due": due}
+    optional = {"user": form.user_id, "group": form.user_group, "guest": form.guest, "due": due}
     return {
         "id": _id(form.id, form.scheduled_time),
         "name": form.user_task_def_id.name,

@@ -25,6 +25,7 @@ from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster, rehearse, replay
 from konik.testing.engine import Refused
 from tests.workflows.guests.harness import ADDRESS, DAY, Guest, PublicGateway, Supplier, kit_with, mail, mails, onboard
+from tests.workflows.json_routes.harness import Gateway
 from tests.workflows.retracing.library import findings, note
 from tests.workflows.test_language_versions import activate
 
@@ -40,6 +41,7 @@ def test_the_record_names_the_guest():
     (form,), (sent,) = kit.forms(), mails(kit)
     assert (form.user, form.is_guest, form.group) == (ADDRESS, True, None)
     assert sent == Assignment(form.id, "Your details", ADDRESS, None, "", sent.url)
+    assert Gateway(kit.engine).get("/v1/forms").json["forms"][0]["guest"] == ADDRESS
     assert sent.url.startswith("https://konik.invalid/guest/#") and sent.url not in repr(sent)
     kit.answer(Supplier("Ada Ltd"), link=sent.url)
     assert (run.result.user, run.result.caller, run.result.name) == (ADDRESS, "guest", "Ada Ltd")
