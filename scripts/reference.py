@@ -55,13 +55,13 @@ GROUPS = {
     "Define tasks and workflows": (
         "task Task workflow WorkflowFunction Failure TaskFailed ChildNotStarted InvalidChildId Aborted"
     ),
-    "Wait in a workflow": "sleep Event wait_until timeout",
+    "Wait in a workflow": "sleep Event wait_until timeout Calendar",
     "Ask a person": "ask Answer Assignment reminder reassign started_by File",
     "Control a workflow's flow": "parallel first spawn undo restart run_id stage",
     "Talk to a running workflow": "interrupt Request WorkflowEvent",
     "Inside a task": "task_context TaskContext RetryAfter CompleteLater Stream",
     "Limit concurrency and rates": "Limit Rate",
-    "Start and control runs": "Client SyncClient from_environment Run SyncRun WithOptions RunFailed StartsFailed",
+    "Start and control runs": "Client SyncClient from_environment Run SyncRun RunFailed StartsFailed",
     "Start runs on a schedule": "Schedule SyncSchedule SCHEDULED_TIME",
     "Run tasks": "Worker Interceptor",
     "Hide, store and convert values": (

@@ -119,6 +119,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.language.tasks import TaskStart as TaskStart
     from konik.sdk.language.tasks import task as task
     from konik.sdk.language.validation import validate as validate
+    from konik.sdk.language.working_days import Calendar as Calendar
     from konik.sdk.model import CorrelatedEventConfig as CorrelatedEventConfig
     from konik.sdk.model import ExponentialBackoffRetryPolicy as ExponentialBackoffRetryPolicy
     from konik.sdk.model import LHErrorType as LHErrorType
@@ -194,6 +195,7 @@ _NAMES_BY_MODULE = {
     "language.completion": "CompleteLater",
     "language.forms": "Answer Assignment Comment Escalation",
     "language.interceptors": "Interceptor",
+    "language.working_days": "Calendar",
     "language.limits": "Limit Permit Rate",
     "language.primitives": (
         "Aborted Event Failure NotInTime Reminder Request WorkflowEvent ask first interrupt parallel "

@@ -21,6 +21,7 @@ from typing import Any
 from konik.api.pb.wf_spec_pb2 import SourceText
 from konik.sdk.compiler.stored_generators import with_generators_moved
 from konik.sdk.errors import WorkflowError, WorkflowSyntaxError
+from konik.sdk.language.working_days import Calendar
 from konik.sdk.lazy_imports import globals_of
 from konik.sdk.source_files import Definition, definitions_of
 
@@ -62,8 +63,8 @@ class Source:
 
     @property
     def stored_file(self) -> str:
-        """The file's name as a WfSpec has it. Only the compiler's own helpers have a folder, so a diff can tell."""
-        is_helper = str(self.function.__module__).startswith("konik.sdk.compiler.")
+        """The file's name as a WfSpec has it. Only the SDK's own helpers have a folder, so a diff can tell."""
+        is_helper = str(self.function.__module__).startswith(("konik.sdk.compiler.", Calendar.__module__))
         return ("konik/" if is_helper else "") + PurePath(self.file).name
 
     @cached_property

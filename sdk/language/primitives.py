@@ -119,7 +119,7 @@ class Event[T]:
         self.content = cast(type[T], NoneType if content is None else content)
         self.before_run = before_run
 
-    def wait(self, key: object, timeout: timedelta | None = None) -> T:
+    def wait(self, key: object, timeout: timedelta | datetime | None = None) -> T:
         """Waits for the event with this key and returns its content. Raises TimeoutError after `timeout`."""
         rehearsal.refuse_in_task("Event.wait()", _MOVE)
         late = NotInTime(f"{self.name} did not arrive in time")
@@ -160,7 +160,7 @@ class Event[T]:
         up_to: int = 100,
         quiet: timedelta | None = None,
         within: timedelta | None = None,
-        timeout: timedelta | None = None,
+        timeout: timedelta | datetime | None = None,
     ) -> list[T]:
         """Waits for a batch of events with this key, and returns their contents in order. The event needs a `queue`.
 
@@ -429,7 +429,7 @@ def sleep(until: timedelta | datetime) -> None:
     rehearsal.wait(until)
 
 
-def wait_until(condition: Callable[[], object], timeout: timedelta | None = None) -> None:
+def wait_until(condition: Callable[[], object], timeout: timedelta | datetime | None = None) -> None:
     """Waits until interrupt handlers have made a condition true: `wait_until(lambda: votes >= 3)`.
 
     Raises TimeoutError after `timeout`.

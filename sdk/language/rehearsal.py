@@ -400,7 +400,7 @@ def _waiting(event: str, key: str | None = None) -> list[Any]:
     return next(filter(None, lists), list[Any]())
 
 
-def take_event(name: str, timeout: timedelta | None, late: Exception, key: str | None = None) -> Any:
+def take_event(name: str, timeout: timedelta | datetime | None, late: Exception, key: str | None = None) -> Any:
     """The content of the next event of that name. Raises `late` if none is left."""
     deliver_interrupts()
     contents = _waiting(name, key)

@@ -42,6 +42,7 @@ QUICK = (
     Repaired(Sampled(range(50, 52), walks=4)),
     Limited(Sampled(range(60, 62), walks=4)),
     Varied(Sampled(range(70, 72), walks=4)),
+    Varied(Sampled(range(76, 77), walks=2)),
     Exchanging(Sampled(range(90, 92), walks=4)),
     Mixed(range(2), Holding, size=4, length=14, walks=3),
     Switched(Sampled(range(80, 82), size=4, walks=3)),

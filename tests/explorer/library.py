@@ -10,7 +10,19 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 
-from konik.sdk import Assignment, CompleteLater, Event, Limit, Rate, Stream, WorkflowEvent, task, task_context, workflow
+from konik.sdk import (
+    Assignment,
+    Calendar,
+    CompleteLater,
+    Event,
+    Limit,
+    Rate,
+    Stream,
+    WorkflowEvent,
+    task,
+    task_context,
+    workflow,
+)
 
 BACKOFF_S = 2
 NEVER = timedelta(days=30)
@@ -33,6 +45,7 @@ pool, room = Limit("pool", concurrent=2), Limit("room", concurrent=2)
 toll = Limit("toll", concurrent=2, rate=Rate(100, per=timedelta(seconds=1), burst=100))
 """Blocks nest as `pool`, `lock`, `room`. Tasks take `slot` and `toll`."""
 QUEUE = "side"
+office = Calendar("Europe/Berlin", weekend=[])
 news, pieces = WorkflowEvent("news", str), Stream("pieces", str)
 
 

@@ -24,13 +24,13 @@ from tests.explorer.constructs import (
 
 IMPORTS = """\
 import asyncio
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from konik.sdk import Event, Request, ask, first, interrupt, parallel, reminder, sleep, timeout, undo, wait_until
 from konik.sdk import ChildNotStarted, InvalidChildId, reassign, restart, run_id, spawn, stage, started_by, workflow
 from tests.explorer.library import announce, bystander, deferred, fresh, news
 from tests.explorer.library import Approval, a, b, compensate, mark, own, queued, remind, reply, retried, work
 from tests.explorer.library import QUEUE, pool, room, toll
-from tests.explorer.library import limited, lock, mail, slot
+from tests.explorer.library import limited, lock, mail, office, slot
 """
 
 _numbers = count()

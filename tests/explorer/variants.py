@@ -1,4 +1,4 @@
-"""Task groups, computed races, chosen ids, shared updates and sent events, and the campaign that adds them."""
+"""Task groups, computed races, chosen ids, shared updates, sent events, calendars, and the campaign that adds them."""
 
 from random import Random
 
@@ -12,6 +12,7 @@ from tests.explorer.constructs import (
     Parallel,
     Raise,
     Repairable,
+    Sleep,
     construct,
 )
 from tests.explorer.extension import Extension
@@ -43,6 +44,15 @@ class Emit(Construct):
 
     def write(self, site, to):
         to.mark(site, "sent", f"mail.{self.method}(key, {site.call})")
+
+
+class SleepByCalendar(Sleep):
+    """Lasts as long as `Sleep`, because every day is a working day, and it counts one from yesterday."""
+
+    def write(self, site, to):
+        start = f"datetime.now(UTC) + timedelta(days=-1, seconds={self.timers_s(site)[0]})"
+        to.line("assert office.is_working_day(datetime.now(UTC))")
+        to.mark(site, "returned", f"sleep(office.after(days=1, start={start}))")
 
 
 class NamedChild(Child):
@@ -150,6 +160,8 @@ def _varied(block, random, is_racing):
             elif kind is NamedChild:
                 kind = random.choice((ReusedId, NamedChild))
             each = kind(*blocks)
+        elif type(each) is Sleep:
+            each = SleepByCalendar()
         found.append(each)
         if not isinstance(each, Deadline | OnInterrupt | Repairable | Raise) and random.random() < 0.6:
             place = len(found) - random.randint(0, 1)

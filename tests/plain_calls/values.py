@@ -184,6 +184,9 @@ CASES = {
     "Worker.run *.relay collect_objects": {"use": "for_a_while({})"},
     # Workflows. A `use` returns True, or else the workflow does so after it.
     "sleep": {"until": "MINUTE"},
+    "Calendar": {"timezone": "'Europe/Berlin'"},
+    "Calendar.after": {"days": "2"},
+    "Calendar.is_working_day": {"day": "NOW"},
     "timeout": {"limit": "MINUTE", "use": "with {}:\n    one()"},
     "parallel": {"use": "with {}:\n    one()\n    one()"},
     "first": {"*options": "one, lambda: paid.wait('k')", "use": "return {} == 1"},

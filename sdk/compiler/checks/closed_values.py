@@ -125,6 +125,8 @@ def _only_passed_on(kind: type) -> str:
     name = "Path" if issubclass(kind, PurePath) else kind.__name__
     plain = next((each.__name__ for each in (dict, list, set) if issubclass(kind, each)), None)
     advice = f"copy it into a plain {plain} outside the workflow" if plain else "declare a plain type"
+    if hasattr(kind, "is_working_day"):  # The copy of an object of `holidays` would be empty.
+        advice = "pass it to a Calendar outside the workflow"
     return f"a run can only pass a {name} on, or test it with `is None`. Use it in a @task, or {advice}"
 
 

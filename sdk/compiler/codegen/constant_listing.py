@@ -26,6 +26,7 @@ from konik.api.programs.serialization import parse_argument, parse_block, parse_
 from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_of
 from konik.sdk.compiler.translation.translator import Definitions
 from konik.sdk.compiler.types import hints_of
+from konik.sdk.language.working_days import Calendar
 from konik.sdk.registration.specs import nodes_of, programs_of, scalar_fields, task_calls
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, record_of
@@ -164,6 +165,10 @@ class _Listing:
 
     def lines(self, name: str, value: object) -> Iterator[str]:
         """A number that is read by itself is always listed, since `timedelta(days=TRIAL_DAYS)` may compile it away."""
+        if isinstance(value, Calendar):
+            yield f"{name} = Calendar({value.timezone!r}, weekend={value.days_off.weekend})"
+            for year, days in value.days_off.exceptions.items():
+                yield f"{name}[{year}] = {' '.join(f'{day:%m-%d}' for day in days)}"
         with suppress(ValueError):  # Python refuses to print a huge integer.
             if type(value) in _NUMBERS or self._is_disclosed(value):
                 yield from self._lines(name, value)

@@ -327,6 +327,7 @@ _CONSTRUCTS = {
     constructs.First: _Model.first,
     variants.Count: _Model.count,
     variants.Emit: _Model.emit,
+    variants.SleepByCalendar: _Model.sleep,
     variants.NamedChild: _Model.child,
     variants.ReusedId: _Model.reused_id,
     variants.FirstOfItems: _Model.first,

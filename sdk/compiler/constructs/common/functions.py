@@ -28,13 +28,16 @@ from konik.sdk.compiler.translation.operands import Closure, Computed, Known, Op
 from konik.sdk.compiler.translation.translator import Activation, Context, NeedsInlining, Translator, expression
 from konik.sdk.compiler.types import IMMUTABLE, Annotation, hints_of, is_logger
 from konik.sdk.errors import WorkflowError
+from konik.sdk.language.working_days import Calendar
 from konik.sdk.source_files import Definition
 
 _Hints = Mapping[str, Annotation]
 
 
 def is_users(function: FunctionType, to: Translator) -> bool:
-    """Whether the function is the user's own code, and not that of Python or of a library."""
+    """Whether the function is the user's own code or a `Calendar`'s, and not that of Python or of a library."""
+    if function.__module__ == Calendar.__module__:
+        return True
     package = str(function.__module__).partition(".")[0]
     # The workflow's own package may be installed among the libraries too.
     if package == str(to.context.scope.source.function.__module__).partition(".")[0]:

@@ -120,6 +120,7 @@ _BY_NAME = {
     **dict.fromkeys(("asyncio.timeout", "asyncio.TaskGroup"), "must be used in an `async with` statement"),
     "itertools.count": "is not supported. Write `while True:` with a counter",
     **dict.fromkeys(("konik.Event", "konik.WorkflowEvent", "konik.Limit", "konik.Rate"), _DEFINITION),
+    "konik.Calendar": _DEFINITION,
     "functools.partial": "is not supported. Write a lambda or a helper function",
     "functools.reduce": "is not supported. Write a `for` loop",
     "konik.parallel": "must be used as `with parallel():`, or be the iterable of a `for` loop or comprehension",
