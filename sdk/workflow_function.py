@@ -244,7 +244,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
         self,
         cron: str | timedelta,
         *,
-        timezone: str | ZoneInfo = "UTC",
+        timezone: str | ZoneInfo | None = None,
         id: str | None = None,
         overlap: Overlap = "allow",
         catch_up: timedelta | None = None,
@@ -262,9 +262,10 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
 
         `start` and `end` bound the times, and include their day if they are dates. `skip` lists dates without a run.
         With a `phase`, an interval's times lie that long after its multiples. `jitter` starts each run up to that much
-        after its time, and before the next time, a skipped date and the end.
+        after its time, and before the next time, a skipped date and the end. A `calendar` adds its zone and days off,
+        and `roll` moves skipped runs to a working day.
         """
-        return Repeated(self.request, Timing(cron, str(timezone), overlap, catch_up, calendar), id, self)
+        return Repeated(self.request, Timing(cron, timezone, overlap, catch_up, calendar), id, self)
 
     @property
     def returns(self) -> Any:

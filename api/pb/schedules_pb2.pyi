@@ -19,10 +19,21 @@ class Overlap(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     OVERLAP_SKIP: _ClassVar[Overlap]
     OVERLAP_QUEUE: _ClassVar[Overlap]
     OVERLAP_REPLACE: _ClassVar[Overlap]
+
+class Roll(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    ROLL_UNSPECIFIED: _ClassVar[Roll]
+    ROLL_NEVER: _ClassVar[Roll]
+    ROLL_BEFORE: _ClassVar[Roll]
+    ROLL_AFTER: _ClassVar[Roll]
 OVERLAP_ALLOW: Overlap
 OVERLAP_SKIP: Overlap
 OVERLAP_QUEUE: Overlap
 OVERLAP_REPLACE: Overlap
+ROLL_UNSPECIFIED: Roll
+ROLL_NEVER: Roll
+ROLL_BEFORE: Roll
+ROLL_AFTER: Roll
 
 class TimeZone(_message.Message):
     __slots__ = ("name", "version", "transitions", "offsets")
@@ -55,18 +66,32 @@ class ScheduleOptions(_message.Message):
     def __init__(self, time_zone: _Optional[_Union[TimeZone, _Mapping]] = ..., overlap: _Optional[_Union[Overlap, str]] = ..., catch_up_seconds: _Optional[int] = ..., time_variable: _Optional[str] = ..., expires_ms: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., calendar: _Optional[_Union[ScheduleCalendar, _Mapping]] = ...) -> None: ...
 
 class ScheduleCalendar(_message.Message):
-    __slots__ = ("start_ms", "end_ms", "phase_seconds", "jitter_seconds", "skipped_days")
+    __slots__ = ("start_ms", "end_ms", "phase_seconds", "jitter_seconds", "skipped_days", "working_days", "roll")
     START_MS_FIELD_NUMBER: _ClassVar[int]
     END_MS_FIELD_NUMBER: _ClassVar[int]
     PHASE_SECONDS_FIELD_NUMBER: _ClassVar[int]
     JITTER_SECONDS_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_DAYS_FIELD_NUMBER: _ClassVar[int]
+    WORKING_DAYS_FIELD_NUMBER: _ClassVar[int]
+    ROLL_FIELD_NUMBER: _ClassVar[int]
     start_ms: int
     end_ms: int
     phase_seconds: int
     jitter_seconds: int
     skipped_days: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, start_ms: _Optional[int] = ..., end_ms: _Optional[int] = ..., phase_seconds: _Optional[int] = ..., jitter_seconds: _Optional[int] = ..., skipped_days: _Optional[_Iterable[int]] = ...) -> None: ...
+    working_days: WorkingDays
+    roll: Roll
+    def __init__(self, start_ms: _Optional[int] = ..., end_ms: _Optional[int] = ..., phase_seconds: _Optional[int] = ..., jitter_seconds: _Optional[int] = ..., skipped_days: _Optional[_Iterable[int]] = ..., working_days: _Optional[_Union[WorkingDays, _Mapping]] = ..., roll: _Optional[_Union[Roll, str]] = ...) -> None: ...
+
+class WorkingDays(_message.Message):
+    __slots__ = ("weekend", "exceptions", "years")
+    WEEKEND_FIELD_NUMBER: _ClassVar[int]
+    EXCEPTIONS_FIELD_NUMBER: _ClassVar[int]
+    YEARS_FIELD_NUMBER: _ClassVar[int]
+    weekend: _containers.RepeatedScalarFieldContainer[int]
+    exceptions: _containers.RepeatedScalarFieldContainer[int]
+    years: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, weekend: _Optional[_Iterable[int]] = ..., exceptions: _Optional[_Iterable[int]] = ..., years: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Firing(_message.Message):
     __slots__ = ("time", "cause", "outcome", "wf_run_id", "status", "error_message", "count", "last_time", "caller")

@@ -42,6 +42,7 @@ export type ReplicaMove_Phase = "PLANNED" | "COPYING" | "LEAVING";
 export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | "ABORT" | "FAIL" | "REPAIR" | "MOVE";
 export type Retention_Source = "BUILT_IN" | "TENANT" | "CODE" | "OVERRIDE";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
+export type Roll = "ROLL_UNSPECIFIED" | "ROLL_NEVER" | "ROLL_BEFORE" | "ROLL_AFTER";
 export type RunAction_Kind = "STARTED" | "ANSWERED" | "ASSIGNED" | "CANCELLED" | "PAUSED" | "RESUMED" | "ABORTED" | "TERMINATED" | "RESCUED" | "SKIPPED" | "FAILED" | "DISMISSED" | "REWOUND" | "SET" | "MIGRATED" | "MOVED" | "DELETED" | "STAGE" | "NOTIFICATION_FAILED" | "SENT" | "INTERRUPTED" | "REQUESTED" | "ESCALATED" | "TIMED_OUT";
 export type RunAction_Via = "DIRECT" | "BULK_JOB" | "SCHEDULE" | "PARENT" | "CHILD" | "SWITCH_RULE" | "MIGRATION_PLAN" | "RUN";
 export type RunMatch_Source = "ID" | "INPUT" | "VARIABLE";
@@ -2729,6 +2730,8 @@ export interface ScheduleCalendar {
   phaseSeconds?: string;
   jitterSeconds?: string;
   skippedDays?: number[];
+  workingDays?: WorkingDays;
+  roll?: Roll;
 }
 
 export interface ScheduleList {
@@ -4349,6 +4352,12 @@ export interface WorkflowSchema {
   result?: string;
   events?: Record<string, string>;
   forms?: Record<string, string>;
+}
+
+export interface WorkingDays {
+  weekend?: number[];
+  exceptions?: number[];
+  years?: number[];
 }
 
 export interface WrongField {

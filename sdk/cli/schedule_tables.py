@@ -1,5 +1,6 @@
 """Formats schedules for `konik schedule list` and `show`. Times are in each schedule's own zone."""
 
+from calendar import day_abbr
 from datetime import UTC, datetime, timedelta, tzinfo
 
 from rich.console import Group
@@ -8,6 +9,7 @@ from rich.text import Text
 
 from konik.api.inputs.cron_steps import step_warnings
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
+from konik.api.pb.schedules_pb2 import WorkingDays
 from konik.sdk.cli.values import duration, shown
 from konik.sdk.errors import WorkflowError
 from konik.sdk.ids import wf_run_id_text
@@ -43,6 +45,7 @@ def details(schedule: ScheduledWfRun) -> Group:
     rules = f" (rules {status.timezone_version})" if status.timezone_version else ""
     skipped = f"{status.skipped_overlap} for overlap, {status.skipped_missed} missed, {status.skipped_paused} paused"
     total = schedule.state.backfill_total
+    calendar = schedule.options.calendar
     facts = {
         "schedule": status.id,
         "workflow": status.workflow,
@@ -55,6 +58,8 @@ def details(schedule: ScheduledWfRun) -> Group:
         "end": _time(status.end, status) if status.end else "",
         "jitter": f"up to {duration(status.jitter.total_seconds())}" if status.jitter else "",
         "skipped dates": ", ".join(map(str, status.skip)),
+        "working days": _working_days(calendar.working_days) if calendar.HasField("working_days") else "",
+        "roll": status.roll or "",
         "next": _next(status) if status.paused else next_times(status) or _next(status),
         "running": ", ".join(status.running),
         "waiting to start": str(status.queued or ""),
@@ -82,6 +87,11 @@ def _when(status: ScheduleStatus) -> str:
         zone = "" if status.timezone == "UTC" else f" {status.timezone}"
         return f"every {duration(status.interval.total_seconds())}{zone}{phase}"
     return f"{status.cron} {status.timezone}"
+
+
+def _working_days(working: WorkingDays) -> str:
+    week = " ".join(name for number, name in enumerate(day_abbr) if number not in working.weekend)
+    return f"{week}, with holidays until {max(working.years)}" if working.years else week
 
 
 def _outcome(firing: Firing, status: ScheduleStatus) -> str:

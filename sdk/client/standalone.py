@@ -106,7 +106,7 @@ def startable(given: Any) -> Any:
     request = partial(workflow.request, _options_of(task, workflow.masked), marks_defaults)
     started = WithOptions[..., Any](workflow, request, job_options(task.name, **start_options))
     if isinstance(given, RepeatedTask):
-        timing = Timing(given.when, str(given.timezone), given.overlap, given.catch_up, given.calendar)
+        timing = Timing(given.when, given.timezone, given.overlap, given.catch_up, given.calendar)
         return Repeated[..., Any](started.request, timing, given.id, workflow)
     return started
 

@@ -2,7 +2,11 @@
 
 from collections.abc import Iterable
 from datetime import date, datetime, timedelta
-from typing import TypedDict
+from typing import Literal, TypedDict
+
+from konik.sdk.language.working_days import Calendar
+
+Roll = Literal["before", "after", "never"]
 
 
 class CalendarOptions(TypedDict, total=False):
@@ -13,3 +17,5 @@ class CalendarOptions(TypedDict, total=False):
     phase: timedelta | None
     jitter: timedelta | None
     skip: Iterable[date]
+    calendar: Calendar | None
+    roll: Roll | None

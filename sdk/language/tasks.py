@@ -256,7 +256,7 @@ class Task(Generic[Function]):  # noqa: UP046
         self,
         cron: str | timedelta,
         *,
-        timezone: str | ZoneInfo = "UTC",
+        timezone: str | ZoneInfo | None = None,
         id: str | None = None,
         overlap: Literal["allow", "skip", "queue", "replace"] = "allow",
         catch_up: timedelta | None = None,
@@ -365,7 +365,7 @@ class TaskStart(Generic[Function]):  # noqa: UP046
         self,
         cron: str | timedelta,
         *,
-        timezone: str | ZoneInfo = "UTC",
+        timezone: str | ZoneInfo | None = None,
         id: str | None = None,
         overlap: Literal["allow", "skip", "queue", "replace"] = "allow",
         catch_up: timedelta | None = None,
@@ -387,7 +387,7 @@ class RepeatedTask(Generic[Function]):  # noqa: UP046
 
     task: Task[Function]
     when: str | timedelta
-    timezone: str | ZoneInfo
+    timezone: str | ZoneInfo | None
     id: str | None
     overlap: Literal["allow", "skip", "queue", "replace"]
     catch_up: timedelta | None

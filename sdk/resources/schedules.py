@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypeVar, cast, get_args
+from zoneinfo import ZoneInfo
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -22,12 +23,12 @@ from konik.api.pb.schedules_pb2 import ScheduleOptions, ScheduleState, TimeZone
 from konik.objectstore.names import Owner
 from konik.sdk.errors import InvalidArgument, NotFound, PermissionDenied, WorkflowError, abridged
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.language.calendars import CalendarOptions
+from konik.sdk.language.calendars import CalendarOptions, Roll
 from konik.sdk.logs import logger
 from konik.sdk.resources import owners, schedule_dialects, schedule_ids, schedule_rivals, time_zones
-from konik.sdk.resources.machine_version import require_konik
+from konik.sdk.resources.machine_version import require_konik, require_latest
 from konik.sdk.resources.runs import Run, TypedWorkflow
-from konik.sdk.resources.schedule_calendars import EPOCH, MILLISECOND, calendar_of, listed_days
+from konik.sdk.resources.schedule_calendars import EPOCH, MILLISECOND, calendar_of, listed_days, zone_of
 from konik.sdk.resources.searches import every_page
 from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.codec.times import require_aware
@@ -103,6 +104,7 @@ class ScheduleStatus:
     phase: timedelta | None = None
     jitter: timedelta | None = None
     skip: tuple[date, ...] = ()
+    roll: Roll | None = None
     next_times: tuple[datetime, ...] = field(default=(), compare=False)
     """The next five times, in UTC and without their jitter. Only the status of a handle has them."""
 
@@ -139,6 +141,9 @@ def status_of(schedule: ScheduledWfRun) -> ScheduleStatus:
         phase=timedelta(seconds=calendar.phase_seconds) or None,
         jitter=timedelta(seconds=calendar.jitter_seconds) or None,
         skip=tuple(EPOCH.date() + timedelta(days=each) for each in calendar.skipped_days),
+        roll=cast(Roll, schedules_pb2.Roll.Name(calendar.roll).removeprefix("ROLL_").lower())
+        if calendar.roll
+        else None,
         next_times=tuple(each.ToDatetime(UTC) for each in schedule.next_times),
     )
 
@@ -188,13 +193,13 @@ class Timing:
     """When a schedule fires. `WorkflowFunction.every` describes the fields. Raises WorkflowError for a bad one."""
 
     cron: str | timedelta
-    timezone: str = "UTC"
+    timezone: str | ZoneInfo | None = None
     overlap: Overlap = "allow"
     catch_up: timedelta | None = None
     calendar: CalendarOptions = field(default_factory=CalendarOptions, hash=False)
 
     def __post_init__(self) -> None:
-        time_zones.official_name(self.timezone)
+        zone_of(self.timezone, self.calendar)
         when = cast(object, self.cron)
         if not isinstance(when, str | timedelta):
             raise WorkflowError(f"a schedule takes a cron expression or a timedelta, not {abridged(repr(when))}")
@@ -210,7 +215,7 @@ class Timing:
         self._calendar()
 
     def _calendar(self) -> schedules_pb2.ScheduleCalendar:
-        zone = time_zones.load(time_zones.official_name(self.timezone)) if self.calendar else UTC
+        zone = time_zones.load(zone_of(self.timezone, self.calendar)) if self.calendar else UTC
         return calendar_of(self.calendar, zone)
 
     def request(self, run: RunWfRequest, id: str | None, time_input: str = "") -> ScheduleWfRequest:
@@ -222,7 +227,7 @@ class Timing:
         options.headers.extend(run.headers)
         if run.HasField("expires_ms"):
             options.expires_ms = run.expires_ms
-        if (zone := time_zones.official_name(self.timezone)) != "UTC":
+        if (zone := zone_of(self.timezone, self.calendar)) != "UTC":
             options.time_zone.CopyFrom(time_zones.rules(zone))
         if (calendar := self._calendar()).ByteSize():
             options.calendar.CopyFrom(calendar)
@@ -303,6 +308,8 @@ async def put_schedule(
 
     Raises WorkflowError instead of creating a schedule that may be an edit of another one.
     """
+    if request.options.calendar.roll or request.options.calendar.HasField("working_days"):
+        await require_latest(client, "a schedule with a calendar or a roll")
     if workflow is not None and schedule_ids.may_change(request):
         with suppress(PermissionDenied):
             schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)

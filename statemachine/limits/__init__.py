@@ -744,6 +744,12 @@ SCHEDULE_LAG_MS_MAX = 1_000
 SCHEDULE_SKIPPED_PER_BATCH = 100
 """Missed times that one schedule counts in one entry."""
 
+SCHEDULE_ROLL_DAYS_MAX = 31
+"""A schedule that rolls has a working day within this many days from each date that it skips."""
+
+SCHEDULE_DAYS_OFF_MAX = 2_000
+"""A schedule whose next so many days with a time are all off has no next time, like one for Sundays only."""
+
 SCHEDULE_NEXT_TIMES = 5
 """The coming times that the answer about one schedule lists."""
 

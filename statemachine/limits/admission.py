@@ -215,6 +215,7 @@ _FIELDS_BY_LIMIT: Final = {
         ConvertCallRequest.variables
         LHTaskError.causes LHTaskException.causes ReportedCause.classes Cut.partitions
         TaskNode.retry_on ScheduleOptions.headers ScheduleCalendar.skipped_days
+        WorkingDays.weekend WorkingDays.exceptions WorkingDays.years
         LHTaskError.classes LHTaskException.classes FailureEdge.classes TaskNode.non_retryable IndexedInput.keys
         LHPath.path ThreadVarDef.json_indexes ServerACL.resources ServerACL.allowed_actions
         AwaitWorkflowEventRequest.event_def_ids WorkRequest.reports ClassOrigins.paths ClassOrigins.namesakes

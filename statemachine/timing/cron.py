@@ -119,13 +119,22 @@ def times_of(schedule: ScheduledWfRun, *, has_places: bool = True, has_offsets: 
     """Returns a schedule's interval, or parses its expression with the meaning that it had when it was stored."""
     options = schedule.options
     zone = options.time_zone if options.HasField("time_zone") else None
-    times: calendars.Times
+    times: Interval | Cron
     if schedule.interval_seconds:
         times = Interval(schedule.interval_seconds * 1000, phase_ms(schedule), zone)
     else:
         expression = schedule.equivalent_cron_expression or schedule.cron_expression
         times = _parsed(expression, has_places, has_offsets).in_zone(zone)
-    return calendars.Narrowed(times, options) if options.HasField("calendar") else times
+    if not options.HasField("calendar"):
+        return times
+    return calendars.Narrowed(times.next_on_clock_ms, options, follows_clock=times.follows_clock)
+
+
+def is_daily(schedule: ScheduledWfRun) -> bool:
+    """Returns whether its expression or interval has times on five days a week or more."""
+    if schedule.interval_seconds:
+        return schedule.interval_seconds <= _DAY_MINUTES * 60
+    return Cron(schedule.equivalent_cron_expression or schedule.cron_expression).is_daily
 
 
 @lru_cache(maxsize=256)
@@ -149,11 +158,15 @@ class Interval(NamedTuple):
     phase_ms: int = 0
     zone: TimeZone | None = None
 
-    def next_ms(self, after_ms: int) -> int | None:
-        """Like `Cron.next_ms`. A period of at most an hour follows the clock, and a longer one names times of day."""
-        return zones.next_ms(self.zone, self._next_on_clock_ms, after_ms, follows_clock=self.period_ms <= _HOUR_MS)
+    @property
+    def follows_clock(self) -> bool:
+        """A period of more than an hour names times of day."""
+        return self.period_ms <= _HOUR_MS
 
-    def _next_on_clock_ms(self, after_ms: int) -> int | None:
+    def next_ms(self, after_ms: int) -> int | None:
+        return zones.next_ms(self.zone, self.next_on_clock_ms, after_ms, follows_clock=self.follows_clock)
+
+    def next_on_clock_ms(self, after_ms: int) -> int | None:
         due_ms = ((after_ms - self.phase_ms) // self.period_ms + 1) * self.period_ms + self.phase_ms
         return due_ms if due_ms <= limits.TIME_MS_MAX else None
 
@@ -185,7 +198,9 @@ class Cron:
         self._minutes, self._hours, self._days, self._months, weekdays = (each or [] for each in values)
         self._weekdays = {weekday % 7 for weekday in weekdays}
         self._needs_both_days = texts[2].startswith("*") or texts[4].startswith("*")
-        self._follows_clock = texts[0].startswith("*") or texts[1].startswith("*")
+        self.follows_clock = texts[0].startswith("*") or texts[1].startswith("*")
+        are_daily = len(self._days) == len(FIELDS[2].values), len(self._weekdays) >= 5
+        self.is_daily = all(are_daily) if self._needs_both_days else any(are_daily)
         self._zone = zone
         longest = max(monthrange(_LEAP_YEAR, month)[1] for month in self._months)
         shortest_needed = min([*self._days[:1], *(abs(day.number) for day in self._placed_days)])
@@ -216,9 +231,9 @@ class Cron:
 
         An expression whose minute or hour starts with a star follows the clock. Any other one names times of day.
         """
-        return zones.next_ms(self._zone, self._next_on_clock_ms, after_ms, follows_clock=self._follows_clock)
+        return zones.next_ms(self._zone, self.next_on_clock_ms, after_ms, follows_clock=self.follows_clock)
 
-    def _next_on_clock_ms(self, after_ms: int) -> int | None:
+    def next_on_clock_ms(self, after_ms: int) -> int | None:
         if after_ms + _MINUTE_MS > limits.TIME_MS_MAX:
             return None
         today, earliest = divmod(after_ms // _MINUTE_MS + 1, _DAY_MINUTES)

@@ -504,6 +504,8 @@ EDITED_SCHEDULES: Final = Change(8)
 New jitter ends before a skipped day and the end. An update loses no time that waits for its jitter, and needs an id to
 replace another period.
 """
+ROLLED_SCHEDULES: Final = Change(8)
+"""A schedule can have working days, and roll skipped ones. A new one that fires less than daily must choose."""
 CRON_OFFSETS: Final = Change(8)
 """With options, the day of the month in a cron expression can be `L-3` or `15W`."""
 STRICT_RATES: Final = Change(8)

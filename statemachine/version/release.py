@@ -221,6 +221,8 @@ _ADDED_IN_7: Final = {
 
 _ADDED_IN_8: Final = {
     "ScheduleWfRequest": "must_exist must_be_new",
+    "ScheduleCalendar": "working_days roll",
+    "WorkingDays": "weekend exceptions years",
     "EditScheduleRequest": "id paths cron_expression interval_seconds options variables removed_variables",
     "PutTenantRequest": "must_be_new",
     "PutQuotaRequest": "must_be_new",

@@ -7,7 +7,7 @@ from typing import Annotated
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk import SCHEDULED_TIME, Event, SyncClient, Var, task, undo, workflow
+from konik.sdk import SCHEDULED_TIME, Calendar, Event, SyncClient, Var, task, undo, workflow
 from tests.console import subscriptions
 from tests.console.browsing import answer, begin, look, refusal
 from tests.console.clusters import working
@@ -215,6 +215,21 @@ def test_a_schedule_is_edited_and_shown_in_its_own_zone(browser, cluster, client
     assert (status.end.isoformat(), status.skip, status.jitter) == ("2090-07-01T10:00:00+00:00", (), timing["jitter"])
     schedule.trigger().result(30)
     assert reports == [("s3cret", "north"), ("s3cret", "south")]
+
+
+def test_a_schedule_keeps_its_calendar_when_its_roll_is_edited(page, client):
+    office = Calendar("UTC", holidays={date(2090, 1, 31)})
+    monthly = report.every("0 12 L * *", id="monthly", start=date(2090, 1, 1), calendar=office, roll="before")
+    schedule = client.start(monthly, SCHEDULED_TIME, "s3cret", "north")
+    page.goto("/#/schedules/monthly")
+    expect(page.get_by_role("main")).to_contain_text("Fri, with holidays until 2090; runs of skipped days: move to")
+    answer(page, "Edit", {"Minute": "0 13 L * *"})
+    expect(page.get_by_role("main")).to_contain_text("Jan 30, 2090")
+    dialog = ask(page, "Edit")
+    dialog.get_by_label("Runs on a day off").select_option(label="Move to the working day after")
+    confirm(dialog)
+    expect(page.get_by_role("main")).to_contain_text("Feb 1, 2090")
+    schedule.delete()
 
 
 def test_a_second_schedule_starts_empty_and_replaces_none(page):

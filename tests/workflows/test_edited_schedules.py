@@ -136,7 +136,8 @@ def test_a_stored_schedule_gets_the_current_rules_for_the_part_that_is_edited(cl
     put(cluster, "0 6 * * 6L", id="monthly")
     activate(cluster, 8)
     cluster.skip(HOUR)
-    assert put(cluster, WEEK, id="weekly", start=cluster.now, skip=[date(2030, 1, 1)]).status.next_time == thursday
+    skipping = put(cluster, WEEK, id="weekly", start=cluster.now, skip=[date(2030, 1, 1)], roll="never")
+    assert skipping.status.next_time == thursday
     assert put(cluster, WEEK, id="weekly", start=NOW + DAY).status.next_time == NOW + DAY
     with pytest.raises(InvalidArgument, match="SATL"):
         put(cluster, "0 7 * * 6L", id="monthly")

@@ -20,7 +20,7 @@ from konik.sdk.cli.output import Format, Output, as_dict, is_terminal, print_all
 from konik.sdk.cli.spec_names import spec_name
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, PermissionDenied, WorkflowError
-from konik.sdk.language.calendars import CalendarOptions
+from konik.sdk.language.calendars import CalendarOptions, Roll
 from konik.sdk.resources import schedule_ids, time_zones
 from konik.sdk.resources.machine_version import is_konik, require_konik
 from konik.sdk.resources.schedules import Schedule, Timing, list_schedules, put_schedule, schedule_owner, status_of
@@ -69,12 +69,15 @@ def start(
     phase: Annotated[str | None, typer.Option(help="Shifts the times of an interval: 1h with 15m is at :15.")] = None,
     jitter: Annotated[str | None, typer.Option(help="Starts each run up to this long after its time.")] = None,
     skip: Annotated[list[str] | None, typer.Option(help="A date without a run. Can be repeated.")] = None,
+    roll: Annotated[Roll | None, typer.Option(help="Moves skipped runs: before, after or never.")] = None,
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
     """Create or update a schedule that starts runs of a workflow or a task, and print its id."""
     with as_usage_error(WorkflowError):
         calendar = _calendar(timezone, start, end, phase, jitter, skip or [])
+        if roll is not None:
+            calendar["roll"] = roll
         timing = Timing(_when(cron), timezone, overlap.value, _catch_up(catch_up), calendar)
 
     async def put(client: Client) -> ScheduledWfRun:
@@ -85,7 +88,7 @@ def start(
             run = await request_of(client, workflow, [*(inputs or ()), *placeholder], complete=True)
         run.variables.pop(time_input, None)
         request = timing.request(run, id, time_input)
-        if timing != Timing(cron) or time_input:
+        if timing != Timing(cron, "UTC") or time_input:
             await require_konik(client, "a schedule with options")
         elif not await is_konik(client):
             request.ClearField("options")

@@ -83,6 +83,8 @@ def put(context: Context, request: ScheduleWfRequest, hidden: Set[str] = frozens
     schedule.state.MergeFrom(ScheduleState(major_version=major, revision=revision))
     cut_ms = None if before is None else _cut_jitter(schedule, before)
     _restart_timer(schedule, keeps_missed=before is not None and _has_same_times(definition, before))
+    if version.ROLLED_SCHEDULES.is_active(context.txn):
+        _require_roll(definition, before or ScheduledWfRun())
     start = schedule.request(context.now_ms)
     if definition.HasField("options") or runs.has_types(context, start):
         runs.check_inputs(context, start, is_stored=False)
@@ -229,6 +231,21 @@ def _check_phase(definition: ScheduledWfRun) -> None:
     interval_s = definition.interval_seconds
     if interval_s > _DAY_S and start_ms % (interval_s * 1000) != cron.phase_ms(definition):
         raise invalid("the phase and the start give different times; leave out the phase, and start at the first time")
+
+
+def _require_roll(definition: ScheduledWfRun, stored: ScheduledWfRun) -> None:
+    """A skipped day can cost a week's or a month's only run. A schedule that was stored without a choice drops it."""
+    is_kept = _drops_unasked(stored) and _has_same_times(definition, stored)
+    if _drops_unasked(definition) and not is_kept and not cron.is_daily(definition):
+        raise invalid(
+            "this schedule fires less than daily, so a skipped day would cost it a run. Pass roll='before' or "
+            "roll='after' to move that run to a working day, or roll='never' to drop it"
+        )
+
+
+def _drops_unasked(definition: ScheduledWfRun) -> bool:
+    calendar = definition.options.calendar
+    return not calendar.roll and (bool(calendar.skipped_days) or calendar.HasField("working_days"))
 
 
 def _require_same_series(context: Context, definition: ScheduledWfRun, before: ScheduledWfRun) -> None:

@@ -25,7 +25,7 @@ _PATHS: Final = frozenset(
     """
     cron_expression interval_seconds options.time_zone options.overlap options.catch_up_seconds options.time_variable
     options.expires_ms options.headers options.calendar.start_ms options.calendar.end_ms options.calendar.phase_seconds
-    options.calendar.jitter_seconds options.calendar.skipped_days
+    options.calendar.jitter_seconds options.calendar.skipped_days options.calendar.working_days options.calendar.roll
     """.split()
 )
 

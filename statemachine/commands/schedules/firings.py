@@ -26,7 +26,7 @@ from konik.statemachine.storage.tables import (
     schedule_state_key,
     scheduled_wf_run_key,
 )
-from konik.statemachine.timing import timers
+from konik.statemachine.timing import timers, working_days
 from konik.statemachine.topology import routing, slots
 
 
@@ -147,7 +147,12 @@ def start(schedule: Schedule, time_ms: int, cause: Firing.Cause, caller: str = "
     context, state = schedule.context, schedule.state
     firing = Firing(cause=cause, wf_run_id=_new_run_id(schedule, time_ms, cause), status=RUNNING, caller=caller)
     set_timestamp(firing.time, time_ms)
-    context.send(runs.START, request_for(schedule, firing))
+    request = request_for(schedule, firing)
+    if cause != Firing.TRIGGER and (year := working_days.unknown_year(schedule.definition.options, time_ms)):
+        reason = f"its calendar has no holidays for {year}. Add them, start the schedule again, and backfill this time"
+        runs.record_refusal(context, request, reason)
+    else:
+        context.send(runs.START, request)
     state.started += 1
     if len(state.running) == limits.SCHEDULE_RUNNING_MAX:
         # The backfill waits for its one run, so that stays.

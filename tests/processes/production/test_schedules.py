@@ -2,13 +2,14 @@
 
 import asyncio
 import json
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 
 import pytest
 from typer.testing import CliRunner
 
 from konik.sdk import (
     SCHEDULED_TIME,
+    Calendar,
     Client,
     FailedPrecondition,
     NotFound,
@@ -72,6 +73,23 @@ async def test_a_daily_report_is_paused_resumed_triggered_and_backfilled(cluster
         await schedule.delete()
         with pytest.raises(NotFound, match="there is no schedule daily"):
             await schedule.pause()
+
+
+office = Calendar("Europe/Berlin", holidays={date(2024, 12, 31), date(2025, 1, 1)})
+
+
+@workflow(name="scheduled-payment")
+def payment(time: datetime) -> str:
+    return f"{time:%d.%m.} {office.after(days=1, start=time):%d.%m.}"
+
+
+def test_a_rolled_payment_starts_once_and_counts_working_days(sync):
+    sync.register(payment)
+    schedule = sync.start(payment.every("0 6 LW * *", calendar=office, roll="before"), SCHEDULED_TIME)
+    assert schedule.backfill(datetime(2024, 12, 1, tzinfo=UTC), datetime(2025, 1, 10, tzinfo=UTC)) == 1
+    (firing,) = schedule.status.recent
+    assert sync.run(payment, firing.run_id).result() == "30.12. 02.01."
+    schedule.delete()
 
 
 @pytest.mark.asyncio

@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { Status } from "../../components/status";
 import { Relative, Time, words } from "../../components/time";
-import type { Firing, Overlap, ScheduleCalendar, ScheduledWfRun, ScheduleState } from "../../contract";
+import type { Firing, Overlap, ScheduleCalendar, ScheduledWfRun, ScheduleState, WorkingDays } from "../../contract";
 import { shownZone, timeOf, wallTime } from "./zones";
 
 const CENTURY_S = 100 * 365 * 86_400;
@@ -42,8 +42,19 @@ export function dateOf(day: number): string {
   return new Date(day * DAY_MS).toISOString().slice(0, 10);
 }
 
+export const ROLLS: Record<string, string> = {
+  ROLL_BEFORE: "Move to the working day before",
+  ROLL_AFTER: "Move to the working day after",
+  ROLL_NEVER: "Drop",
+};
+
+function workingDaysOf({ weekend = [], years = [] }: WorkingDays): string {
+  const week = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"].filter((_, day) => !weekend.includes(day));
+  return `on ${week.join(", ")}${years.length > 0 ? `, with holidays until ${Math.max(...years)}` : ""}`;
+}
+
 export function calendarOf(calendar: ScheduleCalendar, zone: string): string {
-  const { startMs, endMs, phaseSeconds, jitterSeconds, skippedDays = [] } = calendar;
+  const { startMs, endMs, phaseSeconds, jitterSeconds, skippedDays = [], workingDays, roll } = calendar;
   const time = (ms: string) => `${wallTime(Number(ms), zone).replace("T", " ")} ${zone}`;
   const dates = skippedDays.map(dateOf);
   const parts = [
@@ -51,7 +62,9 @@ export function calendarOf(calendar: ScheduleCalendar, zone: string): string {
     endMs && `until ${time(endMs)}`,
     phaseSeconds && `shifted by ${words(Number(phaseSeconds) * 1000, 4)}`,
     jitterSeconds && `up to ${words(Number(jitterSeconds) * 1000, 4)} later`,
+    workingDays && workingDaysOf(workingDays),
     dates.length > 0 && `not on ${dates.join(", ")}`,
+    roll && `runs of skipped days: ${ROLLS[roll]?.toLowerCase()}`,
   ];
   return parts.filter(Boolean).join("; ");
 }

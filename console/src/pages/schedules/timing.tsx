@@ -2,8 +2,8 @@
 
 import { Choice, type Draft, Fields } from "../../components/dialog";
 import { secondsOf } from "../../components/time";
-import type { EditScheduleRequest, Overlap, ScheduledWfRun } from "../../contract";
-import { CATCH_UPS, catchUpOf, catchUpText, dateOf, DAY_MS, OVERLAPS, TimeField, zoneOf } from "./parts";
+import type { EditScheduleRequest, Overlap, Roll, ScheduledWfRun } from "../../contract";
+import { CATCH_UPS, catchUpOf, catchUpText, dateOf, DAY_MS, OVERLAPS, ROLLS, TimeField, zoneOf } from "./parts";
 import { rulesOf, ZONES } from "./zones";
 
 /** By field, the parts of a schedule that it edits. */
@@ -15,6 +15,7 @@ export const PATHS = {
   start: ["options.calendar.start_ms"],
   end: ["options.calendar.end_ms"],
   skip: ["options.calendar.skipped_days"],
+  roll: ["options.calendar.roll"],
   jitter: ["options.calendar.jitter_seconds"],
   phase: ["options.calendar.phase_seconds"],
 };
@@ -41,6 +42,7 @@ export function timingOf(schedule: ScheduledWfRun): Timing {
     start: calendar.startMs ?? "",
     end: calendar.endMs ?? "",
     skip: (calendar.skippedDays ?? []).map(dateOf).join(", "),
+    roll: calendar.roll ?? "",
     jitter: durationText(calendar.jitterSeconds),
     phase: durationText(calendar.phaseSeconds),
   };
@@ -63,13 +65,14 @@ function parsedDays(text: string): number[] {
 
 /** Throws for a field that cannot be read. */
 export function requestOf(timing: Partial<Timing>): EditScheduleRequest {
-  const { when = "", zone = "UTC", overlap, catchUp, start, end, skip = "", jitter = "", phase = "" } = timing;
+  const { when = "", zone = "UTC", overlap, catchUp, start, end, skip = "", roll, jitter = "", phase = "" } = timing;
   const seconds = secondsOf(when);
   if (seconds === 0) throw Error("The interval must be at least 1s.");
   const calendar = {
     startMs: start || undefined,
     endMs: end || undefined,
     skippedDays: skip ? parsedDays(skip) : undefined,
+    roll: (roll || undefined) as Roll | undefined,
     jitterSeconds: parsedDuration("Jitter", jitter),
     phaseSeconds: parsedDuration("Phase", phase),
   };
@@ -128,11 +131,19 @@ export function TimingFields({ values, set, initial }: Draft<Timing> & { initial
           choose={(catchUp) => set({ catchUp })}
         />
       </div>
-      <details open={!!(initial.start || initial.end || initial.skip || initial.jitter || initial.phase)}>
+      <details
+        open={!!(initial.start || initial.end || initial.skip || initial.roll || initial.jitter || initial.phase)}
+      >
         <summary>Calendar</summary>
         <div class="fields">
           <TimeField label="Start" zone={zone} ms={values.start} set={(start) => set({ start })} />
           <TimeField label="End" zone={zone} ms={values.end} set={(end) => set({ end })} />
+          <Choice
+            label="Runs on a day off"
+            options={[["", "Not chosen"], ...Object.entries(ROLLS)]}
+            value={values.roll}
+            choose={(roll) => set({ roll })}
+          />
         </div>
         <Fields
           of={[
