@@ -76,8 +76,15 @@ function useCaller(): { caller?: Caller; trouble?: Error } {
   return { caller: answer ?? (trouble instanceof Outage ? last : undefined), trouble };
 }
 
+/** A link to a run, or to a form if there is no inbox, takes a requester to the page of the root run. */
+function ownRoute(route: string[] | undefined, entries: Entry[]): string[] | undefined {
+  const [page, id] = route ?? [];
+  const isRedirected = page === "runs" || (page === FORMS.path && !entries.includes(FORMS));
+  return isRedirected && id ? ["requests", id.split(/[_~]/)[0]!] : route;
+}
+
 function Console({ loginError }: { loginError?: Error }) {
-  const route = useRoute();
+  const linked = useRoute();
   const { caller, trouble } = useCaller();
   const outage = useOutage();
   const isUnknown = trouble instanceof Refusal && trouble.code === "unauthenticated";
@@ -85,6 +92,7 @@ function Console({ loginError }: { loginError?: Error }) {
   const isReviewer = !!caller && hasOnlyForms(caller);
   const requests = caller && isRequester(caller) ? REQUESTS : [];
   const personal = requests.length > 0 && !maySee(caller, ["ACL_USER_TASK"]) ? requests : [FORMS, ...requests];
+  const route = isReviewer && requests.length > 0 ? ownRoute(linked, personal) : linked;
   const isPersonal = personal.some(({ path }) => path === route?.[0]);
   const [page = "runs", ...rest] = isReviewer && !isPersonal ? [personal[0]!.path] : (route ?? [MALFORMED]);
   const menu = isReviewer ? [personal] : requests.length > 0 ? [requests, ...PAGES] : PAGES;

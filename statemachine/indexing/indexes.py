@@ -85,6 +85,7 @@ _WF_RUN_BY_SWITCH: Final = b"\x28"
 _WF_SPEC_BY_FINGERPRINT: Final = b"\x30"
 _WF_SPEC_WITH_MODULE: Final = b"\x31"
 STARTERS: Final = b"\x35"
+_WF_RUN_BY_REQUESTER: Final = b"\x34"
 RANKED_FORMS: Final = b"\x61"
 ANSWERS: Final = b"\x62"
 INPUT_WORDS: Final = b"\x81"
@@ -181,8 +182,8 @@ def wf_runs_of_starter(tenant: str, name: str, is_child: bool) -> tuple[bytes, .
 
 
 def requested_wf_runs(tenant: str, name: str, credential: int) -> bytes:
-    """The WfRuns of exactly one requester, so that no bookmark has the id of a namesake's run."""
-    return under(tenant, STARTERS, name) + b"\2" + keys.number(credential)
+    """The WfRuns of exactly one requester, so that no bookmark has a namesake's. None is older than this index."""
+    return under(tenant, _WF_RUN_BY_REQUESTER, name) + keys.number(credential)
 
 
 def all_inputs(tenant: str) -> bytes:

@@ -29,6 +29,7 @@ from konik.statemachine.indexing import indexes
 from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.queries import conversions, export_rows, forms, outcomes, run_rows, schema_lists, schemas
 from konik.statemachine.queries.form_masks import list_secrets
+from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import between, everything, fill
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition
@@ -122,7 +123,7 @@ def _summary(reader: Reader, wf_run: WfRun) -> OwnRun:
     plan = reader.existing_plan(wf_run.wf_spec_id)
     inputs = {} if wf_run.restarts else run_rows.inputs_of(reader, wf_run, plan, set())
     is_finished = wf_run.status in TERMINAL
-    main = wf_run.thread_runs[0]
+    main = visible(wf_run.thread_runs[0])
     return OwnRun(
         id=wf_run.id,
         wf_spec_name=plan.name,

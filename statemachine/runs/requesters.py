@@ -35,11 +35,11 @@ def require_login(reader: Reader) -> None:
 
 def startable(reader: Reader, name: str) -> Plan:
     """Returns the latest version. The caller of a job or a builder workflow can set more than its inputs."""
-    require_login(reader)
     if (plan := latest_plan(reader, name)) is None:
         raise not_found(f"there is no workflow {name}. Deploy it first")
     if plan.is_task or not plan.semantics.has_codec:
         raise failed_precondition(f"{name} is not a @workflow function, so starting it needs the permission RUN")
+    require_login(reader)
     return plan
 
 

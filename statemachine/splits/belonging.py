@@ -77,6 +77,7 @@ _INDEXES: Final[dict[bytes, _Home]] = {
     indexes.INPUT_WORDS: _wf_run_itself,
     indexes.CHILD_IDS: _wf_run_itself,
     indexes.STARTERS: _wf_run_itself,
+    letter(indexes.requested_wf_runs("", "", 0)): _wf_run_itself,
     indexes.VARIABLE_WORDS: _in_wf_run(ids.VariableId),
     samples.LETTER: _wf_run_itself,
     letter(indexes.task_runs("", "")): _in_wf_run(ids.TaskRunId),

@@ -389,6 +389,7 @@ def test_a_visitor_reaches_every_form_of_its_group_the_most_urgent_first(page, c
     expect(tabs).to_have_text(["Mine 1", "My groups 29", "All open 30", "Answered 0"])
     page.get_by_role("link", name="My requests").click()
     expect(page.get_by_text("You have no requests.")).to_be_visible()
+    page.go_back()
     button(page, "Log out").click()
     expect(page.get_by_role("heading", level=1)).to_have_text("Runs")
 

@@ -115,10 +115,8 @@ def test_she_requests_with_a_file_withdraws_and_answers_and_a_colleague_sees_non
         assert download.value.path().read_bytes() == QUOTE["buffer"]
 
         with log_in("bob") as bob:
-            bob.goto(f"/#/requests/{laptop}")
-            expect(bob.get_by_text("You have no such request.")).to_be_visible()
             bob.goto(f"/#/runs/{laptop}")
-            expect(bob.get_by_role("heading", level=1)).to_have_text("New request: Purchase")
+            expect(bob.get_by_text("You have no such request.")).to_be_visible()
             request(bob, "chair")
 
         expect(button(ada, "Expedite")).to_have_count(0)
@@ -132,7 +130,7 @@ def test_she_requests_with_a_file_withdraws_and_answers_and_a_colleague_sees_non
         client.answer(phone, purchases.Approval("clarify", purchases.INTERNAL), "fiona")
         expect(ada.locator("tbody tr")).to_contain_text(["needs your answer", "withdrawn"])
         look_at_both_widths(ada, SEEN / "my-requests.png")
-        ada.locator("tbody a").first.click()
+        ada.goto(f"/#/forms/{client.forms(phone)[0].id}")  # A notification has this link.
         answer(ada, "Withdraw", {})
         expect(ada.get_by_role("status").filter(has_text="Withdraw")).to_contain_text("Finance has already decided.")
         field(ada, "Reason").fill("travel")

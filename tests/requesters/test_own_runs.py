@@ -1,6 +1,7 @@
 """What a requester can start, see, send and answer."""
 
 import json
+from dataclasses import dataclass
 from datetime import timedelta
 
 import pytest
@@ -9,7 +10,7 @@ from konik.api.pb.enums_pb2 import COMPLETED, ERROR, EXCEPTION, RUNNING
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.requesters_pb2 import OwnOutcome
 from konik.api.pb.user_task_pb2 import ASSIGNED, DONE
-from konik.sdk import Request, interrupt, restart, sleep, workflow
+from konik.sdk import Failure, Masked, Request, ask, interrupt, restart, sleep, started_by, task, workflow
 from konik.statemachine.entry import Accepted, ClientId
 from konik.statemachine.registry import METHODS
 from konik.statemachine.rejection import Code
@@ -226,6 +227,51 @@ def test_her_inputs_never_show_what_the_workflow_has_put_in_their_place(call, ki
     assert json.loads(own(call, id, VISITOR).inputs) == {"notes": "mine"}
     kit.skip(timedelta(days=1))
     assert json.loads(own(call, id, VISITOR).inputs) == {}
+
+
+@dataclass
+class Card:
+    holder: str
+    number: Masked[str]
+
+
+class Declined(Failure):
+    content: Masked[str]
+
+
+amend = Request("amend", str, reply=Card, by_starter=True)
+
+
+@task
+def issue() -> Card:
+    return Card("vera", INTERNAL)
+
+
+@workflow
+def card(is_declined: bool) -> Card:
+    @interrupt(amend)
+    def on_amend(name: str) -> Card:
+        return issue()
+
+    issued = issue()
+    ask(Card, user=started_by(), show=issued, initial=issued)
+    if is_declined:
+        raise Declined(issued.number)
+    return issued
+
+
+@pytest.mark.parametrize("is_declined", [False, True])
+def test_masks_hold_in_her_forms_her_replies_and_her_outcome(call, kit, is_declined):
+    """`own` looks for the masked value."""
+    kit.deploy(card)
+    id = start_any(call, "card", is_declined={"bool": is_declined})
+    succeed(call, VISITOR, "SendOwnRequest", wf_spec_name="card", id=id, name="amend", content={"str": "V"})
+    shown = own(call, id, VISITOR)
+    assert shown.requests[0].reply.status == COMPLETED
+    form = shown.forms[0].user_task_run
+    seen = {"id": form.id, "scheduled_time": form.scheduled_time, "results": form.initial}
+    succeed(call, VISITOR, "AnswerOwnForm", wf_spec_name="card", **seen)
+    assert own(call, id, VISITOR).outcome.status == (EXCEPTION if is_declined else COMPLETED)
 
 
 def leave(by_starter):
