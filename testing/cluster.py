@@ -357,17 +357,17 @@ class Cluster:
 
     def _handle(self, workflow: TypedWorkflow | None, id: WfRunId) -> "Run[Any]":
         if workflow is None:
-            return Run(self.engine, id, work=self._work)
+            return Run(self.engine, id, work=self._work, clock=self._clock)
         is_task = isinstance(workflow, standalone.TaskWorkflow)
         places: Mapping[str, str] = {} if is_task else cast(WorkflowFunction[..., Any], workflow).compiled.places
-        return Run(self.engine, id, workflow.returns, places, workflow, work=self._work)
+        return Run(self.engine, id, workflow.returns, places, workflow, work=self._work, clock=self._clock)
 
     def run_wf(
         self, name: str, variables: Mapping[str, object] | None = None, *, parent: "Run[Any] | None" = None
     ) -> "Run[Any]":
         """Starts a run of a workflow made with the builder, with values for its variables."""
         run = self._do(self._client.run_wf(name, variables, parent=None if parent is None else parent.id))
-        return Run(self.engine, run.id, work=self._work)
+        return Run(self.engine, run.id, work=self._work, clock=self._clock)
 
     @overload
     def runs[R](

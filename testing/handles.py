@@ -73,12 +73,13 @@ class Run[R]:
         workflow: TypedWorkflow | None = None,
         *,
         work: Callable[[], object] | None = None,
+        clock: sdk.Clock | None = None,
     ) -> None:
         """`returns` is the annotation of the workflow's result, and `places` maps its steps to their source lines.
 
-        `work` runs the tasks that a command has made ready.
+        `work` runs the tasks that a command has made ready, and `clock` lets time pass for one that takes batches.
         """
-        self._client, self._places, self._work = EngineClient(engine), places, work or (lambda: None)
+        self._client, self._places, self._work = EngineClient(engine, clock=clock), places, work or (lambda: None)
         self._run = sdk.Run[R](self._client, id, returns, workflow)
         self.id = id
         """The run's id as a message. `wf_run_id_text(run.id)` is the string that a client's handle has as its id."""
@@ -101,6 +102,7 @@ class Run[R]:
     resume = _run_command(sdk.Run[Any].resume)
     rescue = _run_command(sdk.Run[Any].rescue)
     fail = _run_command(sdk.Run[Any].fail)
+    erase = _run_command(sdk.Run[Any].erase)
 
     @property
     def result(self) -> R:

@@ -18,6 +18,7 @@ from konik.api.pb import run_requests_pb2 as _run_requests_pb2
 from konik.api.pb import schedules_pb2 as _schedules_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2
+from konik.api.pb import wf_run_pb2 as _wf_run_pb2
 from konik.api.pb import worker_pb2 as _worker_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
@@ -260,26 +261,32 @@ class CorrelationWaiter(_message.Message):
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., position: _Optional[int] = ..., missed_broadcast: _Optional[str] = ..., earliest_arrival: _Optional[bytes] = ..., run_start: _Optional[bytes] = ...) -> None: ...
 
 class TakenEvent(_message.Message):
-    __slots__ = ("id", "guid", "taker")
+    __slots__ = ("id", "guid", "taker", "taken_by")
     ID_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
     TAKER_FIELD_NUMBER: _ClassVar[int]
+    TAKEN_BY_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     guid: str
     taker: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taker: _Optional[str] = ...) -> None: ...
+    taken_by: str
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taker: _Optional[str] = ..., taken_by: _Optional[str] = ...) -> None: ...
 
 class KeyGuard(_message.Message):
-    __slots__ = ("until_ms", "guid", "takers", "taken_arrival")
+    __slots__ = ("until_ms", "guid", "takers", "taken_arrival", "taken_by", "timer_ms")
     UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     GUID_FIELD_NUMBER: _ClassVar[int]
     TAKERS_FIELD_NUMBER: _ClassVar[int]
     TAKEN_ARRIVAL_FIELD_NUMBER: _ClassVar[int]
+    TAKEN_BY_FIELD_NUMBER: _ClassVar[int]
+    TIMER_MS_FIELD_NUMBER: _ClassVar[int]
     until_ms: int
     guid: str
     takers: _containers.RepeatedScalarFieldContainer[str]
     taken_arrival: bytes
-    def __init__(self, until_ms: _Optional[int] = ..., guid: _Optional[str] = ..., takers: _Optional[_Iterable[str]] = ..., taken_arrival: _Optional[bytes] = ...) -> None: ...
+    taken_by: str
+    timer_ms: int
+    def __init__(self, until_ms: _Optional[int] = ..., guid: _Optional[str] = ..., takers: _Optional[_Iterable[str]] = ..., taken_arrival: _Optional[bytes] = ..., taken_by: _Optional[str] = ..., timer_ms: _Optional[int] = ...) -> None: ...
 
 class EventQueue(_message.Message):
     __slots__ = ("first", "end", "offered_guid", "expiry_ms", "broadcast", "is_held")
@@ -708,6 +715,40 @@ class RunControl(_message.Message):
     run: _bulk_control_pb2.RunSelection.Run
     origin: _run_actions_pb2.RunAction
     def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., action: _Optional[_Union[_bulk_control_pb2.BulkControl.Action, str]] = ..., wf_spec_name: _Optional[str] = ..., run: _Optional[_Union[_bulk_control_pb2.RunSelection.Run, _Mapping]] = ..., origin: _Optional[_Union[_run_actions_pb2.RunAction, _Mapping]] = ...) -> None: ...
+
+class ErasureWork(_message.Message):
+    __slots__ = ("wf_run_id", "erasure", "begin")
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    ERASURE_FIELD_NUMBER: _ClassVar[int]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    erasure: _wf_run_pb2.Erasure
+    begin: bytes
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., erasure: _Optional[_Union[_wf_run_pb2.Erasure, _Mapping]] = ..., begin: _Optional[bytes] = ...) -> None: ...
+
+class ErasedWait(_message.Message):
+    __slots__ = ("id", "wf_run_id")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    id: _ids_pb2.CorrelatedEventId
+    wf_run_id: _ids_pb2.WfRunId
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+
+class AbandonedLock(_message.Message):
+    __slots__ = ("limit", "wf_run_id")
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    limit: _permits_pb2.LimitId
+    wf_run_id: _ids_pb2.WfRunId
+    def __init__(self, limit: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+
+class ErasedFamily(_message.Message):
+    __slots__ = ("wf_run_id", "begin")
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    BEGIN_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    begin: bytes
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class BulkDeletion(_message.Message):
     __slots__ = ("id", "status", "job", "retention", "origin")

@@ -33,6 +33,7 @@ class RunAction(_message.Message):
         MIGRATED: _ClassVar[RunAction.Kind]
         MOVED: _ClassVar[RunAction.Kind]
         DELETED: _ClassVar[RunAction.Kind]
+        ERASED: _ClassVar[RunAction.Kind]
         STAGE: _ClassVar[RunAction.Kind]
         NOTIFICATION_FAILED: _ClassVar[RunAction.Kind]
         SENT: _ClassVar[RunAction.Kind]
@@ -57,6 +58,7 @@ class RunAction(_message.Message):
     MIGRATED: RunAction.Kind
     MOVED: RunAction.Kind
     DELETED: RunAction.Kind
+    ERASED: RunAction.Kind
     STAGE: RunAction.Kind
     NOTIFICATION_FAILED: RunAction.Kind
     SENT: RunAction.Kind

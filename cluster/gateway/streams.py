@@ -13,7 +13,7 @@ from konik.cluster.streams.exchange import RETRY_SECONDS, Wanted
 from konik.statemachine.entry import Result
 from konik.statemachine.queries.shared.stream_cursors import StreamPosition
 from konik.statemachine.rejection import Code, Rejection
-from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.runs.wf_runs import TERMINAL, refuse_erased
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 
@@ -29,6 +29,7 @@ async def read(
     """Yields the messages of ReadStream. Raises Rejection, also that of `recheck`, which is awaited periodically."""
     id = request.wf_run_id.SerializeToString(deterministic=True)
     wf_run = WfRun.FromString(body_of(await router.query(Call("GetWfRun", tenant, principal), id, None)))
+    refuse_erased(wf_run)  # The buffers keep its pieces for some minutes.
     topic = tenant, keys.wf_run_text(wf_run.id)
     wanted = Wanted(topic, request.name, milliseconds(wf_run.start_time), StreamPosition(request.after, request.name))
 

@@ -15,14 +15,15 @@ COPY_BYTES_MAX: Final = 16 << 20
 
 
 def shrunk(environment: lmdb.Environment) -> lmdb.Environment:
-    """Returns the environment to use from now on. It is the same one if a copy is not worthwhile, or does not fit.
+    """Returns the environment to use from now on. It is the same one if the log is too long, or a copy does not fit.
+
+    Even a copy that saves little space is made, because the free pages have the values of erased runs.
 
     Both files hold the same records, so a crash at any point loses nothing. After an exception the process must exit.
     """
     path, pages, info = environment.path(), environment.stat(), environment.info()
     occupied = pages["branch_pages"] + pages["leaf_pages"] + pages["overflow_pages"]
-    # A copy is worthwhile only if it frees at least half of the file.
-    if occupied * pages["psize"] > COPY_BYTES_MAX or 2 * occupied > info["last_pgno"]:
+    if occupied * pages["psize"] > COPY_BYTES_MAX:
         return environment
     copy = Path(path, COPY_FILE)
     try:

@@ -1,6 +1,7 @@
 """Compacts a replica's log and state for an operator, and reports the progress."""
 
 import asyncio
+import time
 from collections.abc import Callable
 from functools import partial
 from typing import Final
@@ -8,9 +9,11 @@ from typing import Final
 import structlog
 
 from konik.api.pb import cluster_pb2
+from konik.cluster import entries
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
 from konik.cluster.futures import resolve
 from konik.cluster.partitions.local import LocalPartition
+from konik.cluster.raft.membership import is_membership
 from konik.cluster.store.compaction import Compaction, Phase
 from konik.cluster.store.image import DATA_FILE
 from konik.statemachine.entry import Result, ok
@@ -22,7 +25,8 @@ CATCH_UP_SECONDS_MAX: Final = 2.0
 WAIT_SECONDS: Final = 0.1
 
 TAIL_BYTES_MAX: Final = 4 << 20
-"""How much of the log before the checkpoint is kept for slow followers."""
+TAIL_SECONDS_MAX: Final = 60
+"""How much of the log before the checkpoint is kept for slow followers. An idle log would keep erased values."""
 
 log = structlog.get_logger()
 
@@ -67,11 +71,21 @@ class Compactions:
         await self._frontend.is_current(CATCH_UP_SECONDS_MAX)
         await _called_back(replica.fresh_checkpoints.when_taken)
         replica.compactor.cut(replica.store.checkpoint.index, TAIL_BYTES_MAX)
+        replica.driver.cut(self._first_recent_index())
         await _called_back(partial(replica.journal.tail.purge, replica.driver.core.pinned))
         await _called_back(replica.journal.shrink)
         while replica.store.is_compacting:  # The packer's compaction may have started before the latest deletions.
             await asyncio.sleep(WAIT_SECONDS)
         return Compaction(replica.store, replica.thread, replica.copies.fatal)
+
+    def _first_recent_index(self) -> int:
+        """Returns the first entry that a slow follower may still need, but none after the checkpoint."""
+        replica = self._replica
+        since_ms = 1000 * (time.time() - min(TAIL_SECONDS_MAX, replica.config.log_retention))
+        kept = replica.driver.core.log
+        last = min(replica.store.checkpoint.index, kept.last)
+        dated = (entry for entry in kept.slice(kept.base, last) if entry.data and not is_membership(entry.data))
+        return next((entry.index for entry in dated if entries.unpack(entry.data).time_ms >= since_ms), last)
 
     def _file_bytes(self) -> int:
         data = self._replica.config.data_dir

@@ -61,6 +61,7 @@ ROLES: Final = {
             ("READ", "USER_TASK WORKFLOW_EVENT STRUCT TASK_WORKER_GROUP"),
         ),
     ),
+    "eraser": Role("Erases the values of finished runs and jobs, which nobody can undo.", _acls(("ERASE", "WORKFLOW"))),
     "backend": Role(
         "An application: starts runs and jobs, sends events, and answers forms in the name of its users.",
         _acls(

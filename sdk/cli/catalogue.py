@@ -37,6 +37,7 @@ COMMANDS: Final = {
     "record": "show:record_run",
     "abort": "control:abort",
     "terminate": "control:terminate",
+    "erase": "control:erase",
     "pause": "control:pause",
     "resume": "control:resume",
     "rescue": "control:rescue",

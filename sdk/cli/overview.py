@@ -26,7 +26,7 @@ GROUPS: Final = {
     "Repair runs": "set, rewind, fail, bulk",
     "Inspect runs": "find, queue, variables, events, steps, tail, record, audit",
     "Change code": "migrate, rollback, undeploy, graph, schema",
-    "Manage data": "subscription, export, objects, retention, compact",
+    "Manage data": "subscription, export, objects, retention, compact, erase",
     "Set up nodes": "init, certs, check, server, administrator, role, bench, version",
     "Operate nodes": "status, health, member, leader, partition, rebalance",
     "Back up": "backup, backups, restore, recover",

@@ -14,6 +14,8 @@ The collector keeps the objects whose users it cannot know. That affects those t
 they were written before a gap in the feed, or up to 70 minutes after a gap or the first collector's start. A handover
 counts as a gap. Masked or sealed events with untyped parts delay the removal of all earlier objects.
 
+An erased run counts as deleted, and the objects that it had skip the minimum age and the mark.
+
 Objects that are older than their tenant stay, and so do those that a schedule or an event gives to a run with a very
 long id. In the test kit, objects age by the real clock.
 """
@@ -27,10 +29,13 @@ from functools import partial
 from itertools import chain, islice
 from typing import Final
 
+from google.protobuf.message import Message
+
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent
 from konik.api.pb.queries_pb2 import SearchWfSpecRequest, WfSpecIdList
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.values_pb2 import VariableValue
+from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.objectstore import names as object_names
 from konik.objectstore.names import (
@@ -49,8 +54,8 @@ from konik.sdk.client.feed_acks import OUTAGES
 from konik.sdk.client.object_claim import Claim
 from konik.sdk.client.object_handover import NotHandedOver
 from konik.sdk.client.object_marks import Mark, Marks, object_at
-from konik.sdk.client.object_owners import founded_s, open_events, possible_ancestor, record_of
-from konik.sdk.client.object_records import Holder, Note, Records, any_key, any_owner
+from konik.sdk.client.object_owners import founded_s, is_erased, open_events, possible_ancestor, record_of
+from konik.sdk.client.object_records import Holder, Note, Records, any_key, any_owner, erasure_path, owner_of
 from konik.sdk.errors import ClientClosed, NotFound, SettingError, ValueAccessError, ValueConversionError
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.logs import logger
@@ -149,6 +154,8 @@ class _Collector:
         self._sent_events: dict[str, float] = {}
         """As `Records.sent_events`. While there is none, a run's objects cannot leave it, and need no release."""
         self._read_specs = set[bytes]()
+        self._erased_s: dict[Owner, float] = {}
+        """For each owner met in this sweep, the time up to which its objects were those of an erased run."""
 
     # The feed
 
@@ -174,6 +181,8 @@ class _Collector:
             return
         await self._claim.verify()
         roots = {each.root_id for each in changes if each.kind == "deleted" and each.root_id}
+        for run in filter(None, (each.deleted for each in changes)):
+            self._note_erasure(self._as_owner("run", wf_run_id_text(run.id)), run)
         noted = list(filter(_needs_note, changes))
         if any(each.kind != "wf_run" for each in noted):
             await self._read_new_specs()
@@ -251,6 +260,7 @@ class _Collector:
     async def sweep(self) -> None:
         """Drops the holds of deleted runs, and examines every object."""
         await self._claim.verify()
+        self._erased_s.clear()
         self._read_specs.clear()  # A deleted version's number can be given again.
         await self._read_new_specs()
         await self._claim.load()
@@ -264,6 +274,7 @@ class _Collector:
         kept = +Counter({_UNUSED: len(waiting)})
         for kind in FOLDERS:
             async for paths in self._batches(self._store.paths(f"{segment(self._tenant)}/{kind}")):
+                await self._find_erased(paths)
                 kept += await self._collect(path for path in paths if hash(path) not in waiting)
         if kept[_FOREIGN] and not self._claim.is_confirmed:
             log.warning("%s", self._claim.advice)
@@ -283,26 +294,53 @@ class _Collector:
                 await asyncio.to_thread(self._store.remove, mark.path)
         return waiting
 
+    async def _find_erased(self, paths: list[str]) -> None:
+        """Asks for the runs of young objects. `_collect` asks for the others."""
+        young = {name.owner for name in filter(None, map(object_at, paths)) if self._is_young(name)}
+        for owner in young:
+            if owner.kind == "runs":
+                self._note_erasure(owner, await record_of(self._client, owner))
+
+    def _note_erasure(self, owner: Owner, record: Message | None) -> None:
+        if isinstance(record, WfRun) and is_erased(record):
+            self._erased_s[owner] = max(self._erased_s.get(owner, 0), record.erasure.time.seconds + CLOCK_SKEW_S_MAX)
+
+    def _is_erased(self, name: ObjectName) -> bool:
+        return name.hour_s <= self._erased_s.get(name.owner, -1)
+
     def _is_young(self, name: ObjectName) -> bool:
-        return name.hour_s + HOUR_S + self._min_age_s > object_names.now()
+        return name.hour_s + HOUR_S + self._min_age_s > object_names.now() and not self._is_erased(name)
 
     def _is_due(self, mark: Mark) -> bool:
         """This cluster may have used the object between another cluster's mark and the handover."""
         since_s = max(mark.hour_s + HOUR_S, self._claim.handover_s)
-        return not self._keep_unused_s or since_s + self._keep_unused_s <= object_names.now()
+        is_over = not self._keep_unused_s or since_s + self._keep_unused_s <= object_names.now()
+        return is_over or self._is_erased(mark.name)
 
     async def _drop_ended(self, notes: list[Note]) -> None:
         """A holder may have sent its objects on, so its end counts only when the feed has caught up with it."""
         holders = {(each.kind, each.subject) for each in notes if each.is_hold}
-        gone = {each for each in holders if await record_of(self._client, self._as_owner(*each)) is None}
-        ended = [each for each in notes if (each.kind, each.subject) in gone]
+        records = {each: await record_of(self._client, self._as_owner(*each)) for each in holders}
+        erased = [each for each in notes if each.is_hold and is_erased(records[each.kind, each.subject])]
+        ended = [*erased, *(each for each in notes if each.is_hold and records[each.kind, each.subject] is None)]
         await self._claim.verify()
+        await _in_threads(partial(self._records.note_erasure, each) for each in erased)
+        for note in (*erased, *(each for each in notes if each.kind == "erased")):
+            await self._on_erased_holder(note)
         if ended:
             await self._read_new_specs()
         if self._sent_events:
             await _in_threads(partial(self._records.note_gone, each, object_names.now()) for each in ended)
         ended += (each for each in notes if each.kind == "gone" and self._is_read(hour_start_s(each.subject)))
         await _in_threads(partial(self._store.remove, each.path) for each in ended)
+
+    async def _on_erased_holder(self, note: Note) -> None:
+        """The note lasts as long as an object that it concerns, because removing a shared one takes two sweeps."""
+        if (owner := owner_of(note)) is not None:
+            self._erased_s[owner] = max(self._erased_s.get(owner, 0), note.hour_s)
+        names = filter(None, map(object_at, await asyncio.to_thread(self._paths, owner) if owner else ()))
+        if not any(name.hour_s <= note.hour_s for name in names):
+            await asyncio.to_thread(self._store.remove, erasure_path(note))
 
     def _is_read(self, hour_s: float) -> bool:
         return hour_s + _SETTLED_S <= self._read_until_s
@@ -392,7 +430,7 @@ class _Collector:
         for name in names:
             if name not in unused:
                 writes += (partial(self._store.remove, mark.path) for mark in found[name])
-            elif not found[name] and self._keep_unused_s:
+            elif not found[name] and self._keep_unused_s and not self._is_erased(name):
                 writes.append(partial(self._marks.add, name, object_names.now()))
             elif all(map(self._is_due, found[name])):
                 due[name] = found[name]
@@ -410,9 +448,11 @@ class _Collector:
 
     async def _offered_from_s(self, owner: Owner) -> float:
         """Returns the time from which on the owner still has its objects."""
-        record = await record_of(self._client, owner) or await possible_ancestor(self._client, owner)
+        record = await record_of(self._client, owner)
+        self._note_erasure(owner, record)
+        record = record or await possible_ancestor(self._client, owner)
         if not isinstance(record, ScheduledWfRun):
-            return float("inf") if record is None else 0
+            return float("inf") if record is None or is_erased(record) else 0
         # An update writes all inputs again, so one visible object dates the hidden ones too.
         hours = [each.hour_s for value in record.variables.values() for each in objects_in(value)]
         return min(hours, default=0) - UPLOADS_S_MAX
@@ -449,7 +489,7 @@ def _may_hide_objects(event: ExternalEvent) -> bool:
 
 def _holds_of(name: ObjectName, notes: list[Note], released_s: float | None) -> list[Note]:
     """Returns the owner's holds that can concern this object, including those that have ended."""
-    holds = (each for each in notes if each.kind != "free")
+    holds = (each for each in notes if each.kind not in ("free", "erased"))
     if name.owner.kind == "schedules":  # A hold has the hour in which the schedule started the run.
         return [each for each in holds if released_s is None or each.hour_s <= released_s + _SETTLED_S]
     span_s = UPLOADS_S_MAX if name.owner.kind == "events" else float("inf")
@@ -458,7 +498,7 @@ def _holds_of(name: ObjectName, notes: list[Note], released_s: float | None) -> 
 
 def _later_than(name: ObjectName, hidden: list[Note]) -> list[Note]:
     """Returns the holds for events with hidden content that were sent after the object was written."""
-    return [each for each in hidden if each.hour_s + _SETTLED_S >= name.hour_s]
+    return [each for each in hidden if each.kind != "erased" and each.hour_s + _SETTLED_S >= name.hour_s]
 
 
 async def _in_threads[T](calls: Iterable[Callable[[], T]]) -> list[T]:

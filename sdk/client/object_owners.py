@@ -56,6 +56,11 @@ async def record_of(client: Client, owner: Owner) -> Message | None:
     return next(iter(events.results), None)
 
 
+def is_erased(record: Message | None) -> bool:
+    """Whether it is a run that, like all its descendants, has lost its values."""
+    return isinstance(record, WfRun) and record.erasure.is_complete
+
+
 async def possible_ancestor(client: Client, owner: Owner) -> WfRun | None:
     """Returns a run whose child the owner may have been. A sender that cannot tell writes its objects for the child."""
     id = owner.names[-1] if owner.kind == "runs" else ""

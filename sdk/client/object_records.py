@@ -8,6 +8,7 @@
     TENANT/holds/OWNER…/HOUR-run-ROOT      a run has received objects of this owner
     TENANT/holds/OWNER…/HOUR-key-KEY       an event with such objects waits at a key
     TENANT/holds/OWNER…/HOUR-gone-LATER    such a holder was found gone in the hour LATER
+    TENANT/holds/OWNER…/HOUR-erased-run    such a holder was erased
     TENANT/holds/OWNER…/HOUR-free-OBJECT   the owner has stopped giving an object to runs
 
 Every method blocks.
@@ -18,11 +19,11 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final, Literal, NamedTuple
 
-from konik.objectstore.names import HOUR_S, ObjectName, Owner, hour_start_s, hour_text, segment, text_of
+from konik.objectstore.names import HOUR_S, OWNER_KINDS, ObjectName, Owner, hour_start_s, hour_text, segment, text_of
 from konik.objectstore.stores import ObjectStore
 from konik.sdk.errors import ValueConversionError
 
-_NOTE: Final = re.compile(r".*/(?P<hour>\d{10})-(?P<kind>run|key|gone|free)-(?P<subject>[^/.]+)")
+_NOTE: Final = re.compile(r".*/(?P<hour>\d{10})-(?P<kind>run|key|gone|erased|free)-(?P<subject>[^/.]+)")
 
 
 class Holder(NamedTuple):
@@ -63,6 +64,16 @@ def note_at(path: str) -> Note | None:
         with suppress(ValueError):
             return Note(path, hour_start_s(found["hour"]), found["kind"], text_of(found["subject"]))
     return None
+
+
+def owner_of(note: Note) -> Owner | None:
+    """Returns None for `any_key` and `any_owner`."""
+    tenant, _, kind, *names, _ = note.path.split("/")
+    return Owner(text_of(tenant), kind, tuple(map(text_of, names))) if kind in OWNER_KINDS else None
+
+
+def erasure_path(hold: Note) -> str:
+    return f"{hold.path.rpartition('/')[0]}/{hour_text(hold.hour_s)}-erased-run"
 
 
 class Records:
@@ -113,6 +124,9 @@ class Records:
 
     def note_gone(self, hold: Note, time_s: float) -> None:
         self._store.put(f"{hold.path.rpartition('/')[0]}/{hour_text(hold.hour_s)}-gone-{hour_text(time_s)}", b"")
+
+    def note_erasure(self, hold: Note) -> None:
+        self._store.put(erasure_path(hold), b"")
 
     def note_release(self, name: ObjectName, time_s: float) -> None:
         self._store.put(f"{self._folder(name.owner)}/{hour_text(time_s)}-free-{name.file}", b"")

@@ -60,6 +60,8 @@ class Recording:
 
     def require_complete(self) -> None:
         """Raises ValueError if the run, or a child, has restarted, switched, or dropped a part of its history."""
+        if self.run.HasField("erasure"):
+            raise ValueError(f"the run {wf_run_id_text(self.run.id)} cannot be replayed, because it was erased")
         if self.run.restarts:
             raise ValueError(
                 f"the run {wf_run_id_text(self.run.id)} cannot be replayed, because it has restarted, and a restart "

@@ -418,6 +418,7 @@ class SyncRun[R]:
     stream_url = _of_run(Run[Any].stream_url)
     abort = _of_run(Run[Any].abort)
     terminate = _of_run(Run[Any].terminate)
+    erase = _of_run(Run[Any].erase)
     pause = _of_run(Run[Any].pause)
     resume = _of_run(Run[Any].resume)
     rescue = _of_run(Run[Any].rescue)

@@ -14,9 +14,15 @@ from konik.api.pb.event_requests_pb2 import AwaitWorkflowEventRequest
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId, WorkflowEventDefId
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.run_requests_pb2 import RescueThreadRunRequest, ResumeWfRunRequest, StopWfRunRequest
-from konik.api.pb.runs_pb2 import AbortWfRunRequest, FailWfRunRequest, RetryCompensationsRequest, TerminateWfRunRequest
+from konik.api.pb.runs_pb2 import (
+    AbortWfRunRequest,
+    EraseWfRunRequest,
+    FailWfRunRequest,
+    RetryCompensationsRequest,
+    TerminateWfRunRequest,
+)
 from konik.api.pb.task_run_pb2 import TaskRun
-from konik.api.pb.wf_run_pb2 import WfRun
+from konik.api.pb.wf_run_pb2 import Erasure, WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent as ThrownEvent
 from konik.sdk.arguments import NO_CONTENT, content_for
@@ -52,6 +58,8 @@ if TYPE_CHECKING:
 
 POLL_FIRST_S, POLL_MAX_S, POLL_FACTOR = 0.02, 1.0, 1.3
 """The backoff between polls of an unfinished run, on a server that lacks AwaitWfRun."""
+ERASURE_POLL_MAX_S = 5.0
+"""Each poll is a command, which the audit trail records."""
 
 
 class TypedWorkflow(Protocol):
@@ -76,6 +84,13 @@ def require_run_of(workflow: TypedWorkflow | None, run: WfRun) -> WfRun:
     """Returns the run. Raises WorkflowError if it is not one of the workflow, so that its types would be wrong."""
     if workflow is not None and run.wf_spec_id.name != workflow.name:
         raise WorkflowError(f"{wf_run_id_text(run.id)} is a run of {run.wf_spec_id.name}, not of {workflow.name}")
+    return run
+
+
+def require_values(run: WfRun) -> WfRun:
+    """Returns the run. Raises WorkflowError if it was erased, because its values would read as None."""
+    if run.HasField("erasure"):
+        raise WorkflowError(f"run {wf_run_id_text(run.id)} was erased by {run.erasure.caller}, so it has no values")
     return run
 
 
@@ -116,9 +131,9 @@ class Run[R]:
         """Waits until the run has finished, and returns the workflow's result.
 
         Raises RunFailed if the run has failed, and TimeoutError after `timeout`, in seconds or as a timedelta. The run
-        continues after a timeout.
+        continues after a timeout. Raises WorkflowError if it was erased.
         """
-        run = await self.ended(timeout)
+        run = require_values(await self.ended(timeout))
         if run.status != COMPLETED:
             raise await self._failed(run)
         output, is_masked = run.thread_runs[0].output, run.thread_runs[0].output_masked
@@ -190,7 +205,7 @@ class Run[R]:
         which that step began. A step is a task, an event, a form's class or a child workflow, its name, or its
         position. A name stands for its latest step.
         """
-        await self._read()
+        require_values(await self._read())
         if at is None:
             return await self._converted(partial(values_of, await main_variables(self._client, self._id), self._types))
         _, found = await repairs.variables_at(self._client, self._id, at)
@@ -427,6 +442,20 @@ class Run[R]:
         await self._check()
         await require_konik(self._client, "fail()")
         await self._client.call("FailWfRun", FailWfRunRequest(wf_run_id=self._id, reason=reason), Empty)
+
+    async def erase(self) -> None:
+        """Permanently removes every value of the finished run and of its child workflows, and waits until that is done.
+
+        Its id, its steps and who did what stay. Needs the permission ERASE. Raises FailedPrecondition while the run, a
+        parent or a child is live, or has a failed compensation. It is safe to repeat.
+        """
+        await self._check()
+        await require_konik(self._client, "erase()")
+        request, pause_s = EraseWfRunRequest(wf_run_id=self._id), POLL_FIRST_S
+        while not (erasure := await self._client.call("EraseWfRun", request, Erasure)).is_complete:
+            if erasure.HasField("time"):  # Until then, each call checks further children.
+                await self._client.clock.sleep(pause_s)
+                pause_s = min(2 * pause_s, ERASURE_POLL_MAX_S)
 
     async def _failed(self, run: WfRun) -> RunFailed:
         if run.HasField("failure"):

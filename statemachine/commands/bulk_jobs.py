@@ -226,12 +226,12 @@ def _on_deletion_failed(context: Context, request: BulkDeletion, reason: str) ->
 def _on_deletion(context: Context, request: BulkDeletion) -> None:
     """Deletes one WfRun, unless it has been rescued or resumed since the batch selected it."""
     if request.HasField("retention"):
-        if (run := wf_runs.find(context, request.id)) is not None:
+        if (run := wf_runs.find(context, request.id, or_erased=True)) is not None:
             bulk_retention.apply(run, request.retention)
         return
     wf_run = context.load(WF_RUNS, wf_run_key(context.tenant, request.id))
     if wf_run is not None and wf_run.status == request.status:
-        if request.HasField("job") and (run := wf_runs.find(context, request.id)) is not None:
+        if request.HasField("job") and (run := wf_runs.find(context, request.id, or_erased=True)) is not None:
             deletion.require_unneeded(run)
             run_actions.record(run, RunAction.DELETED, request.origin)
         deletion.delete_on_request(context, request.id)

@@ -43,9 +43,11 @@ from konik.statemachine.storage.tables import (
     CORRELATED_EVENTS,
     EXTERNAL_EVENT_DEFS,
     EXTERNAL_EVENTS,
+    WF_RUNS,
     correlated_event_key,
     external_event_def_key,
     external_event_key,
+    wf_run_key,
 )
 from konik.statemachine.timing import timers
 from konik.statemachine.values.errors import InvalidValue
@@ -73,6 +75,7 @@ def put_external_event(
         raise invalid(f"a WfRunId has {limits.WF_RUN_ID_ANCESTORS_MAX} ancestors at most")
     if context.load(EXTERNAL_EVENTS, external_event_key(context.tenant, event.id)) is not None:
         raise already_exists(f"there is an ExternalEvent {event_def.id.name} with guid {event.id.guid} already")
+    wf_runs.refuse_erased(context.load(WF_RUNS, wf_run_key(context.tenant, request.wf_run_id)))
     event.content.CopyFrom(_content(context, event_def, request.content))
     if request.HasField("guid"):
         _remember(context, event_def, event)

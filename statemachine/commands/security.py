@@ -14,6 +14,7 @@ from konik.api.pb.security_pb2 import (
     ACL_TENANT,
     ALL_ACTIONS,
     ANSWER,
+    ERASE,
     REASSIGN,
     REPAIR,
     REQUEST,
@@ -46,6 +47,7 @@ from konik.statemachine.storage.tables import PRINCIPALS, QUOTAS, TENANTS, princ
 from konik.statemachine.storage.transaction import View
 
 _ACTIONS_SINCE = {REPAIR: version.REPAIR_PERMISSION, **dict.fromkeys((ANSWER, REASSIGN, VIEW), version.PEOPLE)}
+_ACTIONS_SINCE[ERASE] = version.ERASURE
 _ACTIONS_SINCE[SUPERVISE] = version.SUPERVISED_GROUPS
 _ACTIONS_SINCE[REQUEST] = version.REQUESTERS
 

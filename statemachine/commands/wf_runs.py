@@ -190,11 +190,12 @@ def _start(
     inputs = variables.check_inputs(plan.entrypoint, request.variables, context)
     engine_of(plan).check_inputs(context, plan, inputs)
     if existing is not None:
+        replaced = wf_runs.require(context, id, or_erased=True)
         if request.if_exists == IF_EXISTS_USE_RUNNING:
-            _require_nothing_owed(finished := wf_runs.require(context, id))
-            inherited, received = successors.left_by(finished), memory.received(context, finished.prefix)
+            _require_nothing_owed(replaced)
+            inherited, received = successors.left_by(replaced), memory.received(context, replaced.prefix)
         wf_run.generation = existing.generation + 1
-        termination.replace(wf_runs.require(context, id), RunAction(caller=starter))
+        termination.replace(replaced, RunAction(caller=starter))
         memory.set_received(context, keys.wf_run(context.tenant, id), received)
     delays.schedule(context, request, wf_run)
     if request.HasField("expires_ms"):
@@ -232,13 +233,13 @@ def _uses(context: Context, request: RunWfRequest, existing: WfRun) -> bool:
     if request.if_exists != IF_EXISTS_USE_RUNNING:
         return request.if_exists == IF_EXISTS_USE
     is_running = existing.status not in wf_runs.TERMINAL
-    return is_running or events.repeats_start_event(wf_runs.require(context, existing.id), request)
+    return is_running or events.repeats_start_event(wf_runs.require(context, existing.id, or_erased=True), request)
 
 
 def _use(context: Context, request: RunWfRequest, existing: WfRun) -> StoredAnswer | WfRun:
     """Answers with the existing run, and tells a caller that may read it which of its values are ignored."""
     may_read, ignored = _may_read(context, request), WfRun()
-    if may_read and version.COMPARED_REPETITIONS.is_active(context.txn):
+    if may_read and not existing.HasField("erasure") and version.COMPARED_REPETITIONS.is_active(context.txn):
         run = wf_runs.require(context, existing.id)
         ignored.differing_inputs.extend(repetitions.differing_inputs(run, request.variables))
         ignored.event_content_differs = events.start_event_differs(run, request)
@@ -266,7 +267,7 @@ def _without_data(wf_run: WfRun) -> WfRun:
 def _started(context: Context, request: RunWfRequest, id: WfRunId, *, is_first: bool) -> StoredAnswer:
     """Gives the new or existing run the request's event, if it has one, and answers with the run."""
     if events.has_start_event(request):
-        event = events.deliver_start_event(run := wf_runs.require(context, id), request)
+        event = events.deliver_start_event(run := wf_runs.require(context, id, or_erased=True), request)
         outlives = request.if_exists == IF_EXISTS_USE_RUNNING and not is_first
         # The existing run may end without reading the event, and a successor must then receive it.
         if event is not None and outlives and version.SUCCESSORS.is_active(context.txn):
@@ -313,6 +314,7 @@ def _check_parent(context: Context, spec: WfSpec, id: WfRunId) -> None:
     parent = context.load(WF_RUNS, wf_run_key(context.tenant, id.parent_wf_run_id))
     if parent is None:
         raise failed_precondition(f"there is no parent WfRun {keys.wf_run_text(id.parent_wf_run_id)}")
+    wf_runs.refuse_erased(parent)
     wanted = spec.parent_wf_spec.wf_spec_name
     if parent.wf_spec_id.name != wanted:
         raise invalid(f"the parent must be a run of WfSpec {wanted}, but is one of {parent.wf_spec_id.name}")
@@ -350,7 +352,8 @@ def plan_to_start(
 @command("DeleteWfRun", DeleteWfRunRequest, (ACL_WORKFLOW, WRITE_METADATA), "id")
 def delete_wf_run(context: Context, request: DeleteWfRunRequest) -> Empty:
     """Deletes the WfRun with its parts and its awaited children, in any status. Succeeds if it does not exist."""
-    if version.RUN_ACTIONS.is_active(context.txn) and (run := wf_runs.find(context, request.id)) is not None:
+    run = wf_runs.find(context, request.id, or_erased=True)
+    if version.RUN_ACTIONS.is_active(context.txn) and run is not None:
         run_actions.record(run, RunAction.DELETED, run_actions.by_caller(context))
     deletion.delete_on_request(context, request.id)
     return Empty()

@@ -55,6 +55,7 @@ _KINDS: Final[dict[Table[Any], pb.ChangeKind]] = {
 
 _KEPT_OF_DELETED: Final = frozenset(
     ("id", "wf_spec_id", "status", "start_time", "end_time", "parent_trigger", "generation", "incarnation")
+    + ("erasure",)
 )
 
 

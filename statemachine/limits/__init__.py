@@ -52,6 +52,9 @@ OBJECT_BYTES_MAX = 1_047_000
 DELETED_PER_TRANSACTION_MAX = 500
 """Objects of a WfRun that one transaction deletes."""
 
+WORK_PER_ERASED_KEY = 8_000
+"""Apart from its size. One batch of an erasure therefore visits at most 250 keys."""
+
 BULK_DELETED_PER_BATCH = 10
 """WfRuns that a bulk job deletes in one entry."""
 

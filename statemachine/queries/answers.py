@@ -52,7 +52,7 @@ def list_answers(reader: Reader, request: ListAnswersRequest) -> AnswerList:
             return None
         if validations.is_refused(reader, task, step):
             return None
-        _add_defaults(reader, task)
+        add_defaults(reader, task)
         masks.hide(task, step)
         try:
             form = _formatted(reader, task, request.format)
@@ -88,8 +88,10 @@ def _readable_names(reader: Reader) -> list[str | None]:
     return [name for name in forms.stored_names(reader) if reader.allows(_READ, name)]
 
 
-def _add_defaults(reader: Reader, task: UserTaskRun) -> None:
-    """The run reads an omitted field as its default."""
+def add_defaults(reader: Reader, task: UserTaskRun) -> None:
+    """The run reads an omitted field as its default. An erased field was not omitted."""
+    if task.is_erased:
+        return
     for name, default in schemas.types_of_form(reader, task).defaults.items():
         if name not in task.results:
             task.results[name].CopyFrom(json_text.to_value(default))

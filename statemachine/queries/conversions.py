@@ -194,6 +194,7 @@ def get_outcome(reader: Reader, request: GetOutcomeRequest) -> Outcome:
     if request.wf_spec_name not in ("", wf_run.wf_spec_id.name):
         id = keys.wf_run_text(wf_run.id)
         raise not_found(f"{id} is a run of {wf_run.wf_spec_id.name}, and not of {request.wf_spec_name}")
+    wf_runs.refuse_erased(wf_run)
     try:
         if not request.HasField("request"):
             return finished(reader, wf_run, outcomes.await_wf_run(reader, wf_run.id).thread_runs[0], ("result", ""))

@@ -48,12 +48,22 @@ class FormMasks:
     def hide(self, task: UserTaskRun, step: NodeRun) -> None:
         self.list_secrets(task, step)
         form_secrets.hide(self._reader, task)
-        if (place := _place(step)) not in self._unmasked:
-            self._unmasked[place] = _unmasked_fields(self._reader, task, step) if step.node_name else set()
-        if (unmasked := self._unmasked[place]) is not None:
+        if (unmasked := self._unmasked_fields(task, step)) is not None:
             for values in (task.initial, task.results, *(x.saved.results for x in task.events if x.HasField("saved"))):
                 for name in set(values) - unmasked:
                     values[name].CopyFrom(MASK)
+
+    def unmasked_results(self, task: UserTaskRun, step: NodeRun) -> list[str]:
+        """Returns the answered fields that have no masked part."""
+        self.list_secrets(task, step)
+        unmasked = self._unmasked_fields(task, step)
+        shown = task.results.keys() - task.secret_fields
+        return sorted(shown if unmasked is None else shown & unmasked)
+
+    def _unmasked_fields(self, task: UserTaskRun, step: NodeRun) -> set[str] | None:
+        if (place := _place(step)) not in self._unmasked:
+            self._unmasked[place] = _unmasked_fields(self._reader, task, step) if step.node_name else set()
+        return self._unmasked[place]
 
 
 def step_of(reader: Reader, task: UserTaskRun) -> NodeRun:

@@ -15,7 +15,7 @@ from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.wf_runs import get_wf_run
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import failed_precondition, not_found, not_yet
-from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.runs.wf_runs import TERMINAL, refuse_erased
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import (
     EXTERNAL_EVENTS,
@@ -45,6 +45,7 @@ def await_reply(reader: Reader, request: ExternalEventId) -> ThreadRun:
     """
     prefix, name = keys.wf_run(reader.tenant, request.wf_run_id), request.external_event_def_id.name
     wf_run = require_run(reader, request.wf_run_id)
+    refuse_erased(wf_run)
     event = get(reader, EXTERNAL_EVENTS, external_event_key(reader.tenant, request))
     if event.HasField("handler_thread_number"):
         key = prefix + inactive_thread_run_part(event.handler_thread_number)

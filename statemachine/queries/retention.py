@@ -26,7 +26,7 @@ def get_retention(reader: Reader, request: GetRetentionRequest) -> Retention:
 def list_retention_changes(reader: Reader, request: ListRetentionChangesRequest) -> RetentionChangeList:
     def pick(raw: bytes) -> bytes | None:
         with reader.as_context() as context:
-            run = wf_runs.find(context, WfRunId.FromString(raw))
+            run = wf_runs.find(context, WfRunId.FromString(raw), or_erased=True)
             if run is None or (new := bulk_retention.change_of(run, request.operation.retention)) is None:
                 return None
             return RetentionChange(wf_run_id=run.wf_run.id, has_expired=run.has_outlived(new)).SerializeToString()

@@ -112,6 +112,8 @@ def _copy(source: Part, path: Sequence[str], target: dict[str, Part]) -> bool:
 def _outcome(reader: Reader, wf_run: WfRun, plan: Plan | None) -> dict[str, Part]:
     if wf_run.status not in TERMINAL or not wf_run.thread_runs:  # A run that is being deleted has no threads.
         return {}
+    if wf_run.HasField("erasure"):
+        return {"erased": wf_run.erasure.time}
     main = wf_run.thread_runs[0]
     if wf_run.status == COMPLETED:
         return {"result": part_of(visible(main).output, outcomes.sent_place(reader, plan, ("result", "")))}

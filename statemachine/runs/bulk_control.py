@@ -48,7 +48,7 @@ def _on_refused(context: Context, order: RunControl, reason: str) -> None:
 
 @messages.on("ControlWfRunOfBulkJob", RunControl, otherwise=_on_refused)
 def _on_order(context: Context, order: RunControl) -> None:
-    run = wf_runs.find(context, order.run.id)
+    run = wf_runs.find(context, order.run.id, or_erased=True)
     if run is None or not _is_listed(run, order):
         _answer(context, order, IncidentOutcome(skipped=True, skip_reason="the run no longer exists"))
     elif reason := _reason_to_skip(run, order.action):
@@ -70,6 +70,8 @@ def _reason_to_skip(run: Run, action: BulkControl.Action) -> str:
     halts = {reason.WhichOneof("reason") for reason in run.threads[0].halt_reasons}
     if action == BulkControl.DELETE:
         return ""
+    if run.wf_run.HasField("erasure"):
+        return "the run was erased"
     if action == BulkControl.RESCUE and status != COMPLETED:
         return "" if status in FAILED or run.wf_run.threads_held else "the run has not failed"
     if status in TERMINAL:

@@ -17,7 +17,7 @@ from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import twins, wf_runs
 from konik.statemachine.runs.events import correlation, guids, key_guards, open_batches
 from konik.statemachine.runs.incidents import compensations, membership, records
-from konik.statemachine.runs.permits import claims
+from konik.statemachine.runs.permits import abandoned_locks, claims
 from konik.statemachine.runs.tasks import attempts
 from konik.statemachine.runs.tasks.task_runs import Task
 from konik.statemachine.runs.wf_runs import TERMINAL, Run, report_to_schedule, wake_parent, wake_thread
@@ -47,8 +47,8 @@ def delete(context: Context, wf_run_id: WfRunId) -> None:
 
 def delete_on_request(context: Context, wf_run_id: WfRunId) -> None:
     """Like `delete`. A `@workflow` run takes its awaited children with it, in any status."""
-    run = wf_runs.find(context, wf_run_id) if version.DELETED_CHILDREN.is_active(context.txn) else None
-    if run is not None and run.plan.semantics.owns_children:
+    run = wf_runs.find(context, wf_run_id, or_erased=True)
+    if run is not None and run.plan.semantics.owns_children and version.DELETED_CHILDREN.is_active(context.txn):
         _delete_family(context, wf_run_id)
     else:
         delete(context, wf_run_id)
@@ -67,7 +67,7 @@ def _on_continue_with_children(context: Context, wf_run_id: WfRunId) -> None:
 @messages.on("DeleteChildOfDeletedWfRun", WfRunId)
 def _on_parent_deleted(context: Context, wf_run_id: WfRunId) -> None:
     """A finished child with a failed compensation stays until that incident is resolved."""
-    if (child := wf_runs.find(context, wf_run_id)) is None:
+    if (child := wf_runs.find(context, wf_run_id, or_erased=True)) is None:
         return
     if child.wf_run.status in TERMINAL and compensations.is_owed(child):
         _delete_with_children(child, NodeRunId(wf_run_id=wf_run_id))
@@ -132,7 +132,7 @@ def _on_retention_expired(context: Context, wf_run_id: WfRunId, ended_ms: int) -
     wf_run = context.load(WF_RUNS, wf_run_key(context.tenant, wf_run_id))
     if wf_run is None or wf_run.status not in TERMINAL or milliseconds(wf_run.end_time) != ended_ms:
         return
-    run = wf_runs.find(context, wf_run_id)
+    run = wf_runs.find(context, wf_run_id, or_erased=True)
     is_recorded = wf_run.HasField("retention")
     if run is not None and (is_recorded or version.INCARNATIONS.is_in(wf_run.machine_version)):
         if not run.has_outlived(run.retention):
@@ -183,7 +183,7 @@ def _is_awaited(child: Run) -> bool:
 
 @wf_runs.DELETE_WITH_CHILDREN.on_receipt()
 def _on_delete_with_children(context: Context, begin: NodeRunId) -> None:
-    run = wf_runs.find(context, begin.wf_run_id)
+    run = wf_runs.find(context, begin.wf_run_id, or_erased=True)
     if run is not None and run.wf_run.status in TERMINAL:
         _delete_with_children(run, begin)
 
@@ -224,6 +224,8 @@ def remove_part(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
             guids.release(context, raw)
         elif part == keys.PART_HELD_KEY:
             key_guards.release(context, raw)
+        elif part == keys.PART_ABANDONED_LOCK:
+            abandoned_locks.release(context, raw)
         return
     if table is TASK_RUNS:
         attempts.forget(Task(context, key, TASK_RUNS.parse(raw)))
@@ -232,7 +234,7 @@ def remove_part(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
     context.remove(table, key)
 
 
-def _stop_waiting(context: Context, node_run: NodeRun) -> None:
+def stop_waiting(context: Context, node_run: NodeRun) -> None:
     if node_run.status not in TERMINAL:
         correlation.stop_waiting(context, node_run)
     guids.on_node_run_deleted(context, node_run)
@@ -242,7 +244,7 @@ _CLEANUPS: dict[Table[Any], Callable[[Context, Any], None]] = {
     BATCHED_EVENTS: open_batches.return_to_key,
     CLAIMS: claims.on_deleted,
     INCIDENT_MEMBERSHIPS: records.withdraw,
-    NODE_RUNS: _stop_waiting,
+    NODE_RUNS: stop_waiting,
     VARIABLE_WAITERS: wake_thread,
 }
 """The functions that remove the references to a deleted object from outside its WfRun."""

@@ -65,7 +65,7 @@ END: Final = keys.long(limits.TIME_MS_MAX + 1)
 
 def is_subject(wf_run: WfRun, migrate: RepairAction.Migrate) -> bool:
     """Returns whether the migration concerns the WfRun. One without threads is being deleted."""
-    is_open = wf_run.status in _statuses(migrate) and bool(wf_run.thread_runs)
+    is_open = wf_run.status in _statuses(migrate) and bool(wf_run.thread_runs) and not wf_run.HasField("erasure")
     return is_open and wf_run.wf_spec_id.name == migrate.wf_spec_id.name and wf_run.wf_spec_id != migrate.wf_spec_id
 
 

@@ -21,7 +21,7 @@ from konik.statemachine import limits, version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.meta import guest_links, signatures
 from konik.statemachine.plan.compiled import fresh_task_run
-from konik.statemachine.rejection import Rejection, not_found
+from konik.statemachine.rejection import Rejection, failed_precondition, not_found
 from konik.statemachine.runs import dispatch, escalations, siblings, votes, wf_runs
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.node_type import At, at_node, start_ms
@@ -45,10 +45,12 @@ OPEN: frozenset[UserTaskRunStatus] = frozenset((UNASSIGNED, ASSIGNED))
 
 
 def require(context: Context, id: UserTaskRunId) -> UserTaskRun:
-    """Loads a UserTaskRun. Raises NOT_FOUND."""
+    """Loads a UserTaskRun for a command. Raises NOT_FOUND, or FAILED_PRECONDITION if it was erased."""
     found = context.load(USER_TASK_RUNS, user_task_run_key(context.tenant, id))
     if found is None:
         raise not_found(f"Couldn't find UserTaskRun {id.user_task_guid}")
+    if found.is_erased:
+        raise failed_precondition("the form's run was erased, so the form can no longer change")
     return found
 
 

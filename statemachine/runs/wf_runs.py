@@ -20,7 +20,7 @@ from konik.statemachine.entry import KeyChanged
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.metrics import counters
 from konik.statemachine.plan.compiled import NodePlan, Plan, ThreadPlan
-from konik.statemachine.rejection import not_found
+from konik.statemachine.rejection import failed_precondition, not_found
 from konik.statemachine.runs import retention_rules
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -256,7 +256,7 @@ class Run:
 
     def fitted(self, retention: Retention) -> Retention:
         """Returns the retention, unless it is the tenant's default and the parent deletes this WfRun with itself."""
-        parent = awaiting_parent(self) if retention.source == Retention.TENANT else None
+        parent = awaiting_parent(self, or_erased=True) if retention.source == Retention.TENANT else None
         return Retention() if parent is not None and parent.plan.semantics.owns_children else retention
 
     def expiry_ms(self, retention: Retention) -> int | None:
@@ -374,7 +374,7 @@ def wake_parent(context: Context, id: WfRunId, child: WfRun | None) -> None:
         wake_thread(context, child.parent_trigger.waiting_node_run)
 
 
-def awaiting_parent(child: Run) -> Run | None:
+def awaiting_parent(child: Run, *, or_erased: bool = False) -> Run | None:
     """Returns the WfRun that waits, or has waited, for this child. None if there is none, or if it was deleted.
 
     A child outlives its parent, and its `parent_trigger` then also matches a later WfRun with the parent's id.
@@ -382,7 +382,7 @@ def awaiting_parent(child: Run) -> Run | None:
     if not child.wf_run.parent_trigger.HasField("waiting_node_run"):
         return None
     context, id = child.context, child.wf_run.parent_trigger.waiting_node_run
-    parent = find(context, id.wf_run_id)
+    parent = find(context, id.wf_run_id, or_erased=or_erased)
     if parent is None or not version.CHECKED_PARENT.is_active(context.txn):
         return parent
     if (waiting := parent.find_node_run(id.thread_run_number, id.position)) is not None:
@@ -416,7 +416,7 @@ def owned_child(context: Context, node_run: NodeRun) -> Run | None:
     """Returns the child that this NodeRun waits or has waited for, unless the child has a retention of its own."""
     if not node_run.wait_for_child_wf.HasField("child_wf_run_id"):
         return None
-    child = find(context, node_run.wait_for_child_wf.child_wf_run_id)
+    child = find(context, node_run.wait_for_child_wf.child_wf_run_id, or_erased=True)
     if child is None or child.wf_run.parent_trigger.waiting_node_run != node_run.id:
         return None
     return None if retention_rules.is_specific(child.retention) else child
@@ -428,11 +428,14 @@ def delete_awaited_child(context: Context, node_run: NodeRun) -> None:
         context.send(DELETE_WITH_CHILDREN, NodeRunId(wf_run_id=child.wf_run.id))
 
 
-def find(context: Context, wf_run_id: WfRunId) -> Run | None:
-    """Returns the WfRun, or None. A WfRun that is being deleted has no threads, and counts as missing."""
+def find(context: Context, wf_run_id: WfRunId, *, or_erased: bool = False) -> Run | None:
+    """Returns the WfRun, or None. A WfRun that is being deleted has no threads, and counts as missing.
+
+    So does an erased one, unless the caller says that it needs none of its values. Nothing can move it or add to it.
+    """
     prefix = keys.wf_run(context.tenant, wf_run_id)
     wf_run = context.load(WF_RUNS, prefix + keys.PART_WF_RUN)
-    if wf_run is None or not wf_run.thread_runs:
+    if wf_run is None or not wf_run.thread_runs or (wf_run.HasField("erasure") and not or_erased):
         return None
     known: Run | None = context.derived.get(prefix)
     if known is not None and known.wf_run is wf_run:
@@ -451,16 +454,25 @@ def is_suspended(context: Context, wf_run_id: WfRunId) -> bool:
     return context.txn.get(keys.wf_run(context.tenant, wf_run_id) + keys.PART_SUSPENSION) is not None
 
 
-def require(context: Context, wf_run_id: WfRunId) -> Run:
+def require(context: Context, wf_run_id: WfRunId, *, or_erased: bool = False) -> Run:
     """Returns the WfRun.
 
     Raises:
-        Rejection: NOT_FOUND.
+        Rejection: NOT_FOUND, or FAILED_PRECONDITION if it was erased.
     """
-    run = find(context, wf_run_id)
+    run = find(context, wf_run_id, or_erased=or_erased)
     if run is None:
+        refuse_erased(context.load(WF_RUNS, keys.wf_run(context.tenant, wf_run_id) + keys.PART_WF_RUN))
         raise not_found(f"Couldn't find WfRun {keys.wf_run_text(wf_run_id)}")
     return run
+
+
+def refuse_erased(wf_run: WfRun | None) -> None:
+    """Raises FAILED_PRECONDITION if the WfRun was erased."""
+    if wf_run is not None and wf_run.HasField("erasure"):
+        raise failed_precondition(
+            f"WfRun {keys.wf_run_text(wf_run.id)} was erased, so it has no values, and can neither change nor continue"
+        )
 
 
 REVIEW_INCIDENT: Final = messages.MessageKind("ReviewIncidentOfWfRun", WfRunId)

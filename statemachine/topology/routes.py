@@ -150,7 +150,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutExternalEvent GetExternalEvent ListExternalEvents PutRequest AwaitReply GetOutcome
         RepairWfRun GetVariablesAtStep ListVisits
         GetWorkflowEvent ListWorkflowEvents AwaitWorkflowEvent AwaitWorkflowEvents
-        FailWfRun RetryCompensations ListClaims ReadStream GetStreamAddress
+        FailWfRun RetryCompensations EraseWfRun ListClaims ReadStream GetStreamAddress
     """,
     _by(slots.of_wf_run, "user_task_run_id.wf_run_id"): """
         AssignUserTaskRun CompleteUserTaskRun CancelUserTaskRun SaveUserTaskRunProgress

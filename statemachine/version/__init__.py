@@ -542,6 +542,8 @@ PLAIN_INPUTS: Final = Change(8)
 """A strict check skips an input that equals its default, and spends no fuel on any scalar without constraints."""
 STRICT_COMPLETIONS: Final = Change(8)
 """A result that `CompleteTask` sends to a job or a strict workflow gets the strict check."""
+ERASURE: Final = Change(8)
+"""ERASE can be granted, and a run can be erased. A run lists its abandoned locks, and a key's event takes its timer."""
 BOUND_PRINCIPALS: Final = Change(8)
 """A principal can be bound to one kind of credential."""
 REQUESTERS: Final = Change(8)

@@ -227,6 +227,7 @@ _ADDED_IN_8: Final = {
     "PutTenantRequest": "must_be_new",
     "PutQuotaRequest": "must_be_new",
     "ControlWfRunsRequest": "action selections reason",
+    "EraseWfRunRequest": "wf_run_id",
     "ResolveIncidentRequest": "confirmed",
     "ConfirmedRuns": "wf_runs until",
     "RunSelection": "wf_spec_name runs",

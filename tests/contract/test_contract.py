@@ -74,6 +74,7 @@ EXTENSION_MESSAGES = {
     "AcquireRun",
     "ClassOrigins",
     "Compensation",
+    "Erasure",
     "Continuation",
     "DeclaredEvent",
     "FailureEdge",

@@ -28,6 +28,7 @@ CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.Two
 CLUSTERS |= {each.__name__: each for each in (failure_holds.Holding, delays.Delaying, delays.DelayingInTwoPartitions)}
 CLUSTERS["InBulk"] = bulk_jobs.InBulk
 CLUSTERS["Requested"] = requesters.Requested
+CLUSTERS |= {each.__name__: each for each in (clusters.Erasing, clusters.ErasingInTwoPartitions)}
 
 
 def _arguments():

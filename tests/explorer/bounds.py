@@ -5,7 +5,7 @@ LARGE takes hours, and is for `make explore`.
 
 from tests.explorer.bulk_jobs import InBulk
 from tests.explorer.campaigns import Exhaustive, Repaired, Sampled
-from tests.explorer.clusters import SmallBatches, TwoPartitions
+from tests.explorer.clusters import Erasing, ErasingInTwoPartitions, SmallBatches, TwoPartitions
 from tests.explorer.delays import Delaying, DelayingInTwoPartitions
 from tests.explorer.exchanges import Exchanging
 from tests.explorer.failure_holds import Holding
@@ -39,6 +39,7 @@ QUICK = (
     Sampled(range(50, 52), Holding, walks=4),
     Sampled(range(110, 112), InBulk, walks=4),
     Sampled(range(350, 352), Requested, walks=3),
+    Sampled(range(120, 121), Erasing, walks=3),
     Repaired(Sampled(range(50, 52), walks=4)),
     Limited(Sampled(range(60, 62), walks=4)),
     Varied(Sampled(range(70, 72), walks=4)),
@@ -72,6 +73,9 @@ FRESH = (
     Sampled(_seeds(300, 360), Holding),
     Sampled(_seeds(360, 380), InBulk),
     Sampled(_seeds(3500, 3520), Requested),
+    Limited(Sampled(_seeds(380, 386), Erasing)),
+    Exchanging(Sampled(_seeds(386, 392), ErasingInTwoPartitions)),
+    Repaired(Sampled(_seeds(392, 398), Erasing)),
     Repaired(_share(Exhaustive(size=1, depth=3), one_in=4)),
     Repaired(_share(Exhaustive(size=2, depth=2, only_basic=True), one_in=5)),
     Repaired(Sampled(_seeds(400, 480))),

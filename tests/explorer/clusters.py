@@ -301,3 +301,13 @@ class TwoPartitions(OnePartition):
         """Delivers the outbox of one partition, but not the answers."""
         self._cluster.carry(sender)
         self._settle()
+
+
+class Erasing(OnePartition):
+    """`laws/erasure.py` tries to erase its run after every stimulus, in batches of five keys."""
+
+    limits = LIMITS | {"WORK_PER_ERASED_KEY": limits.WORK_PER_PHASE_MAX // 5}
+
+
+class ErasingInTwoPartitions(TwoPartitions, Erasing):
+    pass

@@ -235,6 +235,7 @@ def world():
         ("RepairWfRun", {"wf_run_id": PYTHON_RUN, "action": {"rewind": {"step": "work"}}}),
         ("RepairWfRun", {"wf_run_id": PYTHON_RUN, "action": {"migrate": {"wf_spec_id": {"name": "python"}}}}),
         ("FailWfRun", {"wf_run_id": {"id": "holding"}}),
+        ("EraseWfRun", {"wf_run_id": {"id": "failed"}}),
         ("RetryCompensations", {"wf_run_id": {"id": "undoing"}}),
         ("ResolveIncident", {"wf_spec_name": "python", "id": incident.id, "action": "ABORT"}),
         ("ResolveIncident", {"queues": {"task": "work"}, "action": "MOVE", "to_queue": "other"}),

@@ -104,6 +104,13 @@ MUTANTS = (
         "pass",
         GUEST_TESTS + "asking.py::test_an_assignment_ends_the_link_and_keeps_the_draft",
     ),
+    Mutant(
+        "erasure: an operator may not erase",
+        "konik.statemachine.commands.erasure.command",
+        "(ACL_WORKFLOW, ERASE)",
+        "(ACL_WORKFLOW, 1)",
+        "workflows/erasure/test_rules.py::test_only_the_role_eraser_may_erase",
+    ),
     Mutant("people: a foreign form is closed", PEOPLE, "if not _is_assignee(reader, task)", "if False", MATRIX),
     Mutant("people: a colleague's claim holds", PEOPLE, "not is_caller(reader, task.user_id)", "False", MATRIX),
     Mutant("people: exclude binds a login", PEOPLE, "if reader.identity.is_login", "if False", MATRIX),

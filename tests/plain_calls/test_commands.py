@@ -69,6 +69,7 @@ fail {held}
 set {run} total=2
 rewind {run} --to one
 rerun {finished}
+erase {finished}
 delete {finished}
 get taskDef one
 search taskDef

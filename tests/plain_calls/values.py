@@ -96,7 +96,7 @@ VALUES = {
 
 CASES = {
     # Clients and the test kit.
-    "*Run.result *Run.ended *Run.stream *Reader.* replay": {"workflow": "done"},
+    "*Run.result *Run.erase *Run.ended *Run.stream *Reader.* replay": {"workflow": "done"},
     "*Run.rescue *Run.fail *Run.failure": {"workflow": "fails"},
     "*Run.resume Cluster.resume": {"before": "started.pause()"},
     "*Run.event *Run.events": {"event": "told"},

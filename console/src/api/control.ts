@@ -16,6 +16,11 @@ export const resume: Control = (wfRunId, reason) => call("littlehorse.LittleHors
 
 export const remove: Control = (id) => call("littlehorse.LittleHorse/DeleteWfRun", { id });
 
+/** Returns once the cluster continues by itself. Until then, each call checks further child runs. */
+export const erase: Control = async (wfRunId) => {
+  while (!(await call("konik.v1.Runs/EraseWfRun", { wfRunId })).time);
+};
+
 /** Whether the run has failed and its WfSpec has Python's semantics. */
 export function hasPythonFailure(run: WfRun): boolean {
   return !!run.failure?.classes?.length;

@@ -1,4 +1,4 @@
-"""The commands that control a run: `konik abort`, `terminate`, `pause`, `resume`, `rescue`, `fail` and `delete`."""
+"""The commands that control a run, from `konik pause` and `konik abort` to `konik delete` and `konik erase`."""
 
 import shlex
 from contextlib import suppress
@@ -192,6 +192,15 @@ def delete(
     request = id_of(method, what[1:])
     if yes or confirmed(f"permanently delete {' '.join(what)}?"):
         ask_cluster(server, certificates, lambda client: client.call(method.name, request, Empty))
+
+
+def erase(run: Id, yes: Yes = False, server: Server = None, certificates: Certificates = None) -> None:
+    """Permanently remove every value of a finished run and its child workflows.
+
+    Its id, its steps, who did what, and the booleans and choices of the staff's answers stay.
+    """
+    if yes or confirmed(f"permanently erase the values of {printable(run)} and its child workflows?"):
+        ask_cluster(server, certificates, lambda client: Run[object](client, wf_run_id(run), object).erase())
 
 
 async def _delete_run(client: Client, id: WfRunId) -> None:

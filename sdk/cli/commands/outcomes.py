@@ -27,7 +27,7 @@ from konik.sdk.names import TASK_OPTIONS
 from konik.sdk.resources.failures import cause_of
 from konik.sdk.resources.inspection import main_variables
 from konik.sdk.resources.long_polls import put_request, send_request
-from konik.sdk.resources.runs import Run
+from konik.sdk.resources.runs import Run, require_values
 from konik.sdk.values.conversion import as_plain, to_value
 from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.narrowing import is_dict, is_list
@@ -101,7 +101,7 @@ def variables(
     """Print a run's current inputs and variables as one JSON object."""
 
     async def read(client: Client) -> dict[str, VariableValue]:
-        found = await main_variables(client, (await existing(client, run)).id)
+        found = await main_variables(client, require_values(await existing(client, run)).id)
         return {each.id.name: each.value for each in found if each.id.name != TASK_OPTIONS}
 
     values = ask_cluster(server, certificates, read)
@@ -119,7 +119,7 @@ def limit_of(timeout_s: float | None) -> timedelta | None:
 
 def print_result(run: WfRun) -> None:
     """Prints the result of a finished run, or exits with code 1 if it has failed."""
-    if run.status != COMPLETED:
+    if require_values(run).status != COMPLETED:
         name = wf_run_id_text(run.id)
         typer.echo(f"{name} finished with {LHStatus.Name(run.status)}; see `konik show {name}`", err=True)
         raise typer.Exit(1)

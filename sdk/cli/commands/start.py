@@ -35,6 +35,7 @@ from konik.sdk.errors import PermissionDenied
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_OPTIONS
 from konik.sdk.resources.owners import tenant_of
+from konik.sdk.resources.runs import require_values
 from konik.sdk.resources.starts import set_delay, set_id, start_run
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.transfers import owned_by
@@ -246,7 +247,7 @@ def rerun(
     """
 
     async def repeated(client: Client) -> RunWfRequest:
-        earlier = await existing(client, run)
+        earlier = require_values(await existing(client, run))
         spec = await client.call("GetWfSpec", earlier.wf_spec_id, WfSpec)
         request = await request_of(client, earlier.wf_spec_id.name, inputs)
         request.headers.extend(earlier.headers)

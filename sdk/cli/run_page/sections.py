@@ -163,6 +163,8 @@ def _waits(page: Page) -> list[str]:
 def _advice(page: Page) -> list[str]:
     run, id = page.run, shlex.quote(wf_run_id_text(page.run.id))
     main = run.thread_runs[0]
+    if run.HasField("erasure"):
+        return [escape(f"Its values were erased by {run.erasure.caller}, {moment(run.erasure.time)}.")]
     if run.status in FAILED:
         return list(map(escape, [_after_failure(page, id), *_by_cause(page)]))
     if run.status == COMPLETED:

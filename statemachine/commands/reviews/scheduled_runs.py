@@ -39,7 +39,7 @@ def ask_runs(context: Context, definition: ScheduledWfRun) -> None:
 
 @messages.on("InquireAboutScheduledRun", ScheduledRunCheck)
 def _on_run_asked(context: Context, check: ScheduledRunCheck) -> None:
-    if (run := wf_runs.find(context, check.wf_run_id)) is None:
+    if (run := wf_runs.find(context, check.wf_run_id, or_erased=True)) is None:
         context.send(_on_finding, ScheduledRunFinding(run=check))
     elif run.wf_run.status in wf_runs.TERMINAL:
         wf_runs.report_to_schedule(context, run.wf_run, run.wf_run.status)

@@ -52,7 +52,7 @@ def _run_id(request: RunWfRequest) -> WfRunId:
 
 def _on_start(context: Context, request: ScheduledRunRequest) -> None:
     is_derived = version.RESTORABLE_IDS.is_active(context.txn)
-    started = wf_runs.find(context, _run_id(request.run)) if is_derived else None
+    started = wf_runs.find(context, _run_id(request.run), or_erased=True) if is_derived else None
     if started is not None and started.wf_run.scheduled_by == request.scheduled_by:
         # A recovery has made the schedule forget this run, so it has fired the time again.
         if started.wf_run.status in wf_runs.TERMINAL:
@@ -86,7 +86,7 @@ def _on_refusal(context: Context, request: ScheduledRunRequest) -> None:
         _report_without_run(context, request, "")
         return
     id = _run_id(request.run)
-    if wf_runs.find(context, id) is not None:
+    if wf_runs.find(context, id, or_erased=True) is not None:
         raise invalid(f"the id {id.id} is taken")
     starts.start_wf_run(context, plan, WfRun(id=id), _valid_inputs(context, plan, request.run))
     run = wf_runs.require(context, id)

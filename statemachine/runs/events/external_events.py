@@ -8,14 +8,16 @@ from konik.api.pb.external_event_pb2 import CorrelatedEvent, CorrelatedEventConf
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.internal_pb2 import CorrelationWait, Timer
 from konik.api.pb.node_run_pb2 import NodeRun
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
 from konik.statemachine.storage.tables import (
+    CORRELATED_EVENTS,
     EXTERNAL_EVENT_DEFS,
     EXTERNAL_EVENTS,
+    correlated_event_key,
     external_event_def_key,
     external_event_key,
     external_event_part,
@@ -224,6 +226,15 @@ def _remove_from_list(context: Context, event: ExternalEvent) -> None:
         if guid.decode() == event.id.guid:
             context.txn.delete(place)
             break
+
+
+def stop_expiry(context: Context, event: CorrelatedEvent) -> None:
+    """Removes the timer of an event that leaves a key without a queue. It would keep the key stored until its TTL."""
+    config = config_of(context, event.id.external_event_def_id.name)
+    if config.HasField("ttl_seconds") and not config.queue_limit and version.ERASURE.is_active(context.txn):
+        key = correlated_event_key(context.tenant, event.id)
+        if context.load(CORRELATED_EVENTS, key) in (None, event):  # A later event can have the same due time.
+            timers.stop(context, milliseconds(event.created_at) + config.ttl_seconds * 1000, key, may_be_far=False)
 
 
 def config_of(context: Context, name: str) -> CorrelatedEventConfig:

@@ -11,7 +11,7 @@ from konik.api.pb.internal_pb2 import SentGuid
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.runs.events import memory
+from konik.statemachine.runs.events import external_events, memory
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import event_queue_key
 
@@ -31,6 +31,7 @@ def retain(context: Context, id: CorrelatedEventId, guid: str, digest: bytes = b
 def on_event_removed(context: Context, event: CorrelatedEvent) -> None:
     """Call it when an event leaves its key for good."""
     _count(context, event.id, event.guid, -1)
+    external_events.stop_expiry(context, event)
 
 
 def on_node_run_deleted(context: Context, node_run: NodeRun) -> None:

@@ -40,6 +40,7 @@ def on_taken(context: Context, wait: NodeRun, taker: Run | None) -> None:
         taken.taker = keys.wf_run_text(taker.wf_run.id)
         _hold(taker, taken.SerializeToString(deterministic=True))
     taken.guid = waiting.sent_guid
+    taken.taken_by = keys.wf_run_text(wait.id.wf_run_id)
     context.send(_on_taken, taken)
 
 
@@ -133,10 +134,11 @@ def follows_closely(context: Context, id: CorrelatedEventId) -> bool:
 def _on_taken(context: Context, taken: TakenEvent) -> None:
     key, until_ms = key_guard_key(context.tenant, taken.id), context.now_ms + limits.DOUBLED_EVENT_MS
     if (guard := _find(context, taken.id)) is None:
-        guard = KeyGuard()
+        guard = KeyGuard(timer_ms=until_ms)
         timers.start(context, until_ms, key, Timer(key_guard=taken.id))
     guard.until_ms = until_ms
     guard.guid = taken.guid
+    guard.taken_by = taken.taken_by
     guard.taken_arrival = context.next_arrival()
     if taken.taker and taken.taker not in guard.takers:
         guard.takers.append(taken.taker)
@@ -151,6 +153,15 @@ def _on_released(context: Context, taken: TakenEvent) -> None:
         context.save(KEY_GUARDS, key_guard_key(context.tenant, taken.id), guard)
 
 
+def on_erased(context: Context, id: CorrelatedEventId, run: WfRunId) -> None:
+    """Removes the guard, unless it also protects another run."""
+    name = keys.wf_run_text(run)
+    if (guard := _find(context, id)) is not None and {guard.taken_by, *guard.takers} == {name}:
+        key = key_guard_key(context.tenant, id)
+        timers.stop(context, guard.timer_ms, key, may_be_far=False)
+        context.remove(KEY_GUARDS, key)
+
+
 @timers.on("key_guard")
 def _on_guard_due(context: Context, id: CorrelatedEventId, created_ms: int) -> None:
     """A guard has one timer, which follows `until_ms` only when it fires."""
@@ -158,5 +169,7 @@ def _on_guard_due(context: Context, id: CorrelatedEventId, created_ms: int) -> N
     key = key_guard_key(context.tenant, id)
     if (guard := _find(context, id)) is not None and guard.until_ms > context.now_ms:
         timers.start(context, guard.until_ms, key, Timer(key_guard=id))
+        guard.timer_ms = guard.until_ms
+        context.save(KEY_GUARDS, key, guard)
     else:
         context.remove(KEY_GUARDS, key)

@@ -74,6 +74,7 @@ PAIRS = {
     for name in names.split()
 } | dict.fromkeys("Whoami GetCaller ListSchemas GetServerVersion GetMachineVersion GetUnchangedDefinition".split())
 PAIRS |= dict.fromkeys("GetGuestForm SaveGuestForm AnswerGuestForm ChargeGuestUpload".split())
+PAIRS["EraseWfRun"] = ("ACL_WORKFLOW", "ERASE")
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ import { Consents } from "../repairs/consents";
 import { CONSENTS, Migrate } from "../repairs/migration";
 import { Retracing, useRunTarget } from "../repairs/target";
 import { newestFirst, versionOf } from "../workflows/versions";
+import { Erase } from "./erasure";
 import { Rerun } from "./rerun";
 import { useRetrial } from "./retrial";
 import { Interrupt } from "./sending";
@@ -27,6 +28,7 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
     hasCode(spec) &&
     run.status === "ERROR" &&
     !run.rescuable &&
+    !run.erasure &&
     !run.compensations?.length &&
     !wasStopped(run);
   return (
@@ -51,7 +53,7 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
           act={(reason) => resume(id, reason)}
         />
       )}
-      {hasFailed(run.status) && !needsRetrial && (
+      {hasFailed(run.status) && !needsRetrial && !run.erasure && (
         <Action
           name="Rescue"
           isPrimary
@@ -62,8 +64,8 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
         />
       )}
       {needsRetrial && <RescueByRetrial run={run} spec={spec} />}
-      {(isOpen || run.status === "ERROR") && spec && hasCode(spec) && <MigrateRun run={run} spec={spec} />}
-      {!isOpen && spec && <Rerun run={run} spec={spec} />}
+      {(isOpen || run.status === "ERROR") && !run.erasure && spec && hasCode(spec) && <MigrateRun run={run} spec={spec} />}
+      {!isOpen && !run.erasure && spec && <Rerun run={run} spec={spec} />}
       {isOpen && spec && (
         <Action
           name="Abort"
@@ -84,6 +86,7 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
           act={(reason) => terminate(id, reason)}
         />
       )}
+      <Erase run={run} />
       <Action
         name="Delete"
         question={deletionText(run, isOpen, !!spec?.module)}

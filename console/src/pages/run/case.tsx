@@ -27,6 +27,7 @@ import { Shown, ShownParts } from "../../fields/shown";
 import { link } from "../../routes";
 import { Results } from "../forms/answer";
 import { actorText, assigneeOf, fileRoutesOf, formLink, isOpen, titleOf } from "../forms/parts";
+import { Erased } from "./erasure";
 
 const CHILDREN_MAX = 25;
 const ANSWERS_MAX = 50;
@@ -73,10 +74,11 @@ export function Case({ run }: { run: WfRun }) {
         )}
         {run.failure && <Fact name="Outcome">{root?.errorMessage ?? run.failure.failureName}</Fact>}
       </Facts>
+      <Erased run={run} />
       <Trouble of={trouble} />
       <FileRoutes.Provider value={{ fetch: filesAt("runs", id) }}>
         <div class="case">
-          <Inputs run={run} />
+          {!run.erasure && <Inputs run={run} />}
           <div class="answer">
             <Panel title="What has happened" note={records?.note}>
               <ul class="entries history">

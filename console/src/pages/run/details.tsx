@@ -111,7 +111,7 @@ export function Details({ run, spec }: { run: WfRun; spec: WfSpec }) {
       {!!run.threadsHeld && <Held run={run} spec={spec} history={history} />}
       <Waits run={run} spec={spec} history={history} />
       {run.pendingSwitch && <PendingSwitch run={run} />}
-      <Streams run={run} />
+      {!run.erasure && <Streams run={run} />}
       <Compensations run={run} />
       <Dropped run={run} spec={spec} history={history} />
       {visits?.isCapped && <p class="notice neutral">The history is so long that only its beginning is counted.</p>}

@@ -15,6 +15,7 @@ import { link } from "../../routes";
 import { Actions } from "./actions";
 import { Case } from "./case";
 import { Details } from "./details";
+import { Erased } from "./erasure";
 import { AuditTrail } from "./related";
 
 /** `view` is "case" or "steps". A caller who can only read gets the first by default. */
@@ -58,6 +59,7 @@ export function Run({ id, view }: { id: string; view?: string }) {
         <Actions run={run} spec={spec.answer} />
       </Header>
       <Summary run={run} />
+      <Erased run={run} />
       <Trouble of={trouble ?? spec.trouble} />
       {spec.answer && <Details run={run} spec={spec.answer} />}
       <AuditTrail of={id} />

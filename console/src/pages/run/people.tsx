@@ -32,7 +32,7 @@ export function People({ run }: { run: WfRun }) {
         limit: PAGE_ACTIONS,
         bookmark: pages.bookmark,
       }),
-    [run.status, pages.bookmark],
+    [run.status, run.erasure?.isComplete, pages.bookmark],
   );
   const actions = answer?.results?.toSorted((one, other) => Date.parse(one.time!) - Date.parse(other.time!));
   const notes = [

@@ -95,7 +95,7 @@ function Execution(props: Shown & { step: NodeRun; title?: string; isChosen: boo
             <a href={link("runs", step.sendEvent.wfRunId)}>{step.sendEvent.wfRunId}</a>
           </Fact>
         )}
-        {(step.externalEvent?.externalEventId ?? step.throwEvent?.workflowEventId) && (
+        {(step.externalEvent?.externalEventId ?? step.throwEvent?.workflowEventId) && !run.erasure && (
           <Content step={step} isRunMasked={run.masked} />
         )}
         {(step.runChildWf ?? step.waitForChildWf) && <ChildFacts step={step} spec={spec} history={history} />}
@@ -111,8 +111,8 @@ function Execution(props: Shown & { step: NodeRun; title?: string; isChosen: boo
         ))}
       </Facts>
       {step.logs && <Lines of={linesOf(step)} />}
-      {hasCode(spec) && <VariablesAtStep step={step} spec={spec} isWanted={isChosen} />}
-      {hasCode(spec) && !step.entrypoint && !step.exit && status !== "ABANDONED" && (
+      {hasCode(spec) && !run.erasure && <VariablesAtStep step={step} spec={spec} isWanted={isChosen} />}
+      {hasCode(spec) && !run.erasure && !step.entrypoint && !step.exit && status !== "ABANDONED" && (
         <RewindToStep run={run} spec={spec} step={step} />
       )}
       {task && <Checkpoints task={task} />}

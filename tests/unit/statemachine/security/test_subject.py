@@ -62,6 +62,7 @@ OF_WF_SPECS: dict[str, dict[str, Any]] = {
     "FailWfRun": {"wf_run_id": RUN},
     "RepairWfRun": {"wf_run_id": RUN},
     "GetVariablesAtStep": {"wf_run_id": RUN},
+    "EraseWfRun": {"wf_run_id": RUN},
     "RetryCompensations": {"wf_run_id": RUN},
     "GetInactiveThreadRun": {"wf_run_id": RUN, "thread_run_number": 1},
     "AwaitWorkflowEvent": {"wf_run_id": RUN},

@@ -20,7 +20,7 @@ from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.runs import wf_runs
 from konik.statemachine.runs.incidents import membership, records
 from konik.statemachine.runs.node_type import At, at_node, current_node
-from konik.statemachine.runs.permits import claims, limit_keys
+from konik.statemachine.runs.permits import abandoned_locks, claims, limit_keys
 from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.runs.wf_runs import Run
 
@@ -62,6 +62,7 @@ def abandon(run: Run, thread: ThreadRun, permits: Iterable[Permit]) -> None:
         name = permit.limit.name
         if permit.is_granted and is_lock(run, name) and has_relied_on(run, thread, name, thread.current_node_position):
             claims.give_back(run.context, permit, is_abandoned=name not in lost)
+            abandoned_locks.note(run, permit.limit)
             thread.abandoned_locks[:] = sorted({*thread.abandoned_locks, name})
             threads.save(run, thread)
 
