@@ -1,4 +1,4 @@
-"""The part of an answer that outlasts an erasure: its booleans and choices, unless they are masked."""
+"""The part of a staff member's answer that outlasts an erasure: its booleans and choices, unless they are masked."""
 
 import json
 from copy import deepcopy
@@ -13,8 +13,8 @@ from konik.statemachine.runs.wf_runs import Run
 
 
 def of(run: Run, form: UserTaskRun) -> dict[str, VariableValue]:
-    """Returns them by their fields. A draft is no decision."""
-    if form.status != DONE or run.wf_run.masked:
+    """Returns them by their fields. A draft is no decision, and a guest's answer is the guest's data."""
+    if form.status != DONE or form.guest or run.wf_run.masked:
         return {}
     reader, answer = run.context, deepcopy(form)
     answers.add_defaults(reader, answer)

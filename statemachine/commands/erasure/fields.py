@@ -70,7 +70,8 @@ _NAMES: Final[dict[type[Message], str]] = {
     """,
     forms.UserTaskEscalation: "time user_id user_group is_done",
     forms.UserTaskEvent: """
-        time caller task_executed assigned cancelled saved comment_added comment_edited comment_deleted completed
+        time caller is_guest task_executed assigned cancelled saved comment_added comment_edited comment_deleted
+        completed
     """,
     forms.UserTaskEvent.UTEAssigned: "old_user_id old_user_group new_user_id new_user_group is_escalation",
     forms.UserTaskEvent.UTECommented: "user_comment_id user_id",

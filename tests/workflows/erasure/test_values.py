@@ -12,7 +12,7 @@ from konik.api.pb.queries_pb2 import ListNodeRunsRequest, ListTaskRunsRequest, N
 from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.runs_pb2 import EraseWfRunRequest, TerminateWfRunRequest
 from konik.api.pb.wf_run_pb2 import Erasure
-from konik.sdk import sleep, workflow
+from konik.sdk import ask, sleep, workflow
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
@@ -22,6 +22,7 @@ from tests.workflows.erasure.planted import (
     DAY,
     MARKER,
     RESULTS_KEPT,
+    Ballot,
     check,
     claim,
     failing,
@@ -31,6 +32,7 @@ from tests.workflows.erasure.planted import (
     rounds,
     traces,
 )
+from tests.workflows.guests import harness as guests
 
 
 def steps(cluster, run):
@@ -180,3 +182,16 @@ def test_the_late_report_of_a_terminated_run_stores_nothing(engine):
     invariants.check_assigned(engine.view)
     with pytest.raises(Refused, match="was erased"):
         engine.event("other", MARKER)
+
+
+def test_a_guest_loses_the_address_and_the_whole_answer():
+    @workflow(name="consent")
+    def consent(address: str) -> None:
+        ask(Ballot, guest=address, notify=guests.mail, distinct="consent")
+
+    cluster = guests.kit_with(consent)
+    run = cluster.start(consent, f"{MARKER}@example.org")
+    cluster.answer(Ballot(True, MARKER), link=guests.mails(cluster)[0].url)
+    assert erased(cluster, run) == []
+    [answer] = cluster.answers().forms
+    assert (answer.user, answer.caller, answer.values) == ("", "guest", {})

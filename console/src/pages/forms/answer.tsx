@@ -164,8 +164,15 @@ function Part({ children }: { title: string; children: ComponentChildren }) {
 /** The answer, or else the draft. With `isPart`, it has no panel of its own. */
 export function Results({ form, isPart }: { form: Form; isPart?: boolean }) {
   const Frame = isPart ? Part : Panel;
-  const { status, initial, results } = form.userTaskRun!;
+  const { status, initial, results, isErased } = form.userTaskRun!;
   const [proposed, values, { variables }] = [documentsOf(initial), documentsOf(results), fieldsOf(form)];
+  if (isErased)
+    return (
+      <Frame title="Answer">
+        <ShownParts of={variables.filter(({ name }) => own(values, name) !== undefined)} value={values} />
+        <p class="faint">The run was erased. Only the booleans and choices of the staff's answers are left.</p>
+      </Frame>
+    );
   if (status !== "DONE" || !initial)
     return (
       <Frame title={status === "DONE" ? "Answer" : "Draft"}>

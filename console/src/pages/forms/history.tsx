@@ -79,6 +79,7 @@ function Comment({ task, user, mayComment, added }: Props & { added: UserTaskEve
   return (
     <>
       <b>{actorText(userId, added.caller)}</b>: <Linked text={text} />{" "}
+      {task.isErased && <span class="faint">(erased)</span>}
       {latest.commentDeleted && <span class="faint">(deleted)</span>}
       {latest.commentEdited && (
         <span class="faint">(edited by {actorText(latest.commentEdited.userId, latest.caller)})</span>

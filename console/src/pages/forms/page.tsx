@@ -147,7 +147,7 @@ export function FormPage({ id }: { id: GetFormRequest }) {
           <History
             {...{ task, vote, user, comment, write, sendComment }}
             failed={form.failedEvents}
-            mayComment={mayAnswer}
+            mayComment={mayAnswer && !task.isErased}
           />
         </div>
       </FileRoutes.Provider>

@@ -64,7 +64,9 @@ export function Actions({ run, spec }: { run: WfRun; spec?: WfSpec }) {
         />
       )}
       {needsRetrial && <RescueByRetrial run={run} spec={spec} />}
-      {(isOpen || run.status === "ERROR") && !run.erasure && spec && hasCode(spec) && <MigrateRun run={run} spec={spec} />}
+      {(isOpen || run.status === "ERROR") && !run.erasure && spec && hasCode(spec) && (
+        <MigrateRun run={run} spec={spec} />
+      )}
       {!isOpen && !run.erasure && spec && <Rerun run={run} spec={spec} />}
       {isOpen && spec && (
         <Action

@@ -240,7 +240,7 @@ function commentsOf(form: UserTaskRun): Omit<Entry, "key">[] {
     const content = (
       <>
         <b>{actorText(added.userId, caller)}</b> commented on {titleOf(form)}:{" "}
-        <Linked text={(latest?.commentEdited ?? added).comment ?? ""} />
+        <Linked text={(latest?.commentEdited ?? added).comment ?? "(erased)"} />
       </>
     );
     return { time: time!, content };
