@@ -68,6 +68,12 @@ class RetryCompensationsRequest(_message.Message):
     reason: str
     def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ...) -> None: ...
 
+class EraseWfRunRequest(_message.Message):
+    __slots__ = ("wf_run_id",)
+    WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
+    wf_run_id: _ids_pb2.WfRunId
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+
 class StartedBulkJobs(_message.Message):
     __slots__ = ("jobs",)
     JOBS_FIELD_NUMBER: _ClassVar[int]

@@ -33,6 +33,7 @@ class ACLAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     WRITE_METADATA: _ClassVar[ACLAction]
     ALL_ACTIONS: _ClassVar[ACLAction]
     REPAIR: _ClassVar[ACLAction]
+    ERASE: _ClassVar[ACLAction]
     ANSWER: _ClassVar[ACLAction]
     REASSIGN: _ClassVar[ACLAction]
     VIEW: _ClassVar[ACLAction]
@@ -54,6 +55,7 @@ RUN: ACLAction
 WRITE_METADATA: ACLAction
 ALL_ACTIONS: ACLAction
 REPAIR: ACLAction
+ERASE: ACLAction
 ANSWER: ACLAction
 REASSIGN: ACLAction
 VIEW: ACLAction

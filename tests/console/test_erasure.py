@@ -23,13 +23,13 @@ async def begin(client):
         while not (forms := await client.forms(run)):
             await asyncio.sleep(0.05)
         await client.comment_on_form(forms[0].id, MARKER, user=user)
-        await client.answer(forms[0].id, values, user=user)
+        await client.answer(run, values, user, id=forms[0].id)
     await run.ended()
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with working(tmp_path_factory.mktemp("erasure"), 1, [claim, failing], [claim, failing], begin) as cluster:
+    with working(tmp_path_factory.mktemp("erasure"), 1, [claim, failing], planted.TASKS, begin) as cluster:
         yield cluster
 
 
@@ -62,7 +62,7 @@ def test_an_erased_run_shows_its_steps_its_people_and_their_decisions(page):
 def test_an_erased_failure_keeps_its_step_and_offers_no_repair(page):
     erase(page, "failed")
     expect(page.get_by_role("region", name="Why it failed")).to_contain_text("reject")
-    step(page, "reject").click()
+    step(page, "reject, failed").click()
     look(page, "erased-failure")
     for name in ("Rescue", "Rerun", "Migrate", "Rewind to this step", "Erase"):
         expect(page.get_by_role("button", name=name, exact=True)).to_have_count(0)

@@ -6,11 +6,11 @@ import pytest
 
 from konik.sdk import Client, File, Worker, collect_objects, configure_values, workflow
 from tests.polling import eventually
-from tests.processes import forgetful_server
+from tests.processes import jumping_server
 from tests.processes.fork_server import run_konik
 from tests.processes.server_processes import Cluster
 from tests.processes.test_large_copies import blocks_in
-from tests.workflows.erasure.planted import MARKER, Ballot, Person, Review, Risk, claim, lines, paid
+from tests.workflows.erasure.planted import MARKER, TASKS, Ballot, Person, Review, Risk, claim, lines, paid
 
 pytestmark = pytest.mark.slow
 
@@ -41,17 +41,17 @@ async def finish_claim(addresses):
         await client.deploy(with_scan)
         await client.subscribe("everything", ["wf_run", "task_run", "user_task_run", "external_event", "action"])
         await collect_objects(client, follow=False)
-        async with Worker(client, [with_scan]):
+        async with Worker(client, TASKS):
             scan = File.of(f"{MARKER}.txt", MARKER.encode())
             run = await client.start(with_scan.options(id="claim-1"), Person(MARKER, f"Dear {MARKER}"), scan)
             for event in (paid, lines, lines):
                 await client.send(event, MARKER, MARKER)
             form = await open_form(client, run)
             await client.comment_on_form(form.id, MARKER, user="ada")
-            await client.answer(form.id, Review(True, Risk.HIGH, None, [], MARKER, has_diagnosis=True), user="ada")
+            await client.answer(run, Review(True, Risk.HIGH, None, [], MARKER, has_diagnosis=True), "ada", id=form.id)
             vote = await open_form(client, run)
             for voter in ("bo", "cy"):
-                await client.answer(vote.id, Ballot(True, MARKER), user=voter)
+                await client.answer(run, Ballot(True, MARKER), voter, id=vote.id)
             assert MARKER in await run.result()
 
 
@@ -62,31 +62,35 @@ async def read_feeds(addresses):
         return await collect_objects(client, follow=False)
 
 
-def test_the_marker_is_nowhere_after_an_erasure_a_failover_and_a_compaction(tmp_path):
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    monkeypatch.setenv("KONIK_TEST_JUMP", str(tmp_path / "tomorrow"))
     configure_values(objects=tmp_path / "objects")
-    nodes = Cluster(tmp_path, command=lambda node: forgetful_server.COMMAND, log_retention_s=1, checkpoint_seconds=1)
-    try:
-        with nodes as cluster:
-            server = ",".join(cluster.bootstrap().addresses)
-            asyncio.run(finish_claim(server))
-            in_state = {f"{node.name}/state.lmdb/data.mdb" for node in cluster.nodes}
-            eventually(lambda: in_state <= set(places(tmp_path)), "the marker is in every node's state")
-            assert any(place.startswith("objects/") for place in places(tmp_path))
+    with Cluster(tmp_path, command=lambda node: jumping_server.COMMAND, follow_clock_jumps=True) as cluster:
+        yield cluster.bootstrap()
+    configure_values()
 
-            leader = cluster.leader()
-            leader.kill()
-            erased = run_konik("erase", "claim-1", "--yes", "--server", server, timeout=60)
-            assert erased.returncode == 0, erased.stderr
-            leader.start()
-            cluster.whole()
-            assert asyncio.run(read_feeds(server)) == 1
-            assert "EraseWfRun" in run_konik("audit", "--server", server, timeout=60).stdout
 
-            def is_clean():
-                assert run_konik("compact", "--server", server, timeout=120).returncode == 0
-                return not places(tmp_path)
+def test_the_marker_is_nowhere_a_day_after_an_erasure_on_an_idle_cluster(cluster, tmp_path):
+    server = ",".join(cluster.addresses)
 
-            eventually(is_clean, "the answers to commands expire, and a compaction removes the marker", 60)
-    finally:
-        configure_values()
-        print(places(tmp_path))
+    def konik(*arguments):
+        done = run_konik(*arguments, "--server", server, timeout=120)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    asyncio.run(finish_claim(server))
+    konik("compact")
+    files = {f"{node.name}/{name}.lmdb/data.mdb" for node in cluster.nodes for name in ("log", "state")}
+    assert files < set(places(tmp_path))
+
+    leader = cluster.leader()
+    leader.kill()
+    konik("erase", "claim-1", "--yes")
+    leader.start()
+    cluster.whole()
+    assert "EraseWfRun" in konik("audit")
+    assert asyncio.run(read_feeds(server)) == 1
+
+    (tmp_path / "tomorrow").touch()
+    eventually(lambda: konik("compact") and not places(tmp_path), "no marker", 60, lambda: str(places(tmp_path)))

@@ -105,6 +105,9 @@ def tell(assignment: Assignment) -> None:
     pass
 
 
+TASKS = (look_up, reject, decline, tell)
+
+
 @workflow
 def check(name: str) -> str:
     return look_up(name)

@@ -194,4 +194,4 @@ def test_a_guest_loses_the_address_and_the_whole_answer():
     cluster.answer(Ballot(True, MARKER), link=guests.mails(cluster)[0].url)
     assert erased(cluster, run) == []
     [answer] = cluster.answers().forms
-    assert (answer.user, answer.caller, answer.values) == ("", "guest", {})
+    assert (answer.user, answer.caller, answer.values) == (None, "guest", {})
