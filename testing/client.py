@@ -26,7 +26,6 @@ from konik.sdk import (
     Client,
     DeadlineExceeded,
     Interceptor,
-    InvalidArgument,
     SyncClient,
     Task,
     Unimplemented,
@@ -35,10 +34,11 @@ from konik.sdk.clock import Clock, seconds
 from konik.sdk.errors import ClientClosed
 from konik.sdk.ids import wants_random_run_ids
 from konik.sdk.registration.tasks import is_stub
+from konik.sdk.transport.statuses import from_status
 from konik.statemachine.entry import ClientId
 from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Rejection
-from konik.statemachine.runs.wf_runs import TERMINAL
+from konik.statemachine.runs.wf_runs import TERMINAL, refuse_erased
 from konik.testing.engine import Endless, Engine, Refused
 from konik.testing.worker import ENDLESS, TIMERS_MAX, InProcessWorker, client_errors, outside_event_loop
 
@@ -127,9 +127,11 @@ class EngineClient(Client):
         """Returns the items of a stream that follow the request's cursor now."""
         run = self._answer("GetWfRun", request.wf_run_id, WfRun, False)
         try:
+            refuse_erased(run)
             found = self._engine.streams.read(run, request)
         except Rejection as rejection:
-            raise InvalidArgument("ReadStream", grpc.StatusCode.INVALID_ARGUMENT, rejection.message) from None
+            code = grpc.StatusCode[rejection.code.name]
+            raise from_status("ReadStream", code, rejection.message) from None
         found.is_last = run.status in TERMINAL
         return found
 

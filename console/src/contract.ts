@@ -1,6 +1,6 @@
 // Written by scripts/console_contract.py from the contract of the API.
 
-export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR" | "ANSWER" | "REASSIGN" | "VIEW" | "SUPERVISE" | "REQUEST";
+export type ACLAction = "READ" | "RUN" | "WRITE_METADATA" | "ALL_ACTIONS" | "REPAIR" | "ERASE" | "ANSWER" | "REASSIGN" | "VIEW" | "SUPERVISE" | "REQUEST";
 export type ACLResource = "ACL_WORKFLOW" | "ACL_TASK" | "ACL_EXTERNAL_EVENT" | "ACL_USER_TASK" | "ACL_PRINCIPAL" | "ACL_TENANT" | "ACL_ALL_RESOURCES" | "ACL_TASK_WORKER_GROUP" | "ACL_WORKFLOW_EVENT" | "ACL_STRUCT" | "ACL_QUOTA";
 export type AllowedUpdateType = "ALL_UPDATES" | "MINOR_REVISION_UPDATES" | "NO_UPDATES";
 export type BackupReport_Kind = "SINGLE" | "CONTINUOUS" | "VERIFICATION";
@@ -43,7 +43,7 @@ export type ResolveIncidentRequest_Action = "UNSPECIFIED" | "RESCUE" | "SKIP" | 
 export type Retention_Source = "BUILT_IN" | "TENANT" | "CODE" | "OVERRIDE";
 export type Role = "FOLLOWER" | "CANDIDATE" | "LEADER";
 export type Roll = "ROLL_UNSPECIFIED" | "ROLL_NEVER" | "ROLL_BEFORE" | "ROLL_AFTER";
-export type RunAction_Kind = "STARTED" | "ANSWERED" | "ASSIGNED" | "CANCELLED" | "PAUSED" | "RESUMED" | "ABORTED" | "TERMINATED" | "RESCUED" | "SKIPPED" | "FAILED" | "DISMISSED" | "REWOUND" | "SET" | "MIGRATED" | "MOVED" | "DELETED" | "STAGE" | "NOTIFICATION_FAILED" | "SENT" | "INTERRUPTED" | "REQUESTED" | "ESCALATED" | "TIMED_OUT";
+export type RunAction_Kind = "STARTED" | "ANSWERED" | "ASSIGNED" | "CANCELLED" | "PAUSED" | "RESUMED" | "ABORTED" | "TERMINATED" | "RESCUED" | "SKIPPED" | "FAILED" | "DISMISSED" | "REWOUND" | "SET" | "MIGRATED" | "MOVED" | "DELETED" | "ERASED" | "STAGE" | "NOTIFICATION_FAILED" | "SENT" | "INTERRUPTED" | "REQUESTED" | "ESCALATED" | "TIMED_OUT";
 export type RunAction_Via = "DIRECT" | "BULK_JOB" | "SCHEDULE" | "PARENT" | "CHILD" | "SWITCH_RULE" | "MIGRATION_PLAN" | "RUN";
 export type RunMatch_Source = "ID" | "INPUT" | "VARIABLE";
 export type SaveUserTaskRunProgressRequest_SaveUserTaskRunAssignmentPolicy = "FAIL_IF_CLAIMED_BY_OTHER" | "IGNORE_CLAIM";
@@ -723,6 +723,16 @@ export interface EntrypointNode {
 }
 
 export interface EntrypointRun {
+}
+
+export interface EraseWfRunRequest {
+  wfRunId?: WfRunId;
+}
+
+export interface Erasure {
+  time?: string;
+  caller?: string;
+  isComplete?: boolean;
 }
 
 export interface ExitNode {
@@ -3885,6 +3895,7 @@ export interface UserTaskRun {
   first?: FirstForm;
   successorRunId?: WfRunId;
   isSecret?: boolean;
+  isErased?: boolean;
   voteComments?: UserTaskEvent[];
   guest?: string;
   guestUploadBytes?: string;
@@ -4195,6 +4206,7 @@ export interface WfRun {
   convertedInputs?: string[];
   expiresAt?: string;
   retention?: Retention;
+  erasure?: Erasure;
   startedBy?: string;
   requesterCredential?: CredentialKind;
 }
@@ -4525,6 +4537,7 @@ export interface Methods {
   "konik.v1.Runs/TerminateWfRun": [TerminateWfRunRequest, Record<string, never>];
   "konik.v1.Runs/FailWfRun": [FailWfRunRequest, Record<string, never>];
   "konik.v1.Runs/RetryCompensations": [RetryCompensationsRequest, Record<string, never>];
+  "konik.v1.Runs/EraseWfRun": [EraseWfRunRequest, Erasure];
   "konik.v1.Runs/ResolveIncident": [ResolveIncidentRequest, BulkJob];
   "konik.v1.Runs/ControlWfRuns": [ControlWfRunsRequest, StartedBulkJobs];
   "konik.v1.Runs/RepairWfRun": [RepairWfRunRequest, RepairResult];
@@ -4645,6 +4658,7 @@ export const COMMANDS = new Set<keyof Methods>([
   "konik.v1.Runs/TerminateWfRun",
   "konik.v1.Runs/FailWfRun",
   "konik.v1.Runs/RetryCompensations",
+  "konik.v1.Runs/EraseWfRun",
   "konik.v1.Runs/ResolveIncident",
   "konik.v1.Runs/ControlWfRuns",
   "konik.v1.Runs/RepairWfRun",
@@ -4677,6 +4691,7 @@ export const ROLES: Record<string, { description: string; acls: ServerACL[] }> =
   support: {"description": "Finds and reads runs and jobs, and the times of their steps. Changes nothing.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_USER_TASK", "ACL_EXTERNAL_EVENT", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["VIEW"]}]},
   auditor: {"description": "Reads everything in the tenant, and changes nothing.", "acls": [{"resources": ["ACL_ALL_RESOURCES"], "allowedActions": ["VIEW"]}]},
   operator: {"description": "Starts, stops and repairs runs and jobs. Cannot deploy, or answer forms.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_EXTERNAL_EVENT"], "allowedActions": ["READ", "RUN", "REPAIR"]}, {"resources": ["ACL_USER_TASK", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["READ"]}]},
+  eraser: {"description": "Erases the values of finished runs and jobs, which nobody can undo.", "acls": [{"resources": ["ACL_WORKFLOW"], "allowedActions": ["ERASE"]}]},
   backend: {"description": "An application: starts runs and jobs, sends events, and answers forms in the name of its users.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_EXTERNAL_EVENT"], "allowedActions": ["VIEW", "RUN"]}, {"resources": ["ACL_USER_TASK"], "allowedActions": ["READ", "RUN", "REASSIGN"]}, {"resources": ["ACL_WORKFLOW", "ACL_WORKFLOW_EVENT", "ACL_STRUCT"], "allowedActions": ["READ"]}]},
   deployer: {"description": "Runs `konik deploy`, with its migrations and schedules. It can therefore run any code in the tenant.", "acls": [{"resources": ["ACL_WORKFLOW", "ACL_TASK", "ACL_EXTERNAL_EVENT"], "allowedActions": ["READ", "RUN", "WRITE_METADATA", "REPAIR"]}, {"resources": ["ACL_USER_TASK", "ACL_WORKFLOW_EVENT", "ACL_STRUCT", "ACL_TASK_WORKER_GROUP"], "allowedActions": ["READ", "WRITE_METADATA"]}]},
   worker: {"description": "Registers and runs tasks.", "acls": [{"resources": ["ACL_WORKFLOW"], "allowedActions": ["READ"]}, {"resources": ["ACL_TASK"], "allowedActions": ["READ", "RUN", "WRITE_METADATA"]}]},

@@ -106,7 +106,7 @@ ACTIONS = [
     ("ResolveIncident", -1, "set", in_bulk("repair_incident", set={"cents": 2})),
     ("ResolveIncident", 1, "dismissed", lambda c, run: (run.abort(), in_bulk("abort_incident")(c, run))),
 ]
-WITH_OWN_TESTS = """StartOwnRun SendOwnRequest AnswerOwnForm
+WITH_OWN_TESTS = """StartOwnRun SendOwnRequest AnswerOwnForm EraseWfRun
     RunWf CompleteUserTaskRun DeleteWfRun CreateBulkJob PutSwitchRule ApplyWorkflowMigrationPlan
     ControlWfRuns MigrateWfSpec TriggerSchedule BackfillSchedule PutExternalEvent PutCorrelatedEvent PutRequest"""
 ONLY_IN_THE_FORM = "SaveUserTaskRunProgress PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment"

@@ -69,7 +69,7 @@ def _mark(run: Run, erasure: Erasure, origin: RunAction) -> None:
     """From here on the run gets no further value, because `wf_runs.find` no longer returns it."""
     strip(run.wf_run)
     run.wf_run.erasure.CopyFrom(erasure)
-    run.save()
+    run.context.reindex(run.prefix + keys.PART_WF_RUN)
     origin.caller = erasure.caller
     run_actions.record(run, RunAction.ERASED, origin)
     run.wake_callers()

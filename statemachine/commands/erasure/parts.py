@@ -44,7 +44,7 @@ def erase(run: Run, key: bytes, raw: bytes) -> None:
         return
     stored = context.load_existing(PARTS[part], key)
     STRIPPED[part](run, stored)
-    context.save(PARTS[part], key, stored)
+    context.reindex(key)
 
 
 def _strip_thread(run: Run, thread: Message) -> None:

@@ -8,6 +8,7 @@ from konik.api.pb.bulk_job_pb2 import BulkJob, GetBulkJobRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.runs_pb2 import EraseWfRunRequest
+from konik.api.pb.schemas_pb2 import GetOutcomeRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.wf_run_pb2 import Erasure
 from konik.sdk import FailedPrecondition, PermissionDenied, WorkflowError, ask, sleep, spawn, undo, workflow
@@ -18,7 +19,7 @@ from konik.statemachine.storage.tables import bulk_job_key
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows.erasure.planted import DAY, MARKER, Ballot, check, failing, look_up, reject, traces
+from tests.workflows.erasure.planted import DAY, MARKER, Ballot, check, failing, look_up, reject, tokens, traces
 from tests.workflows.test_language_versions import cluster_of_version
 
 
@@ -133,6 +134,9 @@ def test_an_erased_run_has_no_result_and_cannot_be_repaired_and_erasing_it_again
     for read in (lambda: run.result, lambda: run.variables):
         with pytest.raises(WorkflowError, match="was erased by anonymous"):
             read()
+    with pytest.raises(FailedPrecondition, match="was erased"):
+        run.stream(tokens)
+    assert "was erased" in cluster.engine.refusal("GetOutcome", GetOutcomeRequest(wf_run_id=run.id)).message
     before = run.read(), run.history()
     cluster.skip(DAY)
     run.erase()
