@@ -62,7 +62,7 @@ def test_an_erased_run_shows_its_steps_its_people_and_their_decisions(page):
 def test_an_erased_failure_keeps_its_step_and_offers_no_repair(page):
     erase(page, "failed")
     expect(page.get_by_role("region", name="Why it failed")).to_contain_text("reject")
-    step(page, "reject, failed").click()
+    step(page, "task reject, error").click()
     look(page, "erased-failure")
     for name in ("Rescue", "Rerun", "Migrate", "Rewind to this step", "Erase"):
         expect(page.get_by_role("button", name=name, exact=True)).to_have_count(0)
