@@ -6,6 +6,8 @@ from msgspec import Struct
 
 from konik.api.pb.task_requests_pb2 import PollTaskResponse
 from konik.api.pb.task_run_pb2 import TaskRun
+from konik.api.pb.user_task_pb2 import GuestGrant
+from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.worker_pb2 import HeldAttempt
 from konik.api.programs.class_names import ClassNames
 from konik.statemachine import limits
@@ -61,9 +63,7 @@ class Delivery(NamedTuple):
         task.attempt_number = self.attempt_number
         task.variables.extend(task_run.input_variables[:])  # A list is faster to iterate.
         if self.public_url:
-            assignment = task.variables[0].value
-            grant = task_run.source.user_task_trigger.guest_grant
-            assignment.json_obj = guest_links.with_link(assignment.json_obj, self.secret or b"", self.public_url, grant)
+            self._add_link(task.variables[0].value)
         task.created_at.CopyFrom(task_run.attempts[-1].schedule_time)
         task.source.CopyFrom(task_run.source)
         task.total_observed_checkpoints = task_run.total_checkpoints
@@ -88,6 +88,13 @@ class Delivery(NamedTuple):
                 task.expires_in_ms = task_run.expiry_ms - task_run.attempts[-1].start_time.ToMilliseconds()
                 task.has_expired, task.backoff_ms = task.expires_in_ms <= 0, self.backoff_ms
         return answer.SerializeToString()
+
+    def _add_link(self, assignment: VariableValue) -> None:
+        """Its time starts with the first attempt, so a pause does not use it up, and a retry gets the same link."""
+        started = next(attempt.start_time for attempt in self.task_run.attempts if attempt.HasField("start_time"))
+        grant = GuestGrant(expiry_ms=started.ToMilliseconds() + limits.GUEST_LINK_MS)
+        grant.MergeFrom(self.task_run.source.user_task_trigger.guest_grant)
+        assignment.json_obj = guest_links.with_link(assignment.json_obj, self.secret or b"", self.public_url, grant)
 
 
 class Cancellation(NamedTuple):

@@ -17,7 +17,7 @@ from konik.api.pb.user_task_pb2 import (
     UserTaskRun,
     UserTaskRunStatus,
 )
-from konik.statemachine import limits, version
+from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.meta import guest_links, signatures
 from konik.statemachine.plan.compiled import fresh_task_run
@@ -232,7 +232,7 @@ def _with_assignment(context: Context, task: UserTaskRun, call: TaskNode, caller
     return filled
 
 
-def guest_grant(reader: Reader, task: UserTaskRun, expiry_ms: int) -> GuestGrant:
+def guest_grant(reader: Reader, task: UserTaskRun, expiry_ms: int = 0) -> GuestGrant:
     """Returns the grant for the guest who has the form now."""
     return GuestGrant(
         tenant=reader.tenant,
@@ -306,7 +306,7 @@ def _start_task(at: At, task: UserTaskRun, action: UTActionTrigger, caller: str 
     trigger.user_task_event_number = len(task.events)
     _address(reminder, task)
     if takes_assignment and task.guest:
-        trigger.guest_grant.CopyFrom(guest_grant(at.run.context, task, at.run.now_ms + limits.GUEST_LINK_MS))
+        trigger.guest_grant.CopyFrom(guest_grant(at.run.context, task))
         reminder.masked = True  # Its errors and its log could quote the link.
     try:
         creation.create(at.run, reminder, call, Scope(at.run, at.thread), may_be_paused=True)

@@ -135,7 +135,7 @@ class OnePartition:
         request = GuestRequest(
             grant=self.get("GetTaskRun", sent, TaskRun).source.user_task_trigger.guest_grant, **fields
         )
-        request.grant.expiry_ms = limits.TIME_MS_MAX  # A task's timeout lets 30 days pass.
+        request.grant.expiry_ms = limits.TIME_MS_MAX
         with as_guest(self.home):
             is_query = METHODS[method].kind is MethodKind.QUERY
             answer = (self.home.get if is_query else self.home.call)(method, request, response)

@@ -1,5 +1,7 @@
 """What each kind of caller may do with a guest's form. The guest and the logins have the same name."""
 
+import pytest
+
 from konik.sdk import ask, workflow
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster
@@ -29,6 +31,7 @@ def invitation() -> bool:
     return ask(SignOff, guest="sam", notify=mail).is_approved
 
 
+@pytest.mark.slow
 def test_each_caller_may_do_with_a_guests_form_what_the_matrix_says():
     call = Calls(Cluster(invitation).engine)
     grant_roles(call)

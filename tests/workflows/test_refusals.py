@@ -173,7 +173,7 @@ REFUSED = [
     ("wait_until(lambda: True, limit=1)", "wait_until(lambda: True, limit=1)", "unexpected keyword argument 'limit'"),
     ("sleep(timedelta(1), jitter=1)", "sleep(timedelta(1), jitter=1)", "unexpected keyword argument 'jitter'"),
     ("voted.wait(1, deadline=None)", "voted.wait(1, deadline=None)", "unexpected keyword argument 'deadline'"),
-    ("ask(Order, timeout=None)", "ask(Order, timeout=None)", "form, user, group, notes, reminders, deadline"),
+    ("ask(Order, timeout=None)", "ask(Order, timeout=None)", "form, user, group, guest, notes, reminders, deadline"),
     ("charge.options(pause=1)(order)", "charge.options(pause=1)", "unexpected keyword argument 'pause'"),
     ("charge.options(backoff=1)(order)", "charge.options(backoff=1)", "write a timedelta"),
     ("with timeout(seconds=1):\n  pass", "timeout(seconds=1)", "missing a required argument"),

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from konik.api.pb.internal_pb2 import SetRandomSecret
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.sdk.language.attempts import run_blocking
@@ -25,6 +27,7 @@ def invited(cluster, id):
     return json.loads(call.variables[0].value.json_obj)["url"]
 
 
+@pytest.mark.slow
 def test_links_from_before_and_after_a_split_outlast_a_failover():
     cluster = Partitioned(1)
     first = cluster.partitions[0]

@@ -1,6 +1,7 @@
 """`ask(guest=…)`: who gets the link, who may answer, and what the record says."""
 
 from dataclasses import dataclass
+from unittest.mock import Mock
 
 import pytest
 
@@ -97,6 +98,19 @@ def test_a_link_lasts_30_days_and_a_reminder_gets_a_new_one():
         kit.answer(Supplier("Cut"), link=second.url[:-2])
     kit.answer(Supplier("Ada Ltd"), link=second.url)
     assert run.result.user == ADDRESS
+
+
+def test_a_link_whose_notification_has_waited_lasts_as_long_and_its_retry_has_the_same():
+    kit = kit_with(onboard)
+    kit.replace(mail, Mock(side_effect=[ConnectionError, None, None]))
+    kit.pause_queue(mail)
+    run = kit.start(onboard, ADDRESS)
+    kit.skip(15 * DAY)
+    kit.resume_queue(mail)
+    kit.skip(20 * DAY)
+    first, retried, _ = mails(kit)
+    kit.answer(Supplier("Ada Ltd"), link=first.url)
+    assert first.url == retried.url and run.result.user == ADDRESS
 
 
 def test_a_link_does_not_open_the_form_of_a_later_run_with_the_id():
@@ -255,6 +269,7 @@ def test_after_a_rewind_the_link_leads_to_the_new_form_and_its_draft():
     assert guest.answer().status == 204 and run.result == "Ada"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("change", "draft"), [({"title": "New"}, {"name": "Ada"}), ({"other": "bob@x.example"}, {})])
 def test_another_title_or_guest_needs_a_consent_and_a_new_link_and_only_the_same_guest_gets_the_draft(change, draft):
     kit, run, guest = opened(asking())
@@ -268,6 +283,7 @@ def test_another_title_or_guest_needs_a_consent_and_a_new_link_and_only_the_same
     assert new.answer().status == (204 if draft else 400)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_taken", [False, True])
 def test_a_recorded_run_replays(is_taken):
     @workflow

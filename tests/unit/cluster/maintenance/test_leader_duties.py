@@ -269,6 +269,19 @@ def test_the_secret_and_the_thread_limit_wait_for_version_2(world: World, clock:
     assert len(world.proposer.secrets) == 1
 
 
+def test_the_public_url_waits_for_version_8(world: World, clock: HandClock) -> None:
+    world.view[version.KEY] = keys.number(7)
+    world.view[meta.MEMBERS_KEY] = world.members.SerializeToString()
+    world.members.public_url = "https://forms.example.com"
+    world.versions["b"] = 7
+    world.duties.lead()
+    clock.advance(2 * CHECK_SECONDS)
+    assert "konik.ConfigureCluster" not in dict(world.submitted)
+    del world.versions["b"]
+    clock.advance(CHECK_SECONDS)
+    assert ConfigureCluster.FromString(dict(world.submitted)["konik.ConfigureCluster"]) == world.members
+
+
 def test_random_run_ids_wait_for_version_6(world: World, clock: HandClock) -> None:
     world.view[version.KEY] = keys.number(4)
     world.view[meta.MEMBERS_KEY] = world.members.SerializeToString()
