@@ -10,6 +10,7 @@ from typing import Annotated
 
 from msgspec import Meta
 
+from konik import sdk
 from konik.sdk import (
     SCHEDULED_TIME,
     Event,
@@ -146,7 +147,9 @@ async def start(client):
     for id in ("valid", "invalid"):
         await client.start(booking.options(id=id), Stay(2))
 
-    monthly = billing.every("0 6 L * *", id="monthly", end=date(2025, 4, 30), skip=[date(2025, 2, 28)], jitter=HOUR)
+    # From 0.8.0 on, a new schedule drops a month's run only if it says so.
+    skipping = {"skip": [date(2025, 2, 28)]} | ({"roll": "never"} if hasattr(sdk, "Calendar") else {})
+    monthly = billing.every("0 6 L * *", id="monthly", end=date(2025, 4, 30), jitter=HOUR, **skipping)
     await client.start(monthly, SCHEDULED_TIME)
     period = {"start": datetime(2025, 1, 1, 1, tzinfo=UTC), "end": datetime(2025, 1, 1, 2, tzinfo=UTC)}
     await client.start(billing.every(HOUR, id="once", phase=timedelta(minutes=15), **period), SCHEDULED_TIME)
