@@ -117,17 +117,19 @@ def normal_form(expression: str) -> str:
 
 def times_of(schedule: ScheduledWfRun, *, has_places: bool = True, has_offsets: bool = True) -> calendars.Times:
     """Returns a schedule's interval, or parses its expression with the meaning that it had when it was stored."""
-    options = schedule.options
-    zone = options.time_zone if options.HasField("time_zone") else None
-    times: Interval | Cron
-    if schedule.interval_seconds:
-        times = Interval(schedule.interval_seconds * 1000, phase_ms(schedule), zone)
-    else:
-        expression = schedule.equivalent_cron_expression or schedule.cron_expression
-        times = _parsed(expression, has_places, has_offsets).in_zone(zone)
-    if not options.HasField("calendar"):
+    times = series_of(schedule, has_places=has_places, has_offsets=has_offsets)
+    if not schedule.options.HasField("calendar"):
         return times
-    return calendars.Narrowed(times.next_on_clock_ms, options, follows_clock=times.follows_clock)
+    return calendars.Narrowed(times.next_on_clock_ms, schedule.options, follows_clock=times.follows_clock)
+
+
+def series_of(schedule: ScheduledWfRun, *, has_places: bool = True, has_offsets: bool = True) -> "Interval | Cron":
+    """Like `times_of`, without the schedule's calendar."""
+    zone = schedule.options.time_zone if schedule.options.HasField("time_zone") else None
+    if schedule.interval_seconds:
+        return Interval(schedule.interval_seconds * 1000, phase_ms(schedule), zone)
+    expression = schedule.equivalent_cron_expression or schedule.cron_expression
+    return _parsed(expression, has_places, has_offsets).in_zone(zone)
 
 
 def is_daily(schedule: ScheduledWfRun) -> bool:

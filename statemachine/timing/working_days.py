@@ -44,6 +44,10 @@ class Days:
     def _working_from(self, day: int, step: int) -> int:
         return next(filter(self.is_working, count(day, step)))
 
+    def shift_ms(self, day: int) -> int:
+        """Returns how far the day's times roll."""
+        return (self._working_from(day, self.step) - day) * DAY_MS if self.step and self.is_skipped(day) else 0
+
     def rolled_ms(self, next_on_clock_ms: NextOnClock, after_ms: int) -> int | None:
         """Like `next_on_clock_ms`, with each time of a skipped day on its working day. Times that meet are one."""
         day = after_ms // DAY_MS
@@ -52,7 +56,7 @@ class Days:
         first_ms = limits.TIME_MS_MAX + 1
         last_day = limits.TIME_MS_MAX // DAY_MS
         while (time_ms := next_on_clock_ms(day * DAY_MS - 1)) is not None and (day := time_ms // DAY_MS) <= last_day:
-            shift_ms = (self._working_from(day, self.step) - day) * DAY_MS if self.is_skipped(day) else 0
+            shift_ms = self.shift_ms(day)
             if time_ms + shift_ms <= after_ms:
                 time_ms = next_on_clock_ms(after_ms - shift_ms)
             if time_ms is not None and time_ms // DAY_MS == day and time_ms + shift_ms < first_ms:
@@ -79,6 +83,23 @@ def check(calendar: ScheduleCalendar) -> None:
         # A week has a working day, so only a listed day can lengthen a closure.
         if not any(map(days.is_working, range(day, day + limits.SCHEDULE_ROLL_DAYS_MAX + 1))):
             raise invalid(f"the schedule skips over {limits.SCHEDULE_ROLL_DAYS_MAX} days in a row. Pass roll='never'")
+
+
+def check_change(old: ScheduleOptions, new: ScheduleOptions, next_on_clock_ms: NextOnClock, now_ms: int) -> None:
+    """Raises INVALID_ARGUMENT if the new calendar rolls a time that is still to come into the past, or the reverse."""
+    calendars = Days(old.calendar), Days(new.calendar)
+    now_ms = zones.wall_ms(new.time_zone, now_ms)
+    today = now_ms // DAY_MS
+    for day in range(today - limits.SCHEDULE_ROLL_DAYS_MAX, today + limits.SCHEDULE_ROLL_DAYS_MAX + 1):
+        shifts = {days.shift_ms(day) for days in calendars if days.step or not days.is_skipped(day)}
+        if len(shifts) < 2:
+            continue
+        coming = {next_on_clock_ms(max(day * DAY_MS - 1, now_ms - shift_ms)) for shift_ms in shifts}
+        if len(coming) > 1 and any(time_ms is not None and time_ms // DAY_MS == day for time_ms in coming):
+            raise invalid(
+                f"this change would move the run of {_EPOCH + timedelta(days=day)} across the present, so it would be "
+                "lost or start twice. Change the schedule once both days have passed, or delete it and start it again"
+            )
 
 
 def unknown_year(options: ScheduleOptions, time_ms: int) -> int | None:

@@ -1,5 +1,6 @@
 """Schedules with a `Calendar`, and runs that roll from a skipped date to a working day."""
 
+from contextlib import nullcontext
 from datetime import UTC, date, datetime, timedelta
 from random import Random
 
@@ -108,6 +109,28 @@ def test_a_time_beyond_the_calendars_years_fails_visibly_and_can_be_backfilled()
     cluster.start(bill.every("0 6 L * *", id="bill", calendar=office, roll="after"), SCHEDULED_TIME)
     assert schedule.backfill(NOW, cluster.now) == 1
     assert f"{schedule.status.recent[-1].time:%m-%d}" == "01-04"
+
+
+@pytest.mark.parametrize(
+    ("roll", "old", "new", "now", "expected"),
+    [
+        ("before", [], [EVE], "12-30T05", "12-30"),
+        ("before", [], [EVE], "12-30T07", None),
+        ("before", [EVE], [], "12-30T07", None),
+        ("after", [], [EVE], "12-31T05", "01-03"),
+        ("after", [], [EVE], "12-31T07", None),
+        ("after", [EVE], [], "12-31T07", None),
+        ("before", [], [EVE], "12-31T07", "12-31"),
+    ],
+)
+def test_a_change_of_holidays_neither_loses_nor_repeats_a_run(roll, old, new, now, expected):
+    cluster, schedule = begin("0 6 L * *", skip=old, roll=roll)
+    cluster.skip(datetime.fromisoformat(f"2027-{now}Z") - NOW)
+    with nullcontext() if expected else pytest.raises(InvalidArgument, match="2027-12-31 across the present"):
+        cluster.start(bill.every("0 6 L * *", id="bill", skip=new, roll=roll), SCHEDULED_TIME)
+    cluster.skip(7 * DAY)
+    (fired,) = times(schedule, "%m-%d")
+    assert expected in (fired, None)
 
 
 def edit(cluster, *paths, **values):

@@ -29,7 +29,7 @@ from konik.statemachine.storage.tables import (
     schedule_state_key,
     scheduled_wf_run_key,
 )
-from konik.statemachine.timing import calendars, cron, dialects, zones
+from konik.statemachine.timing import calendars, cron, dialects, working_days, zones
 from konik.statemachine.topology import routing, slots
 from konik.statemachine.values.value import without_tags
 
@@ -85,6 +85,10 @@ def put(context: Context, request: ScheduleWfRequest, hidden: Set[str] = frozens
     _restart_timer(schedule, keeps_missed=before is not None and _has_same_times(definition, before))
     if version.ROLLED_SCHEDULES.is_active(context.txn):
         _require_roll(definition, before or ScheduledWfRun())
+        # The times of a daily schedule roll onto others.
+        if before is not None and _has_same_times(definition, before) and not cron.is_daily(definition):
+            series = cron.series_of(definition)
+            working_days.check_change(before.options, definition.options, series.next_on_clock_ms, context.now_ms)
     start = schedule.request(context.now_ms)
     if definition.HasField("options") or runs.has_types(context, start):
         runs.check_inputs(context, start, is_stored=False)
