@@ -24,6 +24,8 @@ TREATMENTS = {
     "The attempt ends by its timeout.": "TryLostAttemptAgain ReviewWorkerOfTaskRun",
     "Nothing waits for it. The key keeps taking that id for a repetition.": "ReleaseEventGuid",
     "Nothing waits for it. It is lost like the command that has sent it.": "StartMigration ReopenLimitKey CloseLimit",
+    "Nothing waits for it. The key or the job keeps its copy until that expires or is deleted.": """
+        ForgetErasedWait ForgetAbandonedLock ForgetErasedRunsInBulkJobs""",
     "It is part of a review, which each further recovery starts again.": """
         ReviewPermits ReportReview ReportLoss InquireAboutOffer OfferEventAgain RepeatEventOffer CheckPassedOverWaiter
         InquireAboutSentEvent SendEventAgain InquireAboutReceipt InquireAboutScheduledRun CompareScheduledRun""",
@@ -34,7 +36,7 @@ TREATMENTS = {
         ReleaseHeldAttempts RetryFailedCompensation ReviewBlocks ReviewIncidentOfTaskRun ReviewIncidentOfWfRun
         ReviewStalledWfRun SkipBackoffOfTaskRun StartSuccessorOfWfRun TakeTurn TerminateChildWfRun UnclaimInterrupt
         ReviewEndedThreads SwitchAtFirstWait ExpireWfRun KillAttempts ReleaseEventKeysOfWfRun
-        ContinueDeletingWfRunAndChildren DeleteChildOfDeletedWfRun
+        ContinueDeletingWfRunAndChildren DeleteChildOfDeletedWfRun EraseWfRunBatch
         VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts""",
     "It stays in one log, which keeps or loses both ends together.": """
         ActOnCallOfQueue ListEarlierCall ListEarlierCalls RematchTickets ReviewPausedCall ReviewPausedCalls
