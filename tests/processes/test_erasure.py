@@ -4,11 +4,12 @@ import asyncio
 
 import pytest
 
-from konik.sdk import Client, File, Worker, collect_objects, configure_values, workflow
+from konik.sdk import Client, File, Worker, ask, collect_objects, configure_values, workflow
 from tests.polling import eventually
 from tests.processes import jumping_server
 from tests.processes.fork_server import run_konik
 from tests.processes.server_processes import Cluster
+from tests.processes.test_guests import keep_link, links, send
 from tests.processes.test_large_copies import blocks_in
 from tests.workflows.erasure.planted import MARKER, TASKS, Ballot, Person, Review, Risk, claim, lines, paid
 
@@ -17,6 +18,7 @@ pytestmark = pytest.mark.slow
 
 @workflow
 def with_scan(person: Person, scan: File) -> str:
+    ask(Person, guest=f"{person.name}@example.org", notify=keep_link)
     return claim(person)
 
 
@@ -36,14 +38,16 @@ async def open_form(client, run):
     return forms[0]
 
 
-async def finish_claim(addresses):
+async def finish_claim(addresses, public):
     async with asyncio.timeout(120), Client(addresses) as client:
         await client.deploy(with_scan)
         await client.subscribe("everything", ["wf_run", "task_run", "user_task_run", "external_event", "action"])
         await collect_objects(client, follow=False)
-        async with Worker(client, TASKS):
+        async with Worker(client, [*TASKS, keep_link]):
             scan = File.of(f"{MARKER}.txt", MARKER.encode())
             run = await client.start(with_scan.options(id="claim-1"), Person(MARKER, f"Dear {MARKER}"), scan)
+            token = (await asyncio.to_thread(links.get, timeout=60)).partition("#")[2]
+            assert [send(public, token, route, name=MARKER) for route in ("draft", "answer")] == [204, 204]
             for event in (paid, lines, lines):
                 await client.send(event, MARKER, MARKER)
             form = await open_form(client, run)
@@ -66,7 +70,8 @@ async def read_feeds(addresses):
 def cluster(tmp_path, monkeypatch):
     monkeypatch.setenv("KONIK_TEST_JUMP", str(tmp_path / "tomorrow"))
     configure_values(objects=tmp_path / "objects")
-    with Cluster(tmp_path, command=lambda node: jumping_server.COMMAND, follow_clock_jumps=True) as cluster:
+    options = {"follow_clock_jumps": True, "has_public": True}
+    with Cluster(tmp_path, command=lambda node: jumping_server.COMMAND, **options) as cluster:
         yield cluster.bootstrap()
     configure_values()
 
@@ -79,7 +84,7 @@ def test_the_marker_is_nowhere_a_day_after_an_erasure_on_an_idle_cluster(cluster
         assert done.returncode == 0, done.stderr
         return done.stdout
 
-    asyncio.run(finish_claim(server))
+    asyncio.run(finish_claim(server, cluster.public["node-1"]))
     konik("compact")
     files = {f"{node.name}/{name}.lmdb/data.mdb" for node in cluster.nodes for name in ("log", "state")}
     assert files < set(places(tmp_path))
