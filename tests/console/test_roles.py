@@ -69,7 +69,7 @@ def every_page(page):
     for entry in menu.all():
         entry.click()
         expect(entry).to_have_attribute("aria-current", "page")
-        expect(page.locator("td:visible, .empty, main [role=alert]").first).to_be_visible()
+        expect(page.locator("td:visible, .empty, .editor, main [role=alert]").first).to_be_visible()
         yield
 
 
