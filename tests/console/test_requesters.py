@@ -138,6 +138,10 @@ def test_she_requests_with_a_file_withdraws_and_answers_and_a_colleague_sees_non
         button(ada, "Answer").click()
         expect(ada.get_by_role("region", name="Outcome")).to_contain_text("ordered phone for travel")
         assert purchases.INTERNAL not in ada.content()
+        client.run(purchases.purchase, phone).erase()
+        expect(ada.get_by_text("it has been erased or deleted")).to_be_visible()
+        ada.get_by_role("link", name="My requests").first.click()
+        expect(ada.locator("tbody tr")).to_have_count(1)
 
     page.goto("/#/runs")
     expect(page.locator("tbody tr")).to_have_count(3)

@@ -33,7 +33,7 @@ export function RequestPage({ id }: { id: string }) {
     return (
       <main>
         <Empty icon="search" title="You have no such request.">
-          {back}
+          If it was yours, it has been erased or deleted. {back}
         </Empty>
       </main>
     );
