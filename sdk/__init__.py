@@ -119,6 +119,7 @@ if TYPE_CHECKING:  # `X as X` marks a name as exported.
     from konik.sdk.language.tasks import TaskStart as TaskStart
     from konik.sdk.language.tasks import task as task
     from konik.sdk.language.validation import validate as validate
+    from konik.sdk.language.webhooks import Webhook as Webhook
     from konik.sdk.language.working_days import Calendar as Calendar
     from konik.sdk.model import CorrelatedEventConfig as CorrelatedEventConfig
     from konik.sdk.model import ExponentialBackoffRetryPolicy as ExponentialBackoffRetryPolicy
@@ -208,6 +209,7 @@ _NAMES_BY_MODULE = {
     "language.task_context": "TaskContext task_context",
     "language.tasks": "RepeatedTask Task TaskStart task",
     "language.validation": "validate",
+    "language.webhooks": "Webhook",
     "model": (
         "CorrelatedEventConfig ExponentialBackoffRetryPolicy LHErrorType LHStatus TaskStatus "
         "VariableType WaitForThreadsStrategy WfRunId"

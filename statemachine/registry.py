@@ -57,6 +57,8 @@ class Traits(NamedTuple):
     """Only a guest may call it, and a guest may call no other method. The handler checks the guest's grant."""
     filters_names: bool = False
     """The permission for any one name admits the call. The handler checks the names that it reads or changes."""
+    admits_webhook: bool = False
+    """A webhook may call it without the permission. The handler checks that the request is about that webhook."""
     answers_with: Table[Any] | None = None
     """The command's answer is a whole object of this table, which can grow. See `execution/short_results.py`."""
 

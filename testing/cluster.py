@@ -1,10 +1,11 @@
 """An in-process cluster for tests. It runs workflows and their tasks synchronously, on a simulated clock."""
 
+import json
 from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from typing import Any, Literal, Unpack, cast, overload
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from konik import sdk
 from konik.api.pb.external_event_pb2 import ExternalEvent
@@ -15,6 +16,7 @@ from konik.api.pb.queries_pb2 import (
     UserTaskRunIdList,
 )
 from konik.api.pb.user_task_pb2 import ASSIGNED, UNASSIGNED, UserTaskRun
+from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, WebhookDelivery
 from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.sdk import (
     Client,
@@ -24,6 +26,7 @@ from konik.sdk import (
     SyncClient,
     SyncRun,
     Task,
+    Webhook,
     WithOptions,
     WorkerError,
     Workflow,
@@ -407,6 +410,16 @@ class Cluster:
     ) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
         self._do(self._client.send(event, key, content, id=id, needs_receiver=needs_receiver))
+
+    def deliver(self, webhook: Webhook, payload: object, *, id: str | None = None, github_event: str = "") -> str:
+        """Delivers a JSON payload as if it were signed. A repetition has the same `id`.
+
+        Returns "delivered", "waiting", "ignored" or "failed". The reason for the last is in `incidents()`.
+        """
+        body = json.dumps(payload).encode()
+        request = DeliverWebhookRequest(name=webhook.name, id=id or uuid4().hex, body=body, github_event=github_event)
+        delivery = self._do(self._client.call("DeliverWebhook", request, WebhookDelivery))
+        return WebhookDelivery.State.Name(delivery.state).lower()
 
     @overload
     def interrupt(self, run: AnyRun, event: Event[None], *, needs_receiver: bool = False) -> None: ...

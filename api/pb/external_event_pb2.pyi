@@ -76,7 +76,7 @@ class CorrelatedEventConfig(_message.Message):
     def __init__(self, ttl_seconds: _Optional[int] = ..., delete_after_first_correlation: bool = ..., queue_limit: _Optional[int] = ...) -> None: ...
 
 class CorrelatedEvent(_message.Message):
-    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated", "content_differs", "may_be_doubled", "caller", "sending_run")
+    __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated", "content_differs", "may_be_doubled", "caller", "sending_run", "delivery")
     ID_FIELD_NUMBER: _ClassVar[int]
     CREATED_AT_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
@@ -89,6 +89,7 @@ class CorrelatedEvent(_message.Message):
     MAY_BE_DOUBLED_FIELD_NUMBER: _ClassVar[int]
     CALLER_FIELD_NUMBER: _ClassVar[int]
     SENDING_RUN_FIELD_NUMBER: _ClassVar[int]
+    DELIVERY_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.CorrelatedEventId
     created_at: _timestamp_pb2.Timestamp
     content: _values_pb2.VariableValue
@@ -101,7 +102,8 @@ class CorrelatedEvent(_message.Message):
     may_be_doubled: bool
     caller: str
     sending_run: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: bool = ..., content_differs: bool = ..., may_be_doubled: bool = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ...) -> None: ...
+    delivery: _ids_pb2.WfRunId
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: bool = ..., content_differs: bool = ..., may_be_doubled: bool = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ..., delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
 
 class ExternalEventRetentionPolicy(_message.Message):
     __slots__ = ("seconds_after_put",)

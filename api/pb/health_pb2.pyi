@@ -8,7 +8,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class NodeFacts(_message.Message):
-    __slots__ = ("replicas", "is_complete", "unserved", "broken_links", "certificate", "certificate_expires_ms", "time_ms", "presence", "crashes")
+    __slots__ = ("replicas", "is_complete", "unserved", "broken_links", "certificate", "certificate_expires_ms", "time_ms", "presence", "crashes", "webhook_problems")
     class ReplicasEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -25,6 +25,7 @@ class NodeFacts(_message.Message):
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     PRESENCE_FIELD_NUMBER: _ClassVar[int]
     CRASHES_FIELD_NUMBER: _ClassVar[int]
+    WEBHOOK_PROBLEMS_FIELD_NUMBER: _ClassVar[int]
     replicas: _containers.MessageMap[int, ReplicaFacts]
     is_complete: bool
     unserved: _containers.RepeatedScalarFieldContainer[int]
@@ -34,7 +35,8 @@ class NodeFacts(_message.Message):
     time_ms: int
     presence: Presence
     crashes: _containers.RepeatedCompositeFieldContainer[CrashCount]
-    def __init__(self, replicas: _Optional[_Mapping[int, ReplicaFacts]] = ..., is_complete: bool = ..., unserved: _Optional[_Iterable[int]] = ..., broken_links: _Optional[_Iterable[_Union[BrokenLink, _Mapping]]] = ..., certificate: _Optional[str] = ..., certificate_expires_ms: _Optional[int] = ..., time_ms: _Optional[int] = ..., presence: _Optional[_Union[Presence, _Mapping]] = ..., crashes: _Optional[_Iterable[_Union[CrashCount, _Mapping]]] = ...) -> None: ...
+    webhook_problems: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, replicas: _Optional[_Mapping[int, ReplicaFacts]] = ..., is_complete: bool = ..., unserved: _Optional[_Iterable[int]] = ..., broken_links: _Optional[_Iterable[_Union[BrokenLink, _Mapping]]] = ..., certificate: _Optional[str] = ..., certificate_expires_ms: _Optional[int] = ..., time_ms: _Optional[int] = ..., presence: _Optional[_Union[Presence, _Mapping]] = ..., crashes: _Optional[_Iterable[_Union[CrashCount, _Mapping]]] = ..., webhook_problems: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CrashCount(_message.Message):
     __slots__ = ("partition", "count")

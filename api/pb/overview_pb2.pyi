@@ -18,6 +18,7 @@ from konik.api.pb import step_times_pb2 as _step_times_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import user_task_pb2 as _user_task_pb2
 from konik.api.pb import values_pb2 as _values_pb2
+from konik.api.pb import webhooks_pb2 as _webhooks_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor

@@ -15,6 +15,7 @@ from konik.api.pb import standalone_pb2 as _standalone_pb2
 from konik.api.pb import step_times_pb2 as _step_times_pb2
 from konik.api.pb import task_requests_pb2 as _task_requests_pb2
 from konik.api.pb import values_pb2 as _values_pb2
+from konik.api.pb import webhooks_pb2 as _webhooks_pb2
 from konik.api.pb import wf_run_pb2 as _wf_run_pb2
 from konik.api.pb import wf_spec_pb2 as _wf_spec_pb2
 from konik.api.pb import workflow_event_pb2 as _workflow_event_pb2

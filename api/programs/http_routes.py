@@ -74,7 +74,8 @@ _SENDING: Final[Mapping[str, Schema]] = {
     "needs_receiver": {
         "type": "boolean",
         "description": "Refuses the event unless a run waits for its key, or its run is live and has code for it.",
-    }
+    },
+    "id": _text("A further event with the same id and recipient does nothing.", minLength=1, maxLength=1000),
 }
 _CLAIMING: Final[Mapping[str, Schema]] = {
     "wait": {

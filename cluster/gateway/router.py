@@ -17,6 +17,7 @@ from konik.cluster.callers.fairness import Capacity
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, QUEUE_FULL, UNKNOWN_OUTCOME, Done
 from konik.cluster.config.resources import DEFAULT_MEMORY, Memory
 from konik.cluster.gateway import addresses, merging, planning, starts
+from konik.cluster.gateway.webhook_refusals import WebhookRefusals
 from konik.cluster.links.failover import INVITE_RETRY
 from konik.cluster.links.partitions import ClusterPartitions
 from konik.cluster.maintenance.replica_time import LAG_MS_MAX
@@ -57,6 +58,7 @@ class Router:
         self.tasks = TaskSources(partitions)
         self.streams = Exchange(partitions, partitions.config.node)
         self.streams.waiting_bytes_max = memory.stream_readers
+        self.webhook_refusals = WebhookRefusals(partitions.config.node)
         self._draining = False
         self._commands = 0
         """How many routed commands have no result yet."""
@@ -244,6 +246,10 @@ class Router:
 
     async def query(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Answers a query. Unless the call is `stale`, the answer reflects every earlier acknowledged command."""
+        result = await self._answer(call, request, deadline_s)
+        return self.webhook_refusals.added_to(call.tenant, result) if call.method == "ListWebhooks" else result
+
+    async def _answer(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         if call.method == addresses.METHOD and (refusal := addresses.refusal(request, self.now_ms)):
             return refusal
         if self.direct is not None:

@@ -23,6 +23,7 @@ ADDS_DATA: Final = frozenset(
         "SendOwnRequest",
         "PutExternalEvent",
         "PutCorrelatedEvent",
+        "DeliverWebhook",
         "PutRequest",
         "PutUserTaskRunComment",
         "ScheduleWf",

@@ -8,6 +8,7 @@ from typing import Final
 from konik.api.pb import cluster_pb2
 from konik.api.pb.continuous_backup_pb2 import LogRange
 from konik.api.pb.splits_pb2 import Split
+from konik.api.pb.webhooks_pb2 import WebhookDef, WebhookList
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER
 from konik.cluster.clock import SystemClock
 from konik.cluster.operations import requests
@@ -53,6 +54,7 @@ def register(local: LocalPartition) -> None:
             requests.MEASUREMENTS: served.measurements,
             requests.TROUBLE: served.trouble,
             requests.READINESS: served.readiness,
+            requests.WEBHOOKS: served.webhooks,
             requests.BACKUP_NUMBER: served.backup_number,
             requests.BACKUP_GIVEN: served.backup_given,
             requests.LOG_POSITION: served.log_position,
@@ -123,6 +125,10 @@ class _Operations:
         if trouble is None and (free := shutil.disk_usage(data).free) < DISK_FREE_BYTES_MIN:
             trouble = f"{free} bytes are left on the disk of {data}"
         return ok((trouble or "").encode())
+
+    async def webhooks(self, prefix: bytes) -> Result:
+        stored = self._replica.store.scan(prefix, keys.after(prefix))
+        return ok(WebhookList(results=[WebhookDef.FromString(raw) for _, raw in stored]).SerializeToString())
 
     async def readiness(self, _: bytes) -> Result:
         """Answers with the reason why a query would not be answered now, or with nothing."""

@@ -1,12 +1,13 @@
 """The names of a replica's operations and streams, and the calls to them, which raise refusals."""
 
 import asyncio
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Sequence
 from struct import Struct
 from typing import Final
 
 from google.protobuf.message import Message
 
+from konik.api.pb.webhooks_pb2 import WebhookDef, WebhookList
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, no_leader
 from konik.cluster.partitions.interface import Partition, Partitions, submit
 from konik.statemachine.entry import Result
@@ -26,6 +27,7 @@ READINESS: Final = "readiness"
 NODE_FACTS: Final = "node_facts"
 ANNOUNCE: Final = "announce"
 PRESENCE: Final = "presence"
+WEBHOOKS: Final = "webhooks"
 BACKUP_NUMBER: Final = "backup_number"
 BACKUP_GIVEN: Final = "backup_given"
 LOG_POSITION: Final = "log_position"
@@ -55,6 +57,13 @@ async def ask(replica: Partition, name: str, request: bytes = b"", *, seconds: f
         raise Rejection(
             Code.UNAVAILABLE, f"the process of partition {replica.number} did not answer within {seconds:g} s"
         ) from None
+
+
+async def own_webhooks(partitions: Partitions, node: str, prefix: bytes, seconds: float = 1.5) -> Sequence[WebhookDef]:
+    """Returns the webhooks with this key prefix, as the node's own replica has them. It asks no leader."""
+    return WebhookList.FromString(
+        await ask(partitions.replica(DEFINITIONS, node), WEBHOOKS, prefix, seconds=seconds)
+    ).results
 
 
 async def run_internal(partition: Partition, request: Message) -> bytes:

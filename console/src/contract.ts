@@ -60,6 +60,7 @@ export type Verdict_Kind = "SAME" | "RECOMPUTED" | "DIFFERS" | "STAYS";
 export type VersionSwitch_Variable_Kind = "KEPT" | "RECOMPUTED" | "NEW" | "DROPPED";
 export type WaitForThreadsRun_WaitingThreadStatus = "THREAD_IN_PROGRESS" | "THREAD_HANDLING_FAILURE" | "THREAD_COMPLETED_OR_FAILURE_HANDLED" | "THREAD_UNSUCCESSFUL" | "THREAD_STOPPED";
 export type WaitForThreadsStrategy = "WAIT_FOR_ALL" | "WAIT_FOR_FIRST" | "WAIT_FOR_ANY";
+export type WebhookDelivery_State = "IGNORED" | "WAITING" | "DELIVERED" | "FAILED" | "DISMISSED";
 export type WfRunVariableAccessLevel = "PUBLIC_VAR" | "PRIVATE_VAR" | "INHERITED_VAR";
 
 export interface Abandonment {
@@ -541,6 +542,7 @@ export interface CorrelatedEvent {
   mayBeDoubled?: boolean;
   caller?: string;
   sendingRun?: string;
+  delivery?: WfRunId;
 }
 
 export interface CorrelatedEventConfig {
@@ -676,6 +678,11 @@ export interface DeleteUserTaskRunCommentRequest {
   userId?: string;
 }
 
+export interface DeleteWebhookRequest {
+  name?: string;
+  event?: string;
+}
+
 export interface DeleteWfRunRequest {
   id?: WfRunId;
 }
@@ -692,6 +699,14 @@ export interface DeleteWorkflowEventDefRequest {
 
 export interface DeleteWorkflowMigrationPlanRequest {
   id?: WorkflowMigrationPlanId;
+}
+
+export interface DeliverWebhookRequest {
+  name?: string;
+  id?: string;
+  body?: string;
+  githubEvent?: string;
+  isSigned?: boolean;
 }
 
 export interface Edge {
@@ -1566,6 +1581,18 @@ export interface ListVisitsRequest {
   limit?: number;
 }
 
+export interface ListWebhookDeliveriesRequest {
+  bookmark?: string;
+  limit?: number;
+  name?: string;
+}
+
+export interface ListWebhooksRequest {
+  bookmark?: string;
+  limit?: number;
+  name?: string;
+}
+
 export interface ListWfMetricsRequest {
   wfSpec?: WfSpecId;
   windowStart?: string;
@@ -2252,6 +2279,13 @@ export interface PutUserTaskRunCommentRequest {
   comment?: string;
 }
 
+export interface PutWebhookRequest {
+  name?: string;
+  signature?: string;
+  routes?: WebhookRoute[];
+  unlessKnown?: boolean;
+}
+
 export interface PutWfSpecRequest {
   name?: string;
   threadSpecs?: Record<string, ThreadSpec>;
@@ -2418,6 +2452,7 @@ export interface Registration {
   externalEventDef?: PutExternalEventDefRequest;
   workflowEventDef?: PutWorkflowEventDefRequest;
   limit?: PutLimitRequest;
+  webhook?: PutWebhookRequest;
 }
 
 export interface ReleaseTaskPermitRequest {
@@ -4133,6 +4168,63 @@ export interface WaitForThreadsRun_WaitForThread {
   failureHandlerThreadRunId?: number;
 }
 
+export interface WebhookDef {
+  name?: string;
+  signature?: string;
+  routes?: WebhookRoute[];
+  tenant?: string;
+  known?: string[];
+  url?: string;
+  refusals?: WebhookRefusal[];
+}
+
+export interface WebhookDelivery {
+  id?: WfRunId;
+  webhook?: string;
+  event?: string;
+  state?: WebhookDelivery_State;
+  receivedAt?: string;
+  rememberedUntil?: string;
+  error?: string;
+  caller?: string;
+  githubEvent?: string;
+  lostEvents?: number;
+  isMasked?: boolean;
+  body?: string;
+  isRepeated?: boolean;
+}
+
+export interface WebhookDeliveryList {
+  results?: WebhookDelivery[];
+  bookmark?: string;
+}
+
+export interface WebhookList {
+  results?: WebhookDef[];
+  bookmark?: string;
+}
+
+export interface WebhookRefusal {
+  node?: string;
+  status?: number;
+  reason?: string;
+  count?: string;
+  latestTime?: string;
+}
+
+export interface WebhookRoute {
+  event?: string;
+  when?: WebhookRoute_Condition[];
+  key?: string;
+  content?: string;
+  isMasked?: boolean;
+}
+
+export interface WebhookRoute_Condition {
+  path?: string;
+  json?: string;
+}
+
 export interface WfMetrics {
   started?: CountAndTiming;
   runningToCompleted?: CountAndTiming;
@@ -4515,6 +4607,9 @@ export interface Methods {
   "konik.v1.Overview/GetStepTimes": [GetStepTimesRequest, StepTimes];
   "konik.v1.Overview/ListIncidents": [ListIncidentsRequest, IncidentList];
   "konik.v1.Overview/ListIncidentRuns": [ListIncidentRunsRequest, IncidentRunList];
+  "konik.v1.Overview/ListWebhooks": [ListWebhooksRequest, WebhookList];
+  "konik.v1.Overview/ListWebhookDeliveries": [ListWebhookDeliveriesRequest, WebhookDeliveryList];
+  "konik.v1.Overview/GetWebhookDelivery": [WfRunId, WebhookDelivery];
   "konik.v1.Overview/ListSchedules": [ListSchedulesRequest, ScheduleList];
   "konik.v1.Overview/CountRecentRuns": [CountRecentRunsRequest, RecentRuns];
   "konik.v1.Overview/ListTaskQueues": [ListTaskQueuesRequest, TaskQueueList];
@@ -4553,6 +4648,9 @@ export interface Methods {
   "konik.v1.Runs/ListRunActions": [ListRunActionsRequest, RunActionList];
   "konik.v1.Runs/AwaitWfRun": [WfRunId, WfRun];
   "konik.v1.Runs/PutRequest": [PutRequestRequest, ExternalEvent];
+  "konik.v1.Runs/PutWebhook": [PutWebhookRequest, WebhookDef];
+  "konik.v1.Runs/DeleteWebhook": [DeleteWebhookRequest, Record<string, never>];
+  "konik.v1.Runs/DeliverWebhook": [DeliverWebhookRequest, WebhookDelivery];
   "konik.v1.Runs/AwaitReply": [ExternalEventId, ThreadRun];
   "konik.v1.Runs/ListStartForms": [Record<string, never>, StartFormList];
   "konik.v1.Runs/GetStartForm": [GetStartFormRequest, StartForm];
@@ -4668,6 +4766,9 @@ export const COMMANDS = new Set<keyof Methods>([
   "konik.v1.Runs/PauseQueues",
   "konik.v1.Runs/CancelBulkJob",
   "konik.v1.Runs/PutRequest",
+  "konik.v1.Runs/PutWebhook",
+  "konik.v1.Runs/DeleteWebhook",
+  "konik.v1.Runs/DeliverWebhook",
   "konik.v1.Runs/StartOwnRun",
   "konik.v1.Runs/SendOwnRequest",
   "konik.v1.Runs/AnswerOwnForm",

@@ -28,6 +28,7 @@ import { FindBox, Matches } from "./pages/runs/find";
 import { Runs } from "./pages/runs/list";
 import { Schedules } from "./pages/schedules";
 import { Schedule } from "./pages/schedules/page";
+import { Delivery, Webhook, Webhooks } from "./pages/webhooks";
 import { WorkerPage, Workers } from "./pages/workers";
 import { Workflows } from "./pages/workflows/list";
 import { Workflow } from "./pages/workflows/page";
@@ -58,6 +59,7 @@ const PAGES: Entry[][] = [
     { path: "workflows", title: "Workflows", icon: "workflows", shows: ["ACL_WORKFLOW"] },
     { path: "schedules", title: "Schedules", icon: "schedules", shows: ["ACL_WORKFLOW"] },
     { path: "events", title: "Events", icon: "event", shows: ["ACL_EXTERNAL_EVENT", "ACL_WORKFLOW_EVENT"] },
+    { path: "webhooks", title: "Webhooks", icon: "event", shows: ["ACL_EXTERNAL_EVENT"] },
   ],
   [
     { path: "workers", title: "Workers", icon: "workers", shows: ["ACL_TASK_WORKER_GROUP"] },
@@ -155,6 +157,8 @@ function Page({ name, rest }: { name: string; rest: string[] }) {
   if (name === "new") return <NewRequest workflow={first} />;
   if (name === "requests") return first ? <RequestPage key={first} id={first} /> : <Requests />;
   if (name === "events") return <Events />;
+  if (name === "webhooks" && first && second) return <Delivery key={second} id={second} />;
+  if (name === "webhooks") return first ? <Webhook key={first} name={first} /> : <Webhooks />;
   if (name === "schedules") return first ? <Schedule key={first} id={first} /> : <Schedules />;
   if (name === "access") return <Access />;
   if (name === "workers") return first ? <WorkerPage key={first} id={first} /> : <Workers />;

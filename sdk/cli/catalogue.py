@@ -66,6 +66,7 @@ COMMANDS: Final = {
     "limit": "limit:app",
     "objects": "objects:app",
     "subscription": "subscription:app",
+    "webhook": "webhook:app",
     "member": "member:app",
     "partition": "partition:app",
     "queue": "queue:app",

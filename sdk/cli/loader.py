@@ -13,7 +13,9 @@ from typing import Any
 
 from konik.sdk.cli import django_project, sources
 from konik.sdk.cli.errors import UsageError
+from konik.sdk.language.primitives import Event
 from konik.sdk.language.tasks import Task
+from konik.sdk.language.webhooks import Webhook
 from konik.sdk.registration import tasks as task_registration
 from konik.sdk.source_files import is_stub, users_line
 from konik.sdk.workflow_function import WorkflowFunction
@@ -45,6 +47,11 @@ class Loaded:
             found = [each for each in self.globals(kind) if each.function.__module__ in names]
         return list({id(each): each for each in found if isinstance(each, kind)}.values())
 
+    def events_with_webhooks(self) -> list[Event[Any]]:
+        """Returns those of the modules, which no workflow need use, unless the argument names one object."""
+        events = [] if self.name else [*self.globals(Event), *(webhook.event for webhook in self.globals(Webhook))]
+        return [event for event in events if event._webhooks]  # pyright: ignore[reportPrivateUsage]
+
     def served(self, kind: type[Any]) -> list[Any]:
         """Like `own`, but a module that defines nothing stands for what it imports."""
         if self.name and self.named() is None:
@@ -57,11 +64,11 @@ def workflows_in(where: str) -> list[WorkflowFunction[..., object]]:
     return _workflows(load(where))
 
 
-def deployed_in(where: str) -> tuple[list[WorkflowFunction[..., object]], list[Task[Any]]]:
-    """Like `workflows_in`, and also returns the tasks that have a body. One of the two lists may be empty."""
-    loaded = load(where)
+def deployed_in(loaded: Loaded) -> tuple[list[WorkflowFunction[..., object]], list[Task[Any]]]:
+    """Like `workflows_in`, and also returns the tasks that have a body. Either list may be empty."""
     tasks = {each.name: each.declared for each in loaded.own(Task) if not task_registration.is_stub(each)}
-    return _workflows(loaded) if loaded.own(WorkflowFunction) or not tasks else [], list(tasks.values())
+    needs_workflow = loaded.own(WorkflowFunction) or not (tasks or loaded.events_with_webhooks())
+    return _workflows(loaded) if needs_workflow else [], list(tasks.values())
 
 
 def _workflows(loaded: Loaded) -> list[WorkflowFunction[..., object]]:

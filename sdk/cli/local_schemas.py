@@ -10,7 +10,7 @@ from konik.api.pb.values_pb2 import InlineStructDef
 from konik.api.pb.wf_spec_pb2 import JobVersion, WfSpec
 from konik.api.programs.notes import Notes
 from konik.api.programs.workflow_schemas import DefinitionLookups, WorkflowTypes
-from konik.sdk.cli.loader import deployed_in
+from konik.sdk.cli.loader import deployed_in, load
 from konik.sdk.compiler.compiled import Compiled
 from konik.sdk.language.tasks import Task
 from konik.sdk.registration import job_types
@@ -21,7 +21,7 @@ from konik.sdk.workflow_function import WorkflowFunction
 
 def listed_in(where: str) -> Iterator[ListedSchema]:
     """Yields what ListSchemas would give an administrator. Raises UsageError."""
-    workflows, tasks = deployed_in(where)
+    workflows, tasks = deployed_in(load(where))
     for workflow in workflows:
         yield from of_workflow(workflow).listed(ListedSchema.WORKFLOW, workflow.name, _may_see_all)
     for task in tasks:

@@ -22,7 +22,7 @@ EVERYDAY: Final = {
 
 GROUPS: Final = {
     "Control runs": "pause, resume, terminate, rerun, delete, schedule, limit",
-    "Send to runs": "interrupt, request, form, assign",
+    "Send to runs": "interrupt, request, webhook, form, assign",
     "Repair runs": "set, rewind, fail, bulk",
     "Inspect runs": "find, queue, variables, events, steps, tail, record, audit",
     "Change code": "migrate, rollback, undeploy, graph, schema",

@@ -18,7 +18,7 @@ _SKIPPED_FOLDERS = (".*", "__pycache__", "build", "dist", "node_modules", "site-
 _SKIPPED_FILES = (".*", "test_*.py", "*_test.py", "tests.py", "conftest.py", "__main__.py")
 _LIBRARIES = re.compile(rb"konik|django(?:[._]| import )tasks")
 _DECORATORS = ("workflow", "task")
-_DEFINERS = (*_DECORATORS, "Outbox")
+_DEFINERS = (*_DECORATORS, "Outbox", "Webhook")
 
 
 def defining_files(folder: Path) -> Iterator[Path]:
@@ -77,7 +77,7 @@ def _defines(file: Path) -> bool:
     for statement in tree.body:
         if isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef):
             used += statement.decorator_list
-        elif isinstance(statement, ast.Assign | ast.AnnAssign) and isinstance(statement.value, ast.Call):
+        elif isinstance(statement, ast.Assign | ast.AnnAssign | ast.Expr) and isinstance(statement.value, ast.Call):
             used.append(statement.value)
     callees = (_callee(each).rpartition(".")[2] for each in used)
     return not tree.body or any(callee in names for callee in callees)  # A syntax error must not hide a workflow.

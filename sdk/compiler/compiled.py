@@ -49,7 +49,7 @@ from konik.sdk.compiler.translation.translator import IMPORT_IT, Activation, Con
 from konik.sdk.compiler.types import is_exception_class
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language.class_paths import STANDARD
-from konik.sdk.language.primitives import Callee, Failure
+from konik.sdk.language.primitives import Callee, Event, Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import Validation
 from konik.sdk.refusals import add_refusals
@@ -74,6 +74,8 @@ class Compiled:
     structs: list[type]
     tasks: list[Task[Any]]
     events: list[PutExternalEventDefRequest]
+    event_objects: list[Event[Any]]
+    """They have the webhooks, which may be declared after the compilation."""
     thrown: list[PutWorkflowEventDefRequest]
     forms: list[PutUserTaskDefRequest]
     limits: list[PutLimitRequest]
@@ -195,6 +197,7 @@ def compile_source(
         structs=structs_in([*found.annotations, *(each for task in found.tasks.values() for each in task.types)]),
         tasks=list(found.tasks.values()),
         events=list(found.events.values()),
+        event_objects=found.event_objects,
         thrown=list(found.thrown.values()),
         forms=list(found.forms.values()),
         limits=list(found.limits.values()),

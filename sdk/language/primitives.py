@@ -118,6 +118,7 @@ class Event[T]:
         self.name, self.queue, self.expires = name, queue, expires
         self.content = cast(type[T], NoneType if content is None else content)
         self.before_run = before_run
+        self._webhooks: list[Any] = []
 
     def wait(self, key: object, timeout: timedelta | datetime | None = None) -> T:
         """Waits for the event with this key and returns its content. Raises TimeoutError after `timeout`."""

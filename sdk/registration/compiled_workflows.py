@@ -7,6 +7,7 @@ from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkf
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.user_task_requests_pb2 import PutUserTaskDefRequest
+from konik.sdk.language.primitives import Event
 from konik.sdk.language.tasks import Task
 
 
@@ -29,6 +30,8 @@ class CompiledWorkflow(Protocol):
     def structs(self) -> Sequence[type]: ...
     @property
     def events(self) -> Sequence[PutExternalEventDefRequest]: ...
+    @property
+    def event_objects(self) -> Sequence[Event[Any]]: ...
     @property
     def thrown(self) -> Sequence[PutWorkflowEventDefRequest]: ...
     @property

@@ -41,6 +41,7 @@ from konik.sdk.registration import (
     standalone,
     superseded,
     unchanged,
+    webhooks,
 )
 from konik.sdk.registration.compiled_workflows import CompiledWorkflow
 from konik.sdk.registration.concurrent_calls import concurrently
@@ -90,6 +91,7 @@ async def register_workflows(
     has the current versions that a deploy has just read and found unchanged, so they are not read again.
     """
     await require_language(client)
+    routes = webhooks.requests_of((event for code in workflows for event in code.event_objects), is_deploy=is_deploy)
     declared = await declarations.look_up(client, workflows)
     names = dict.fromkeys(each.request.name for each in workflows)
     workflows = [each for each in workflows if each.request.name not in declared.skipped]
@@ -115,6 +117,7 @@ async def register_workflows(
 
     registration = _Registration(client, workflows, marks, versions, already_read, specs, is_deploy, force)
     await registration.run()
+    await webhooks.register(client, routes)
     return [specs[name] for name in names if name in specs]
 
 

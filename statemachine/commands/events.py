@@ -11,7 +11,7 @@ from konik.api.pb.event_requests_pb2 import (
 )
 from konik.api.pb.external_event_pb2 import CorrelatedEvent, ExternalEvent, ExternalEventDef
 from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventId
-from konik.api.pb.internal_pb2 import Timer
+from konik.api.pb.internal_pb2 import DeliveredEvent, Timer
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import PutRequestRequest
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
@@ -103,7 +103,12 @@ def put_external_event(
     traits=Traits(adds_work=True),
 )
 def put_correlated_event(
-    context: Context, request: PutCorrelatedEventRequest, *, may_refuse: bool = True, sending_run: str = ""
+    context: Context,
+    request: PutCorrelatedEventRequest,
+    *,
+    may_refuse: bool = True,
+    sending_run: str = "",
+    delivered: DeliveredEvent | None = None,
 ) -> CorrelatedEvent:
     """Stores an event under a correlation key, and forwards it to every NodeRun that waits for that key.
 
@@ -118,6 +123,9 @@ def put_correlated_event(
         raise invalid(f"ExternalEventDef {event_def.id.name} has no correlated_event_config; put it with one first")
     event = CorrelatedEvent(guid=request.guid)
     _sign(context, event, sending_run)
+    if delivered is not None:
+        event.caller = delivered.caller
+        event.delivery.CopyFrom(delivered.delivery)
     event.id.key = id.key
     event.id.external_event_def_id.CopyFrom(request.external_event_def_id)
     event.content.CopyFrom(_content(context, event_def, request.content))

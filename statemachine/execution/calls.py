@@ -70,7 +70,8 @@ class CallRunner:
         alternatives = registered.traits.alternatives
         if registered.kind is MethodKind.QUERY:
             alternatives += access.query_alternatives(registered.permission)
-        access.authorise(view, tenant, principal, registered.permission, name, alternatives)
+        is_webhook = registered.traits.admits_webhook and identity.unpack(principal).is_webhook
+        access.authorise(view, tenant, principal, None if is_webhook else registered.permission, name, alternatives)
         return parsed
 
     def narrowed(self, method: str, tenant: str, principal: str, request: bytes) -> str:

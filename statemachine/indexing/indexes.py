@@ -51,6 +51,7 @@ from konik.statemachine.storage.tables import (
     USER_TASK_DEFS,
     USER_TASK_RUNS,
     VARIABLES,
+    WEBHOOK_DELIVERIES,
     WF_RUNS,
     WF_SPECS,
     WORKFLOW_EVENTS,
@@ -86,6 +87,7 @@ _WF_SPEC_BY_FINGERPRINT: Final = b"\x30"
 _WF_SPEC_WITH_MODULE: Final = b"\x31"
 STARTERS: Final = b"\x35"
 _WF_RUN_BY_REQUESTER: Final = b"\x34"
+_WEBHOOK_DELIVERY: Final = b"\x37"
 RANKED_FORMS: Final = b"\x61"
 ANSWERS: Final = b"\x62"
 INPUT_WORDS: Final = b"\x81"
@@ -252,6 +254,10 @@ def external_events(tenant: str, event_def: str, claimed: bool | None = None) ->
 
 def correlated_events(tenant: str, event_def: str, has_external_events: bool | None = None) -> bytes:
     return under(tenant, _CORRELATED_EVENT, event_def) + optional(has_external_events)
+
+
+def webhook_deliveries(tenant: str, webhook: str) -> bytes:
+    return under(tenant, _WEBHOOK_DELIVERY, webhook)
 
 
 def wf_specs(tenant: str) -> bytes:
@@ -645,6 +651,12 @@ INDEXED: Final[dict[Table[Any], Indexed[Any]]] = {
         id_text=lambda event: (
             f"{keys.wf_run_text(event.id.wf_run_id)}/{event.id.workflow_event_def_id.name}/{event.id.number}"
         ),
+    ),
+    WEBHOOK_DELIVERIES: Indexed(
+        facts=lambda context, delivery: (delivery.webhook,),
+        groups=lambda tenant, facts: (webhook_deliveries(tenant, *facts),),
+        created=lambda delivery: delivery.received_at,
+        id_text=lambda delivery: delivery.id.id,
     ),
     SCHEDULED_WF_RUNS: Indexed(
         facts=lambda context, schedule: _version_of(schedule.wf_spec_id),

@@ -481,6 +481,14 @@ EVENT_IDS_KEPT = 1_000
 DOUBLED_EVENT_MS = 24 * 3_600_000
 """For this long after a run has taken an event, a further one under its key may be a doubled one."""
 
+WEBHOOK_MEMORY_MS = 30 * 24 * 3_600_000
+"""For this long, a webhook recognises a repeated delivery. One that no run has taken by then is an incident."""
+
+WEBHOOK_ROUTES_MAX = 100
+WEBHOOK_NAME_CHARACTERS_MAX = 63
+WEBHOOK_DECLARATIONS_KEPT = 500
+"""The latest declarations of a webhook that a restarted worker does not bring back."""
+
 NEWER_RUNS_CHECKED_MAX = 20
 """The newest runs that a correlation key looks at before it refuses a doubled event."""
 

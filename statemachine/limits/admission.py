@@ -76,6 +76,10 @@ _FIELDS_BY_LIMIT: Final = {
         AcquireTaskPermitRequest.limit AcquireTaskPermitRequest.key AcquireTaskPermitRequest.share
         PutLimitRequest.name OverrideLimitRequest.name OverrideLimitRequest.key DeleteLimitRequest.name
         ListLimitsRequest.name ListLimitKeysRequest.name LimitId.name LimitId.key PermitRequest.limit
+        PutWebhookRequest.name PutWebhookRequest.signature DeleteWebhookRequest.name DeleteWebhookRequest.event
+        WebhookRoute.event WebhookRoute.key WebhookRoute.content ListWebhooksRequest.name
+        DeliverWebhookRequest.name DeliverWebhookRequest.id DeliverWebhookRequest.github_event
+        ListWebhookDeliveriesRequest.name WebhookRoute.Condition.path WebhookRoute.Condition.json
         Header.name CompleteTaskRequest.signature StreamChunk.name ReadStreamRequest.name
         GetStreamAddressRequest.name WorkRequest.previous_mailbox ReportTaskRun.disowned_by
         RetryDelay.closes_limit PollTaskRequest.queue GetLimitKeyRequest.permit
@@ -141,6 +145,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListAnswersRequest.bookmark ListAnswersRequest.user_id ListRunRowsRequest.bookmark
         ListFormsRequest.assignee ConvertAnswerRequest.user_id
         ListSchemasRequest.bookmark ListOwnRunsRequest.bookmark SearchWfRunRequest.started_by
+        ListWebhooksRequest.bookmark ListWebhookDeliveriesRequest.bookmark
         FindRunsRequest.bookmark FindRunsRequest.text
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
     """,
@@ -152,6 +157,7 @@ _FIELDS_BY_LIMIT: Final = {
         FailureDef.message LHTaskError.message LHTaskError.text LHTaskException.name LHTaskException.message
         LHTaskError.attributes LHTaskException.attributes VariableValue.tags VariableValue.unset
         VariableValue.claim
+        DeliverWebhookRequest.body
         ReportedCause.text ReportedCause.attributes ReportedCause.name PutStandaloneTaskRequest.types
         PutCheckpointRequest.logs PutUserTaskRunCommentRequest.comment EditUserTaskRunCommentRequest.comment
         AbortWfRunRequest.reason TerminateWfRunRequest.reason ResolveIncidentRequest.reason
@@ -207,6 +213,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListThreadRunsRequest.statuses RepairAction.Migrate.accept RepairAction.Assign.variables
         RepairAction.Assign.accept RepairAction.Rewind.accept SwitchRule.accept PreviewMigrationRequest.child_candidates
         ControlWfRunsRequest.selections
+        PutWebhookRequest.routes WebhookRoute.when
         RepairAction.Assign.typed TaskNode.permits AcquireNode.permits Node.blocks AcquireTaskPermitRequest.within
         PutSubscriptionRequest.kinds PutSubscriptionRequest.workflows PutSubscriptionRequest.statuses
         AwaitWfRunsRequest.ids UserTaskNode.escalations EditScheduleRequest.paths

@@ -13,6 +13,9 @@ INPUT: Final = "INPUT"
 TASK_PREFIX: Final = "task:"
 """Starts the name of a standalone task's WfSpec (`plan/standalone.py`)."""
 
+WEBHOOK_PREFIX: Final = "webhook:"
+"""Starts a webhook's name as a caller, and in place of a WfSpec's name in its incidents."""
+
 TASK_OPTIONS: Final = "%options"
 """The input of a standalone task that holds the options of its start."""
 

@@ -10,6 +10,7 @@ from google.protobuf.message import Message
 from konik.api.pb import internal_pb2 as internal
 from konik.api.pb import reviews_pb2 as reviews
 from konik.api.pb.courier_pb2 import WaitClosed, WaitClosing
+from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.feed_pb2 import FeedTrim
 from konik.api.pb.ids_pb2 import (
@@ -59,7 +60,11 @@ def _permit_owner(tenant: str, permit: Permit) -> int:
 def recipient(tenant: str, sent: internal.SentEvent) -> int:
     if sent.HasField("to_run"):
         return slots.of_wf_run(tenant, sent.to_run.wf_run_id)
-    key = CorrelatedEventId(key=sent.to_key.key, external_event_def_id=sent.to_key.external_event_def_id)
+    return _key_of_event(tenant, sent.to_key)
+
+
+def _key_of_event(tenant: str, request: PutCorrelatedEventRequest) -> int:
+    key = CorrelatedEventId(key=request.key, external_event_def_id=request.external_event_def_id)
     return slots.of_correlation(tenant, key)
 
 
@@ -80,6 +85,8 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     internal.EventOffer: _run("event.id.wf_run_id"),
     internal.EventReceipt: _run("sender.wf_run_id"),
     internal.SentEvent: recipient,
+    internal.DeliveredEvent: _at("request", _key_of_event),
+    internal.DeliveryOutcome: _run("delivery"),
     internal.IncidentAction: _run("wf_run_id"),
     internal.LostAttempt: _run("attempt.task_run_id.wf_run_id"),
     internal.MigrationSlice: _run("wf_run_id"),

@@ -2,10 +2,11 @@
 
 A conversion has the permission of the command that it prepares, so a caller that may only start needs no more. It runs
 before the log: a refused value is never stored, and its rules can change without a new version.
+The exception is `event_content`, with which a command also converts a webhook's delivery.
 """
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import ExternalEventId, WfRunId
@@ -25,7 +26,7 @@ from konik.api.programs.exchanges import UNKNOWN, Key
 from konik.api.programs.notes import BLANK
 from konik.api.programs.tree import Json
 from konik.statemachine import version
-from konik.statemachine.context import Reader
+from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import latest_plan
 from konik.statemachine.limits.names import TASK_OPTIONS, is_task_name
 from konik.statemachine.plan.compiled import Plan
@@ -34,6 +35,7 @@ from konik.statemachine.queries import forms, outcomes, schemas
 from konik.statemachine.queries.form_masks import list_secrets
 from konik.statemachine.queries.plain_json import incoming, outgoing
 from konik.statemachine.queries.plain_json.incoming import Conversion
+from konik.statemachine.queries.plain_json.places import Place
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition, not_found, wrong_fields
@@ -115,14 +117,21 @@ def convert_event(reader: Reader, request: ConvertEventRequest) -> VariableValue
         plans = iter([schemas.require_plan(reader, wf_run.wf_spec_id)])
     else:
         plans = schemas.receivers(reader, name)
-    first = None
     with reader.as_context() as context:
-        for plan, described in _readers(plans, name):
-            conversion, note = Conversion(context, plan), plan.programs.notes.on_value("event", name) if plan else BLANK
-            value = conversion.value(incoming.parse(reader, request.json), declared, described, "", note)
-            if not conversion.wrong:
-                return value
-            first = first or conversion
+        return event_content(context, name, declared, plans, lambda place: incoming.parse(reader, request.json))
+
+
+def event_content(
+    context: Context, name: str, declared: TypeDefinition, plans: Iterable[Plan], read: Callable[[Place], Json]
+) -> VariableValue:
+    """Converts for the first version that the content fits. `read` returns a new document for each one's type."""
+    first = None
+    for plan, described in _readers(plans, name):
+        conversion, note = Conversion(context, plan), plan.programs.notes.on_value("event", name) if plan else BLANK
+        value = conversion.value(read(Place.of_value(context, plan, described)), declared, described, "", note)
+        if not conversion.wrong:
+            return value
+        first = first or conversion
     assert first is not None
     raise first.refusal(f"the content does not fit the event {name}")
 

@@ -19,8 +19,8 @@ from konik.statemachine.storage import open_forms
 from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
 from konik.statemachine.storage.transaction import Scannable
 
-_REPLACING: Final = frozenset(("CreateBulkJob", "ScheduleWf"))
-"""They also need a permission for the WfSpec of an existing object, which the request does not name."""
+_REPLACING: Final = frozenset(("CreateBulkJob", "ScheduleWf", "DeleteWebhook", "DeliverWebhook"))
+"""They also need a permission for the WfSpec or event of an existing object, which the request does not name."""
 
 
 def narrowed(state: Scannable, tenant: str, caller: CallerIdentity, method: Method, request: Message) -> CallerIdentity:

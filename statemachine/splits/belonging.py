@@ -90,6 +90,7 @@ _INDEXES: Final[dict[bytes, _Home]] = {
     indexes.ANSWERS: _in_wf_run(ids.UserTaskRunId),
     letter(indexes.workflow_events("", "")): _in_wf_run(ids.WorkflowEventId),
     letter(indexes.correlated_events("", "")): _correlation,
+    letter(indexes.webhook_deliveries("", "")): _wf_run_itself,
     letter(indexes.scheduled_wf_runs("", "", None, None)): _schedule,
     letter(indexes.bulk_jobs("", 0)): _bulk_job,
 }

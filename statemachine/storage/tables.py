@@ -65,6 +65,7 @@ from konik.api.pb.task_requests_pb2 import TaskWorkerGroup, TaskWorkerMetadata
 from konik.api.pb.task_run_pb2 import Checkpoint, TaskRun
 from konik.api.pb.user_task_pb2 import UserTaskDef, UserTaskRun
 from konik.api.pb.variable_pb2 import Variable
+from konik.api.pb.webhooks_pb2 import WebhookDef, WebhookDelivery
 from konik.api.pb.wf_run_pb2 import InactiveThreadRun, WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent, WorkflowEventDef
@@ -125,6 +126,8 @@ QUEUED_EVENTS = Table(CorrelatedEvent)
 """The events of a queue after the earliest. They are not indexed."""
 EVENT_LOANS = Table(EventLoan)
 KEY_GUARDS = Table(KeyGuard)
+WEBHOOK_DEFS = Table(WebhookDef)
+WEBHOOK_DELIVERIES = Table(WebhookDelivery, keys.PART_WEBHOOK_DELIVERY)
 RUN_INPUTS = Table(RunInputs, keys.PART_INPUTS)
 BATCHED_EVENTS = Table(BatchedEvent, keys.PART_BATCHED_EVENT)
 KEPT_VALUES = Table(KeptValue, keys.PART_KEPT_VALUE)
@@ -157,6 +160,7 @@ DEFINITIONS: dict[bytes, Table[Any]] = {
     keys.STRUCT_DEF: STRUCT_DEFS,
     keys.TASK_DEF: TASK_DEFS,
     keys.EXTERNAL_EVENT_DEF: EXTERNAL_EVENT_DEFS,
+    keys.WEBHOOK_DEF: WEBHOOK_DEFS,
     keys.WORKFLOW_EVENT_DEF: WORKFLOW_EVENT_DEFS,
     keys.USER_TASK_DEF: USER_TASK_DEFS,
     keys.LIMIT_DEF: LIMIT_DEFS,
@@ -184,6 +188,7 @@ def _by_name(table: bytes) -> Callable[[str, str], bytes]:
 
 task_def_key = keys.cached(1024)(_by_name(keys.TASK_DEF))
 external_event_def_key = keys.cached(1024)(_by_name(keys.EXTERNAL_EVENT_DEF))
+webhook_def_key = _by_name(keys.WEBHOOK_DEF)
 workflow_event_def_key = _by_name(keys.WORKFLOW_EVENT_DEF)
 user_task_def_prefix = _by_name(keys.USER_TASK_DEF)
 """All versions of one UserTaskDef, the latest first."""
@@ -389,6 +394,10 @@ def correlated_event_key(tenant: str, event_id: CorrelatedEventId) -> bytes:
 def event_queue_key(tenant: str, event_id: CorrelatedEventId) -> bytes:
     """The keys of the queued events are this key followed by their numbers."""
     return _correlation(keys.EVENT_QUEUE, tenant, event_id.external_event_def_id.name, event_id.key)
+
+
+def webhook_delivery_key(tenant: str, id: WfRunId) -> bytes:
+    return keys.wf_run(tenant, id) + keys.PART_WEBHOOK_DELIVERY
 
 
 def key_guard_key(tenant: str, event_id: CorrelatedEventId) -> bytes:

@@ -20,6 +20,7 @@ from konik.api.pb.ids_pb2 import CorrelatedEventId, ScheduledWfRunId, WfRunId
 from konik.api.pb.limits_pb2 import OverrideLimitRequest
 from konik.api.pb.permits_pb2 import LimitId
 from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
+from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest
 from konik.api.programs.event_keys import normalised
 from konik.statemachine.entry import ClientId, IdempotencyKey
 from konik.statemachine.storage import keys
@@ -163,6 +164,8 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     _override_limit: "OverrideLimit",
     _by(slots.of_limit, "id"): "GetLimitKey",
     _put_correlated_event: "PutCorrelatedEvent",
+    _by(lambda tenant, request: slots.of_wf_run(tenant, delivery_id(request))): "DeliverWebhook",
+    _by(slots.of_wf_run): "GetWebhookDelivery",
     _correlation: "GetCorrelatedEvent",
     lambda tenant, request: _correlation(tenant, request.id): "DeleteCorrelatedEvent",
     _schedule_wf: "ScheduleWf",
@@ -182,6 +185,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         PutTaskDef DeleteTaskDef SearchTaskDef PutUserTaskDef DeleteUserTaskDef SearchUserTaskDef
         PutStructDef DeleteStructDef SearchStructDef
         PutExternalEventDef DeleteExternalEventDef SearchExternalEventDef
+        PutWebhook DeleteWebhook ListWebhooks
         PutWorkflowEventDef DeleteWorkflowEventDef SearchWorkflowEventDef PutLimit DeleteLimit
         PutTenant SearchTenant PutPrincipal DeletePrincipal SearchPrincipal PutQuota DeleteQuota SearchQuota
         RegisterTaskWorker GetTaskWorkerGroup ListQuotaUsageMetrics GetMachineVersion
@@ -199,6 +203,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
         SearchVariable SearchNodeRun SearchTaskRun SearchUserTaskRun SearchScheduledWfRun ListSchedules
         FindRuns ListOwnRuns ListRetentionChanges ListForms ListAnswers
         SearchExternalEvent SearchWorkflowEvent SearchCorrelatedEvent ListIncidents ListIncidentRuns
+        ListWebhookDeliveries
         CountNodeRun CountTaskRun CountSteps CountRecentRuns ListTaskQueues ListCalls GetTaskTimes GetStepTimes
         ListWfMetrics ListTaskMetrics GetMetricWindow SearchWfMetricWindow
         GetWfSpecMetricsWindow GetTaskDefMetricsWindow PollTask ListLimits ListLimitKeys ListSubscriptions
@@ -221,6 +226,12 @@ def derived_id(tenant: str, principal: str, client_id: ClientId) -> str:
     """Returns the id whose slot decides the partition of a request that names none."""
     text = key.name if (key := IdempotencyKey.of(client_id)) else client_id.text
     return id_from(b"".join(map(keys.rare_text, (tenant, principal, text, str(client_id.created_ms)))))
+
+
+def delivery_id(request: DeliverWebhookRequest) -> WfRunId:
+    """Returns the id under which a webhook's delivery is stored. No run can have it."""
+    unique = keys.rare_text(request.name) + bytes([request.is_signed]) + request.id.encode()
+    return WfRunId(id=f"delivery~{id_from(unique)}")
 
 
 def id_from(unique: bytes) -> str:

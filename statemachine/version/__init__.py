@@ -588,6 +588,8 @@ FIELD_ALIASES: Final = Change(8)
 """In this language version, a field can arrive under pydantic's validation alias."""
 DECLARED_EVENTS: Final = Change(8)
 """An event that no `@workflow` run can ever take is refused, and a UUID as its key has no letter case."""
+WEBHOOKS: Final = Change(8)
+"""A webhook's delivery becomes an event or an incident."""
 GUARDED_KEYS: Final = Change(8)
 """In this language version, a run that takes an event makes its key refuse a doubled one, and a send can be refused."""
 UNCONVERTED_INPUTS: Final = Change(8)

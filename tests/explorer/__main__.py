@@ -22,6 +22,7 @@ from tests.explorer import (
     scripts,
     switches,
     variants,
+    webhooks,
 )
 
 CLUSTERS = {each.__name__: each for each in (clusters.OnePartition, clusters.TwoPartitions, clusters.SmallBatches)}
@@ -29,6 +30,7 @@ CLUSTERS |= {each.__name__: each for each in (failure_holds.Holding, delays.Dela
 CLUSTERS["InBulk"] = bulk_jobs.InBulk
 CLUSTERS["Requested"] = requesters.Requested
 CLUSTERS |= {each.__name__: each for each in (clusters.Erasing, clusters.ErasingInTwoPartitions)}
+CLUSTERS["ByWebhook"] = webhooks.ByWebhook
 
 
 def _arguments():

@@ -15,6 +15,7 @@ from tests.explorer.requesters import Requested
 from tests.explorer.restarts import Restarting
 from tests.explorer.switches import Switched
 from tests.explorer.variants import Varied
+from tests.explorer.webhooks import ByWebhook
 from tests.fuzzing import FIRST_SEED
 
 
@@ -40,6 +41,7 @@ QUICK = (
     Sampled(range(110, 112), InBulk, walks=4),
     Sampled(range(350, 352), Requested, walks=3),
     Sampled(range(120, 121), Erasing, walks=3),
+    Sampled(range(120, 122), ByWebhook, walks=4),
     Repaired(Sampled(range(50, 52), walks=4)),
     Limited(Sampled(range(60, 62), walks=4)),
     Varied(Sampled(range(70, 72), walks=4)),
@@ -76,6 +78,8 @@ FRESH = (
     Limited(Sampled(_seeds(380, 386), Erasing)),
     Exchanging(Sampled(_seeds(386, 392), ErasingInTwoPartitions)),
     Repaired(Sampled(_seeds(392, 398), Erasing)),
+    Sampled(_seeds(3700, 3720), ByWebhook),
+    Repaired(Sampled(_seeds(3720, 3730), ByWebhook)),
     Repaired(_share(Exhaustive(size=1, depth=3), one_in=4)),
     Repaired(_share(Exhaustive(size=2, depth=2, only_basic=True), one_in=5)),
     Repaired(Sampled(_seeds(400, 480))),

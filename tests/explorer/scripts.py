@@ -17,6 +17,7 @@ from tests.explorer import (
     requesters,
     stimuli,
     variants,
+    webhooks,
 )
 from tests.explorer.constructs import Compound, Deadline, OnInterrupt
 from tests.explorer.programs import Program
@@ -94,6 +95,7 @@ class Script(NamedTuple):
 
 def parse(text):
     modules = constructs, exchanges, stimuli, repairs, clusters, bulk_jobs, requesters, delays, failure_holds, variants
+    modules += (webhooks,)
     return eval(text, {name: each for module in modules for name, each in vars(module).items()} | {"Script": Script})
 
 

@@ -18,6 +18,7 @@ NO_BEHAVIOUR = {
     "it is the class of what code catches as TimeoutError": "NotInTime",
     "it compiles to the call of a task": "validate",
     "it returns its argument, and only tells the deploy that readers may see it": "reveal",
+    "it sends an event, as the cluster ByWebhook does in every workflow": "Webhook",
     "it chooses what a search finds": "Words",
     "it wraps the calls of a client or a worker": "Interceptor Interceptor.around_start Interceptor.around_task "
     "Interceptor.around_process",

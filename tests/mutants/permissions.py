@@ -214,6 +214,48 @@ MUTANTS = (
         "if True:",
         OPTION_TESTS + "test_an_answer_outlasts_its_dropped_step_only_while_it_counts",
     ),
+    *(
+        Mutant(
+            f"webhooks: {rule}", f"konik.statemachine.{module}", old, new, f"workflows/webhooks/test_access.py::{test}"
+        )
+        for rule, module, old, new, test in (
+            (
+                "a deploy needs RUN",
+                "commands.definitions.webhook_defs",
+                "context.require((ACL_EXTERNAL_EVENT, RUN), event)",
+                "pass",
+                "test_a_deploy_needs_run_on_the_event_unless_nothing_changes",
+            ),
+            (
+                "only the listener signs",
+                "commands.webhooks",
+                "request.is_signed and not webhooks",
+                "False and not webhooks",
+                "test_a_webhook_can_only_deliver_to_itself",
+            ),
+            (
+                "an unsigned delivery needs RUN",
+                "commands.webhooks",
+                "if not request.is_signed:",
+                "if False:",
+                "test_each_call_needs_the_permission_of_the_event",
+            ),
+            (
+                "a body needs READ",
+                "queries.webhooks",
+                "reader.require(_READ, delivery.event)",
+                "pass",
+                "test_each_call_needs_the_permission_of_the_event",
+            ),
+            (
+                "a mask hides the body",
+                "queries.webhooks",
+                "MASK.str if delivery.is_masked",
+                "MASK.str if False",
+                "test_a_masked_field_hides_the_whole_body",
+            ),
+        )
+    ),
     Mutant(
         "listed runs: each workflow needs its permission",
         "konik.statemachine.commands.bulk_control",

@@ -14,6 +14,8 @@ MINUTE = timedelta(minutes=1)
 paid = sdk.Event("paid", int)
 nudged = sdk.Event("nudged")
 added = sdk.Event("added", queue=5)
+settled = sdk.Event("settled")
+bank = sdk.Webhook("bank", settled, signature="standard", key="id")
 asked = sdk.Request("asked", reply=int)
 told = sdk.WorkflowEvent("told", int)
 tokens = sdk.Stream("tokens", str)
@@ -92,6 +94,11 @@ def broken() -> None:
 @sdk.workflow
 def done() -> int:
     return one()
+
+
+@sdk.workflow
+def settles() -> None:
+    settled.wait("k")
 
 
 @sdk.workflow

@@ -79,9 +79,11 @@ VALUES = {
     "name": "'plain'",
     "older_than": "timedelta(days=60)",
     "other": "1",
+    "payload": "{'id': 1}",
     "request": "asked",
     "run": "sdk.wf_run_id_text(started.id)",
     "session": "enter(database.engine.begin())",
+    "signature": "'stripe'",
     "spawned": "sdk.builder.SpawnedThreads.from_list(wf.spawn_thread(step, 'thread'))",
     "stream": "tokens",
     "task": "one",
@@ -91,6 +93,7 @@ VALUES = {
     "time": "MINUTE",
     "timeout": "MINUTE",
     "value": "1",
+    "webhook": "[cluster.deploy(settles), bank][1]",
     "workflow": "waits",
 }
 
@@ -119,6 +122,7 @@ CASES = {
     "*.delete_runs": {"status": "'completed'", "until": "cluster.now"},
     "*.cancel_bulk_job": {"before": "cluster.abort_incident(incident)", "id": "SyncClient.bulk_jobs()[0].id"},
     "*.move_queue": {"to": "'other'"},
+    "Webhook": {"event": "sdk.Event('plain')"},
     "*.rollback": {
         "before": "cluster.deploy(sdk.workflow(name='done')(waits.function), force=True)",
         "workflow": "done",

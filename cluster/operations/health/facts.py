@@ -14,7 +14,7 @@ from konik.api.pb.health_pb2 import NodeFacts, ReplicaFacts
 from konik.api.pb.routing_pb2 import RoutingTable
 from konik.cluster.clock import SystemClock
 from konik.cluster.config import Config
-from konik.cluster.operations import requests
+from konik.cluster.operations import requests, webhook_secrets
 from konik.cluster.operations.certificates import Expiry
 from konik.cluster.operations.health.crashes import Crashes
 from konik.cluster.operations.replica import READY_SECONDS_MAX
@@ -22,6 +22,7 @@ from konik.cluster.operations.requests import ask, held_replicas
 from konik.cluster.partitions.interface import Partition, Partitions
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.storage import keys
 from konik.statemachine.topology.routing import DEFINITIONS
 
 REPLICA_SECONDS_MAX: Final = READY_SECONDS_MAX + 0.5
@@ -111,7 +112,7 @@ class Surveyor:
     async def _own_facts(self) -> NodeFacts:
         partitions, me = self._partitions, self._config.node
         facts = NodeFacts(is_complete=True, crashes=Crashes(self._config.data_dir).recent())
-        await asyncio.gather(self._add_replicas(facts), self._add_presence(facts))
+        await asyncio.gather(self._add_replicas(facts), self._add_presence(facts), self._add_webhooks(facts))
         for number in partitions.routing.partitions:
             if not partitions.is_serving(number):
                 facts.unserved.append(number)
@@ -129,6 +130,13 @@ class Surveyor:
         own = self._partitions.replica(DEFINITIONS, self._config.node)
         with suppress(Rejection):
             facts.presence.ParseFromString(await ask(own, requests.PRESENCE, seconds=REPLICA_SECONDS_MAX))
+
+    async def _add_webhooks(self, facts: NodeFacts) -> None:
+        if (public := self._config.public) is not None:
+            with suppress(Rejection):
+                deployed = await requests.own_webhooks(self._partitions, self._config.node, keys.WEBHOOK_DEF)
+                problems = (webhook_secrets.read(public.webhook_secrets, webhook)[1] for webhook in deployed)
+                facts.webhook_problems.extend(filter(None, problems))
 
     async def _add_replicas(self, facts: NodeFacts) -> None:
         async def add(replica: Partition) -> None:

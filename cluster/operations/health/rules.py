@@ -41,6 +41,7 @@ def problems(survey: Survey, min_election_timeout_s: float) -> list[Problem]:
         *_slow_links(survey, 1000 * min_election_timeout_s * ROUND_TRIP_SHARE_MAX),
         *_thin_links(survey),
         *_object_stores(survey),
+        *_webhook_secrets(survey),
         *_clocks(survey),
         *_time_offsets(survey),
         *_admins(survey),
@@ -160,6 +161,12 @@ def _object_stores(survey: Survey) -> Iterator[Problem]:
                 "not answer; the node's log has the cause",
                 node,
             )
+
+
+def _webhook_secrets(survey: Survey) -> Iterator[Problem]:
+    for node, facts in survey.facts.items():
+        if found := facts.webhook_problems:
+            yield kinds.WEBHOOK_SECRET(f"a webhook's secret is not usable on {node}: {'; '.join(found[:5])}", node)
 
 
 def _clocks(survey: Survey) -> Iterator[Problem]:

@@ -6,6 +6,11 @@ import { type Known, useCurrent } from "./hooks";
 
 export const TASK_PREFIX = "task:";
 
+/** The webhook whose deliveries an incident has in place of runs, if any. */
+export function webhookOf(wfSpecName = ""): string | undefined {
+  return /^webhook:(.+)/.exec(wfSpecName)?.[1];
+}
+
 /** The variable with the options of one start of a task. */
 export const TASK_OPTIONS = "%options";
 

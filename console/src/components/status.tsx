@@ -16,6 +16,8 @@ const MOODS: Record<string, string> = {
   TASK_PENDING: "busy",
   ASSIGNED: "busy",
   CONSUMED: "good",
+  DELIVERED: "good",
+  DISMISSED: "neutral",
   PUBLISHED: "good",
   WAITING: "busy",
   HALTED: "still",

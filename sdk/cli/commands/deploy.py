@@ -12,6 +12,7 @@ from konik.api.pb.enums_pb2 import HALTED, HALTING, RUNNING
 from konik.api.pb.ids_pb2 import TaskDefId, WfSpecId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest
 from konik.api.pb.task_def_pb2 import TaskDef
+from konik.api.pb.webhooks_pb2 import WebhookDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.cli.arguments import Reason, Yes, confirmed
 from konik.sdk.cli.commands.migrate import (
@@ -26,7 +27,7 @@ from konik.sdk.cli.commands.migrate import (
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.differences import changed_lines, job_difference, workflow_difference
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.loader import deployed_in, workflows_in
+from konik.sdk.cli.loader import deployed_in, load, workflows_in
 from konik.sdk.cli.outline import outline
 from konik.sdk.cli.output import Format, Output, printable
 from konik.sdk.cli.previews import CountOnly, approved, counted, spinner
@@ -37,7 +38,7 @@ from konik.sdk.client.deployment.plans import DeployPlan, WorkflowChange
 from konik.sdk.drawing import drawing
 from konik.sdk.errors import InvalidArgument, PermissionDenied, abridged
 from konik.sdk.names import TASK_PREFIX
-from konik.sdk.registration import added_limits, specs
+from konik.sdk.registration import added_limits, specs, unchanged, webhooks
 from konik.sdk.registration.concurrent_calls import concurrently
 from konik.sdk.registration.specs import nodes_of, task_calls, version_text
 from konik.sdk.registration.tasks import TaskChange
@@ -103,8 +104,10 @@ def deploy(
         raise UsageError("give either --migrate, if the old code was wrong, or --from-now-on")
     consents = checked(accept)
     move = partial(_move, server, certificates, consents, reason, from_now_on=not migrate)
-    found, tasks = deployed_in(where)
-    all_with_children(found)  # A compile error needs no cluster.
+    found, tasks = deployed_in(loaded := load(where))
+    used = [event for code in all_with_children(found) for event in code.compiled.event_objects]  # Needs no cluster.
+    routes = webhooks.requests_of([*used, *loaded.events_with_webhooks()], is_deploy=True)
+    new_routes = list[str]()
     if not (reached := rollouts.reached(found, is_asked=migrate or from_now_on)):
         _refuse_report_options(accept, output, "--migrate or --from-now-on")
 
@@ -126,6 +129,10 @@ def deploy(
         called = {task.name for each in plan.workflows for task in each.compiled.tasks}
         for job in (of_jobs := await jobs.plan(client, tasks, called)):
             _show_job(job)
+        for request in routes:
+            if await unchanged.response(client, request, WebhookDef) is None:
+                new_routes.append(f"the webhook {request.name}")
+                typer.echo(f"webhook {request.name} is new or changes")
         return plan, of_jobs
 
     with redirect_stdout(sys.stdout if output is Format.TABLE else sys.stderr):
@@ -134,7 +141,7 @@ def deploy(
             list(dict.fromkeys([*plan.refusals, *(text for each in of_jobs for text in each.refusals)])), force
         )
         names = [each.name for each in plan.changes if each.is_changed]
-        changed = ", ".join(names + [f"the task {each.task.name}" for each in of_jobs if each.signature])
+        changed = ", ".join(names + [f"the task {each.task.name}" for each in of_jobs if each.signature] + new_routes)
         to, shown = plans.destinations(plan, reached), None
         if not dry_run:
             actions = [f"register {changed}"] if changed else []
@@ -149,6 +156,13 @@ def deploy(
                 return
             registered = ask_cluster(server, certificates, partial(plans.deploy, plan=plan, force=force))
             _show_registered(plan, registered)
+            for webhook in (
+                ask_cluster(server, certificates, partial(webhooks.register, requests=routes)) if routes else ()
+            ):
+                address = (
+                    webhook.url if "://" in webhook.url else "no address until the nodes have the setting `public`"
+                )
+                typer.echo(f"webhook {webhook.name} has {address}, and the secret file {webhook.tenant}.{webhook.name}")
             if of_jobs:
                 _deploy_jobs(server, certificates, of_jobs, is_required=not found)
             to = plans.destinations(plan, reached, registered)

@@ -23,11 +23,12 @@ from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.client import environment
 from konik.sdk.client.async_client import Client
 from konik.sdk.client.deployment import families
-from konik.sdk.errors import DeployError, PermissionDenied
+from konik.sdk.errors import DeployError, PermissionDenied, RequestError
 from konik.sdk.language.interceptors import Interceptor
 from konik.sdk.language.tasks import Task
 from konik.sdk.logs import logger
 from konik.sdk.outbox.base import BaseOutbox
+from konik.sdk.registration import webhooks
 from konik.sdk.registration.specs import latest_version
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.registration.workflows import register_workflows
@@ -188,6 +189,15 @@ async def _register(client: Client, workflows: Sequence[WorkflowFunction[..., An
             raise DeployError(f"{error}\nTo start this worker before that deploy, pass --no-register") from None
 
 
+async def _register_webhooks(client: Client, found: Sequence[loader.Loaded], options: _Options) -> None:
+    """Includes those whose events only other workflows use. The worker's tasks need none of them."""
+    events = [event for place in found for event in place.events_with_webhooks()]
+    try:
+        await webhooks.register(client, webhooks.requests_of(events, is_deploy=options.deploys))
+    except RequestError as error:
+        log.warning("this worker leaves its webhooks to `konik deploy`: %s", error.message)
+
+
 async def _current_versions(client: Client, workflows: Sequence[WorkflowFunction[..., Any]]) -> list[WfSpecId | None]:
     specs = [await latest_version(client, workflow.name) for workflow in families.in_order(workflows)]
     return [None if spec is None else spec.id for spec in specs]
@@ -253,6 +263,8 @@ def _work(options: _Options) -> None:
                 registration = partial(_register_after_upgrade, client, workflows, before, options)
             else:
                 await _register(client, workflows, options)
+        if options.registers:
+            await _register_webhooks(client, found, options)
         doing = [f"working on {', '.join(x.name for x in tasks)}"] if tasks else []
         if outboxes:
             doing.append("relaying the outbox")

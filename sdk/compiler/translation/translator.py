@@ -39,7 +39,7 @@ from konik.sdk.compiler.types import Annotation, conflicts, is_immutable, named
 from konik.sdk.errors import TaskSignatureError, WorkflowError, WorkflowSyntaxError
 from konik.sdk.language import votes
 from konik.sdk.language.class_paths import class_path
-from konik.sdk.language.primitives import Callee
+from konik.sdk.language.primitives import Callee, Event
 from konik.sdk.language.tasks import Task
 from konik.sdk.source_files import Definition
 from konik.sdk.values import schema
@@ -52,6 +52,7 @@ class Definitions:
 
     tasks: dict[str, Task[Any]] = field(default_factory=dict)
     events: dict[str, PutExternalEventDefRequest] = field(default_factory=dict)
+    event_objects: list[Event[Any]] = field(default_factory=list)
     thrown: dict[str, PutWorkflowEventDefRequest] = field(default_factory=dict)
     declarations: set[str] = field(default_factory=set)
     """Each external event as one line of Python."""

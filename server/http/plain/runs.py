@@ -118,12 +118,19 @@ async def send_event(exchange: HttpExchange) -> Response:
                 raise
             await _convert_content(exchange, request.content, None)  # An event may come before its run.
 
-    await exchange.run("PutExternalEvent", request, convert())
+    if "id" in exchange.query:
+        request.guid = exchange.query["id"]
+    try:
+        await exchange.run("PutExternalEvent", request, convert())
+    except Problem as problem:
+        if problem.result.code is not Code.ALREADY_EXISTS:
+            raise
     return no_content()
 
 
 async def send_keyed_event(exchange: HttpExchange) -> Response:
     request = PutCorrelatedEventRequest(key=exchange.path["key"], external_event_def_id=_event(exchange))
+    request.guid = exchange.query.get("id", "")
     request.needs_receiver = await _needs_receiver(exchange)
     await exchange.run("PutCorrelatedEvent", request, _convert_content(exchange, request.content, None))
     return no_content()

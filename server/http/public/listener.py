@@ -11,13 +11,13 @@ from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
 from konik.server.http.plain import dispatch
-from konik.server.http.public import guests
+from konik.server.http.public import guests, webhooks
 from konik.server.http.public.requests import PublicRequest, PublicServices
 
 PublicHandler = Callable[[PublicRequest], Awaitable[Response]]
 
 ROUTES: Final = dispatch.RouteTable[PublicHandler](
-    [*guests.ROUTES],
+    [*guests.ROUTES, (webhooks.DELIVER, webhooks.deliver)],
     "this address serves only guests' forms and webhooks",
 )
 _FOLDERS: Final = tuple({f"/{route.path.split('/')[1]}/".encode() for route, _ in ROUTES.handlers})

@@ -41,7 +41,8 @@ def get_unchanged_definition(reader: Reader, registration: Registration) -> Unch
 def _response(context: Context, request: Message) -> Message:
     """Runs the request's command. Raises Rejection."""
     method = context.release.methods[request.DESCRIPTOR.name.removesuffix("Request")]
-    context.require(method.permission, name_of(context.txn, context.tenant, method, request))
+    if not method.traits.filters_names:  # Such a command checks each of its names.
+        context.require(method.permission, name_of(context.txn, context.tenant, method, request))
     if isinstance(request, PutWfSpecRequest) and (stored := wf_specs.identical(context, request)) is not None:
         return stored
     response = method.run(context, request)

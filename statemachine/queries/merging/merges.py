@@ -16,6 +16,7 @@ from konik.api.pb.overview_pb2 import RunList, RunMatchList, ScheduleList
 from konik.api.pb.requesters_pb2 import OwnRunList
 from konik.api.pb.retention_pb2 import RetentionChangeList
 from konik.api.pb.shares_pb2 import Share
+from konik.api.pb.webhooks_pb2 import WebhookDeliveryList
 from konik.statemachine.context import Reader
 from konik.statemachine.entry import Result, ok, refused
 from konik.statemachine.queries import metrics
@@ -45,6 +46,7 @@ MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
         "SearchExternalEvent": paged(queries.ExternalEventIdList, absent=Code.INVALID_ARGUMENT),
         "SearchWorkflowEvent": paged(queries.WorkflowEventIdList, absent=Code.INVALID_ARGUMENT),
         "SearchCorrelatedEvent": paged(queries.CorrelatedEventIdList),
+        "ListWebhookDeliveries": paged(WebhookDeliveryList),
         "SearchScheduledWfRun": summaries.SCHEDULE_IDS,
         "ListSchedules": paged(ScheduleList),
         "CountNodeRun": summaries.COUNT,

@@ -140,10 +140,10 @@ def forward(context: Context, event: CorrelatedEvent, is_continuation: bool = Fa
         context.save(CORRELATED_EVENTS, event_key, event)
 
 
-def remove(context: Context, event: CorrelatedEvent) -> None:
+def remove(context: Context, event: CorrelatedEvent, loss: str = "") -> None:
     """Deletes the event of a key that has no queue."""
     context.remove(CORRELATED_EVENTS, correlated_event_key(context.tenant, event.id))
-    guids.on_event_removed(context, event)
+    guids.on_event_removed(context, event, loss)
 
 
 def expire(context: Context, event: CorrelatedEvent) -> None:
@@ -153,7 +153,7 @@ def expire(context: Context, event: CorrelatedEvent) -> None:
         record = DeliveryRecord(slot=slots.of_correlation(context.tenant, event.id), expiry=timer)
         deliveries.save(context, _overdue_key(context, event.id), record)
     else:
-        remove(context, event)
+        remove(context, event, external_events.EXPIRED)
 
 
 def resume_expiry(context: Context, record: DeliveryRecord) -> None:

@@ -7,11 +7,11 @@ A digest of the event's content may follow the count.
 
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
 from konik.api.pb.ids_pb2 import CorrelatedEventId
-from konik.api.pb.internal_pb2 import SentGuid
+from konik.api.pb.internal_pb2 import DeliveryOutcome, SentGuid
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.statemachine import messages, version
 from konik.statemachine.context import Context
-from konik.statemachine.runs.events import external_events, memory
+from konik.statemachine.runs.events import external_events, memory, webhook_deliveries
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import event_queue_key
 
@@ -28,10 +28,12 @@ def retain(context: Context, id: CorrelatedEventId, guid: str, digest: bytes = b
     _count(context, id, guid, 1, digest)
 
 
-def on_event_removed(context: Context, event: CorrelatedEvent) -> None:
-    """Call it when an event leaves its key for good."""
+def on_event_removed(context: Context, event: CorrelatedEvent, loss: str = "") -> None:
+    """Call it when an event leaves its key for good. `loss` says why, unless a run took it or a client deleted it."""
     _count(context, event.id, event.guid, -1)
     external_events.stop_expiry(context, event)
+    if event.HasField("delivery"):
+        context.send(webhook_deliveries.OUTCOME, DeliveryOutcome(delivery=event.delivery, loss=loss))
 
 
 def on_node_run_deleted(context: Context, node_run: NodeRun) -> None:

@@ -126,8 +126,8 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
     # The suspension has kept the event from its waiters and claimants, so they still get it.
     if has_expired and deliveries.was_withheld(context, expiry_ms):
         has_expired = not claims and context.txn.first(waiters, keys.after(waiters)) is None
-    if has_expired or any(each.taken for each in claims):
-        pop(context, id, queue)
+    if (is_taken := any(each.taken for each in claims)) or has_expired:
+        pop(context, id, queue, "" if is_taken else external_events.EXPIRED)
     elif may_offer and claims:
         loans.begin(context, head, claims[0].guid, holders=sum(each.guid == claims[0].guid for each in claims))
         _remove_head(context, id, queue)
@@ -137,7 +137,7 @@ def advance(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
             start_broadcast(context, head, queue)
         elif _arrival(head) < first.earliest_arrival or is_doubled_for(head, first):
             drops.record_early(context, head, NodeRunId.FromString(waiter[1]))
-            pop(context, id, queue)
+            pop(context, id, queue, external_events.TOO_EARLY)
         else:
             context.txn.delete(waiter[0])
             _offer(context, queue, head, NodeRunId.FromString(waiter[1]))
@@ -210,8 +210,8 @@ def _lend_head(context: Context, id: CorrelatedEventId, queue: EventQueue) -> No
     _remove_head(context, id, queue)
 
 
-def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
-    """Deletes the earliest event.
+def pop(context: Context, id: CorrelatedEventId, queue: EventQueue, loss: str = "") -> None:
+    """Deletes the earliest event. `loss` is as in `guids.on_event_removed`.
 
     An event that is being broadcast is deleted too, so that it cannot come back after a client's deletion.
     """
@@ -220,7 +220,7 @@ def pop(context: Context, id: CorrelatedEventId, queue: EventQueue) -> None:
         if queue.first == queue.end:
             context.remove(EVENT_QUEUES, event_queue_key(context.tenant, id))
             return
-    guids.on_event_removed(context, _event(context, id, queue, queue.first))
+    guids.on_event_removed(context, _event(context, id, queue, queue.first), loss)
     _remove_head(context, id, queue)
 
 

@@ -6,6 +6,7 @@ The job sends one message to each WfRun and gets one outcome back, so a WfRun th
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import islice
+from typing import Final
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.ids_pb2 import NodeRunId, TaskRunId
@@ -14,6 +15,7 @@ from konik.api.pb.internal_pb2 import BulkBatchResult, IncidentAction, IncidentM
 from konik.api.pb.run_actions_pb2 import RunAction
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
+from konik.statemachine.limits.names import WEBHOOK_PREFIX
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import run_actions, standalone, wf_runs
 from konik.statemachine.runs.engine import engine_of
@@ -25,6 +27,8 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, INCIDENTS
+
+ON_DELIVERY: Final = messages.MessageKind("ActOnDeliveryOfIncident", IncidentAction)
 
 
 def entries(context: Context, job: BulkJob, begin: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -44,9 +48,10 @@ def run_batch(context: Context, job: BulkJob, begin: bytes) -> BulkBatchResult:
     """Acts on this partition's next WfRuns."""
     request, origin = job.incident_resolution.request, run_actions.by_job(job)
     batch = list(islice(entries(context, job, begin), limits.BULK_RESOLVED_PER_BATCH))
+    kind = ON_DELIVERY if request.wf_spec_name.startswith(WEBHOOK_PREFIX) else _on_action
     for entry, raw in batch:
         id = IncidentRun.FromString(raw).wf_run_id
-        context.send(_on_action, IncidentAction(job=job.id, wf_run_id=id, request=request, entry=entry, origin=origin))
+        context.send(kind, IncidentAction(job=job.id, wf_run_id=id, request=request, entry=entry, origin=origin))
     return BulkBatchResult(reached=len(batch), next=batch[-1][0] + b"\0" if batch else None)
 
 

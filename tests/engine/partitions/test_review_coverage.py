@@ -19,6 +19,8 @@ TREATMENTS = {
     "Nothing waits for it. The job lacks that count, and the run is in its incident.": "CountFailureAfterRescue",
     "Nothing waits for it. It is lost like an event from a client.": "ReturnBatchedEvent RecordEarlyEvent",
     "Nothing waits for it. The key accepts a further event.": "GuardCorrelationKey ReleaseCorrelationKey",
+    "The delivery keeps its body, and is an incident when it has waited for 30 days.": """
+        PutDeliveredEvent ReportOutcomeOfDelivery""",
     "The events stay at their key, and the next wait sends it again.": "RespellCorrelationKey",
     "The workers connect again, which sends it again.": "ReviewVersionsOfTask ReviewPlainWorkers",
     "The attempt ends by its timeout.": "TryLostAttemptAgain ReviewWorkerOfTaskRun",
@@ -37,6 +39,7 @@ TREATMENTS = {
         ReviewStalledWfRun SkipBackoffOfTaskRun StartSuccessorOfWfRun TakeTurn TerminateChildWfRun UnclaimInterrupt
         ReviewEndedThreads SwitchAtFirstWait ExpireWfRun KillAttempts ReleaseEventKeysOfWfRun
         ContinueDeletingWfRunAndChildren DeleteChildOfDeletedWfRun EraseWfRunBatch
+        SendDelivery ActOnDeliveryOfIncident
         VariableChanged WakeClaimDependents WakeThreads WithdrawQueuedAttempts""",
     "It stays in one log, which keeps or loses both ends together.": """
         ActOnCallOfQueue ListEarlierCall ListEarlierCalls RematchTickets ReviewPausedCall ReviewPausedCalls

@@ -24,7 +24,8 @@ READERS = {
     "ConvertCall",
     "ACL_TASK_WORKER_GROUP": "GetTaskWorkerGroup ListTaskQueues",
     "ACL_EXTERNAL_EVENT": "GetExternalEventDef GetExternalEvent GetCorrelatedEvent ListExternalEvents "
-    "SearchExternalEvent SearchCorrelatedEvent SearchExternalEventDef",
+    "SearchExternalEvent SearchCorrelatedEvent SearchExternalEventDef ListWebhooks ListWebhookDeliveries "
+    "GetWebhookDelivery",
     "ACL_WORKFLOW_EVENT": "GetWorkflowEventDef SearchWorkflowEventDef GetWorkflowEvent ListWorkflowEvents "
     "SearchWorkflowEvent",
     "ACL_TENANT": "GetTenant SearchTenant",
@@ -41,7 +42,7 @@ RUNNERS = {
     "ACL_TASK": "ReportTask PutCheckpoint CompleteTask AcquireTaskPermit AwaitTaskPermit ReleaseTaskPermit "
     "RenewLease ConvertReport ListCallFiles",
     "ACL_EXTERNAL_EVENT": "PutExternalEvent PutRequest PutCorrelatedEvent DeleteCorrelatedEvent CheckEvent "
-    "ConvertEvent",
+    "ConvertEvent DeliverWebhook",
 }
 WRITERS = {
     "ACL_USER_TASK": "PutUserTaskDef DeleteUserTaskDef AssignUserTaskRun",
@@ -49,7 +50,7 @@ WRITERS = {
     "PutRetention CreateBulkJob DeleteBulkJob MigrateWfSpec PutLimit OverrideLimit DeleteLimit "
     "PutSubscription DeleteSubscription AcknowledgeChanges",
     "ACL_TASK": "PauseQueues PutTaskDef DeleteTaskDef PutStandaloneTask",
-    "ACL_EXTERNAL_EVENT": "PutExternalEventDef DeleteExternalEventDef",
+    "ACL_EXTERNAL_EVENT": "PutExternalEventDef DeleteExternalEventDef PutWebhook DeleteWebhook",
     "ACL_WORKFLOW_EVENT": "PutWorkflowEventDef DeleteWorkflowEventDef",
     "ACL_TENANT": "PutTenant",
     "ACL_QUOTA": "PutQuota DeleteQuota",

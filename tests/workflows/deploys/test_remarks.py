@@ -97,4 +97,4 @@ def test_it_names_strict_false(tmp_path, monkeypatch, decorator):
     file = tmp_path / f"lax_{decorator}.py"
     file.write_text(f"from konik.sdk import {decorator}\n\n@{decorator}(strict=False)\ndef lax() -> None: ...\n")
     with pytest.raises(UsageError, match=rf"{file.name}:3: .*Remove strict=False"):
-        loader.deployed_in(str(file))
+        loader.deployed_in(loader.load(str(file)))

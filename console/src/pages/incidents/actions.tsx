@@ -2,6 +2,7 @@
 
 import { call } from "../../api/calls";
 import { useDenial, useRepairDenial } from "../../api/permissions";
+import { webhookOf } from "../../api/specs";
 import { Action } from "../../components/dialog";
 import { runsText } from "../../components/run_link";
 import type { BulkJob, Incident } from "../../contract";
@@ -25,6 +26,29 @@ export function Actions({ of: incident, started, isComplete }: Props & { isCompl
     started(
       await call("konik.v1.Runs/ResolveIncident", { ...confirmedRuns(incident), action, reason, includeWaiting }),
     );
+  if (webhookOf(wfSpecName)) {
+    const deliveries = `${Number(wfRuns).toLocaleString()} of the deliveries to ${webhookOf(wfSpecName)}`;
+    return (
+      <>
+        <Action
+          name="Rescue"
+          question={`${deliveries} will be read by the current code, and sent again.`}
+          obstacle={runDenial}
+          hasReason
+          act={resolve("RESCUE")}
+          isPrimary={isComplete}
+        />
+        <Action
+          name="Dismiss"
+          question={`${deliveries} will leave this incident. Their bodies will be deleted.`}
+          obstacle={runDenial}
+          hasReason
+          act={resolve("ABORT")}
+          isDangerous
+        />
+      </>
+    );
+  }
   const runs = `${runsText(wfRuns)} of ${wfSpecName}`;
   const abort = (
     <Action

@@ -3,7 +3,7 @@
 import { call } from "../../api/calls";
 import { useCurrent } from "../../api/hooks";
 import { idText } from "../../api/ids";
-import { useStartable } from "../../api/specs";
+import { useStartable, webhookOf } from "../../api/specs";
 import { Empty, Fact, Facts, Header, Panel, Trouble } from "../../components/layout";
 import { Pager, usePages } from "../../components/pager";
 import { RunLink, runsText } from "../../components/run_link";
@@ -14,6 +14,7 @@ import type { BulkJob, Incident } from "../../contract";
 import { link } from "../../routes";
 import { Jobs, useJobs } from "../jobs";
 import { Choice } from "../runs/filters";
+import { DeliveryLink } from "../webhooks";
 import { Actions } from "./actions";
 import { runsIn, useIncidents } from "./counts";
 import { KeptPermits } from "./permits";
@@ -30,7 +31,8 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
   const expected = answer?.results?.filter((incident) => incident.isBusinessError) ?? [];
   const undos = runsIn({ results: incidents.filter((incident) => incident.step?.isFailedCompensation) }, "FAILED");
   // A run with a failed compensation can have any status, and can also be in the incident of its own failure.
-  const failed = runsIn(answer, "FAILED") - undos;
+  const deliveries = runsIn({ results: incidents.filter((incident) => webhookOf(incident.wfSpecName)) }, "FAILED");
+  const failed = runsIn(answer, "FAILED") - undos - deliveries;
   const held = runsIn(answer, "HELD");
   const retrying = runsIn(answer, "RETRYING");
   const stuck = runsIn(answer, "STUCK");
@@ -57,6 +59,11 @@ export function Incidents({ workflow = "" }: { workflow?: string }) {
           <Fact name="Failed runs" mood={failed ? "bad" : undefined}>
             {failed.toLocaleString()}
           </Fact>
+          {deliveries > 0 && (
+            <Fact name="Failed deliveries" mood="bad">
+              {deliveries.toLocaleString()}
+            </Fact>
+          )}
           {undos > 0 && (
             <Fact name="With a failed compensation" mood="bad">
               {undos.toLocaleString()}
@@ -161,6 +168,8 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
   const found = useIncidents(workflow, jobs.answer);
   const incident = found.answer?.results?.find((candidate) => candidate.id === id);
   const unserved = incident?.unserved;
+  const webhook = webhookOf(workflow);
+  const noun = webhook ? "delivery" : "run";
   return (
     <main>
       <Header
@@ -172,7 +181,9 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
       </Header>
       <Trouble of={found.trouble} />
       <Jobs {...jobs} />
-      {found.answer && !incident && <Empty icon="check" title="This incident has no runs left." />}
+      {found.answer && !incident && (
+        <Empty icon="check" title={`This incident has no ${webhook ? "deliveries" : "runs"} left.`} />
+      )}
       {incident && (
         <Panel
           title="Error"
@@ -184,8 +195,8 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
         >
           <p class={`notice ${mood(stateOf(incident))}`}>{incident.pattern}</p>
           <Facts>
-            <Fact name="Workflow">
-              <a href={link("workflows", workflow)}>{workflow}</a>
+            <Fact name={webhook ? "Webhook" : "Workflow"}>
+              <a href={webhook ? link("webhooks", webhook) : link("workflows", workflow)}>{webhook ?? workflow}</a>
             </Fact>
             <Fact name="Step">
               <StepName of={incident.step} /> <span class="faint">{incident.step?.place}</span>
@@ -195,10 +206,10 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
                 <a href={link("queues", unserved.task!, unserved.queue!)}>{unserved.queue}</a>
               </Fact>
             )}
-            <Fact name="Oldest run">
+            <Fact name={`Oldest ${noun}`}>
               <Time of={incident.firstTime} />
             </Fact>
-            <Fact name="Latest run">
+            <Fact name={`Latest ${noun}`}>
               <Time of={incident.latest?.time} />
             </Fact>
             {incident.heldUntil && (
@@ -206,7 +217,7 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
                 <Deadline of={incident.heldUntil} />
               </Fact>
             )}
-            {incident.state !== "RETRYING" && !unserved && (
+            {incident.state !== "RETRYING" && !unserved && !webhook && (
               <Fact name="Can be rescued">{runsText(incident.rescuable)}</Fact>
             )}
             <Fact name="Id">
@@ -215,13 +226,15 @@ export function IncidentPage({ workflow, id }: { workflow: string; id: string })
           </Facts>
         </Panel>
       )}
-      {incident && <Repairs workflow={workflow} of={incident} started={jobs.started} />}
+      {incident && !webhook && <Repairs workflow={workflow} of={incident} started={jobs.started} />}
       {incident && <Members of={incident} />}
     </main>
   );
 }
 
 function Members({ of }: { of: Incident }) {
+  const webhook = webhookOf(of.wfSpecName);
+  const title = webhook ? "Deliveries" : "Runs";
   const pages = usePages();
   const request = { wfSpecName: of.wfSpecName, id: of.id, limit: PAGE_RUNS, bookmark: pages.bookmark };
   const { answer, trouble } = useCurrent(
@@ -230,12 +243,12 @@ function Members({ of }: { of: Incident }) {
   );
   return (
     <>
-      <Panel title="Runs" note={Number(of.wfRuns).toLocaleString()}>
+      <Panel title={title} note={Number(of.wfRuns).toLocaleString()}>
         <Trouble of={trouble} />
         <table class="runs">
           <thead>
             <tr>
-              <th>Run</th>
+              <th>{webhook ? "Delivery" : "Run"}</th>
               <th>Error</th>
               <th>Since</th>
             </tr>
@@ -244,7 +257,7 @@ function Members({ of }: { of: Incident }) {
             {(answer?.results ?? []).map(({ wfRunId, inputs, error, time }) => (
               <tr key={idText(wfRunId)}>
                 <td>
-                  <RunLink id={wfRunId} inputs={inputs} />
+                  {webhook ? <DeliveryLink webhook={webhook} id={wfRunId} /> : <RunLink id={wfRunId} inputs={inputs} />}
                 </td>
                 <td>
                   {error}
@@ -258,7 +271,7 @@ function Members({ of }: { of: Incident }) {
           </tbody>
         </table>
       </Panel>
-      <Pager of={pages} next={answer?.bookmark} label="Runs" isByTime />
+      <Pager of={pages} next={answer?.bookmark} label={title} isByTime />
     </>
   );
 }

@@ -136,6 +136,7 @@ def define(event: primitives.Event[Any], node: ast.AST, to: Translator) -> None:
             node, f"two events are named {event.name}, and their queue= or expires= differ. Declare the event once"
         )
     to.definitions.events[event.name] = definition
+    to.definitions.event_objects.append(event)
     to.definitions.declarations.add(_declaration(event))
     to.definitions.exchanged["event", event.name] = event.content
     if (reply := getattr(event, "reply", None)) is not None:

@@ -239,6 +239,8 @@ OF_MANY_NAMES: dict[str, dict[str, Any]] = {
     "ListTaskQueues": {},
     "ListSubscriptions": {},
     "SearchBulkJob": {},
+    **dict.fromkeys(("PutWebhook", "DeleteWebhook", "DeliverWebhook", "ListWebhooks", "ListWebhookDeliveries"), {}),
+    "GetWebhookDelivery": {},
     "SearchTenant": {},
     "GetTaskDefMetricsWindow": {},
     "ListTaskMetrics": {},

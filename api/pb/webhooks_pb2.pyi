@@ -1,0 +1,177 @@
+import datetime
+
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from konik.api.pb import ids_pb2 as _ids_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class WebhookRoute(_message.Message):
+    __slots__ = ("event", "when", "key", "content", "is_masked")
+    class Condition(_message.Message):
+        __slots__ = ("path", "json")
+        PATH_FIELD_NUMBER: _ClassVar[int]
+        JSON_FIELD_NUMBER: _ClassVar[int]
+        path: str
+        json: str
+        def __init__(self, path: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
+    EVENT_FIELD_NUMBER: _ClassVar[int]
+    WHEN_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    CONTENT_FIELD_NUMBER: _ClassVar[int]
+    IS_MASKED_FIELD_NUMBER: _ClassVar[int]
+    event: str
+    when: _containers.RepeatedCompositeFieldContainer[WebhookRoute.Condition]
+    key: str
+    content: str
+    is_masked: bool
+    def __init__(self, event: _Optional[str] = ..., when: _Optional[_Iterable[_Union[WebhookRoute.Condition, _Mapping]]] = ..., key: _Optional[str] = ..., content: _Optional[str] = ..., is_masked: bool = ...) -> None: ...
+
+class WebhookDef(_message.Message):
+    __slots__ = ("name", "signature", "routes", "tenant", "known", "url", "refusals")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    ROUTES_FIELD_NUMBER: _ClassVar[int]
+    TENANT_FIELD_NUMBER: _ClassVar[int]
+    KNOWN_FIELD_NUMBER: _ClassVar[int]
+    URL_FIELD_NUMBER: _ClassVar[int]
+    REFUSALS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    signature: str
+    routes: _containers.RepeatedCompositeFieldContainer[WebhookRoute]
+    tenant: str
+    known: _containers.RepeatedScalarFieldContainer[bytes]
+    url: str
+    refusals: _containers.RepeatedCompositeFieldContainer[WebhookRefusal]
+    def __init__(self, name: _Optional[str] = ..., signature: _Optional[str] = ..., routes: _Optional[_Iterable[_Union[WebhookRoute, _Mapping]]] = ..., tenant: _Optional[str] = ..., known: _Optional[_Iterable[bytes]] = ..., url: _Optional[str] = ..., refusals: _Optional[_Iterable[_Union[WebhookRefusal, _Mapping]]] = ...) -> None: ...
+
+class WebhookRefusal(_message.Message):
+    __slots__ = ("node", "status", "reason", "count", "latest_time")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    LATEST_TIME_FIELD_NUMBER: _ClassVar[int]
+    node: str
+    status: int
+    reason: str
+    count: int
+    latest_time: _timestamp_pb2.Timestamp
+    def __init__(self, node: _Optional[str] = ..., status: _Optional[int] = ..., reason: _Optional[str] = ..., count: _Optional[int] = ..., latest_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class PutWebhookRequest(_message.Message):
+    __slots__ = ("name", "signature", "routes", "unless_known")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SIGNATURE_FIELD_NUMBER: _ClassVar[int]
+    ROUTES_FIELD_NUMBER: _ClassVar[int]
+    UNLESS_KNOWN_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    signature: str
+    routes: _containers.RepeatedCompositeFieldContainer[WebhookRoute]
+    unless_known: bool
+    def __init__(self, name: _Optional[str] = ..., signature: _Optional[str] = ..., routes: _Optional[_Iterable[_Union[WebhookRoute, _Mapping]]] = ..., unless_known: bool = ...) -> None: ...
+
+class DeleteWebhookRequest(_message.Message):
+    __slots__ = ("name", "event")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    EVENT_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    event: str
+    def __init__(self, name: _Optional[str] = ..., event: _Optional[str] = ...) -> None: ...
+
+class ListWebhooksRequest(_message.Message):
+    __slots__ = ("bookmark", "limit", "name")
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    bookmark: bytes
+    limit: int
+    name: str
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., name: _Optional[str] = ...) -> None: ...
+
+class WebhookList(_message.Message):
+    __slots__ = ("results", "bookmark")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[WebhookDef]
+    bookmark: bytes
+    def __init__(self, results: _Optional[_Iterable[_Union[WebhookDef, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...
+
+class DeliverWebhookRequest(_message.Message):
+    __slots__ = ("name", "id", "body", "github_event", "is_signed")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    GITHUB_EVENT_FIELD_NUMBER: _ClassVar[int]
+    IS_SIGNED_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    id: str
+    body: bytes
+    github_event: str
+    is_signed: bool
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., body: _Optional[bytes] = ..., github_event: _Optional[str] = ..., is_signed: bool = ...) -> None: ...
+
+class WebhookDelivery(_message.Message):
+    __slots__ = ("id", "webhook", "event", "state", "received_at", "remembered_until", "error", "caller", "github_event", "lost_events", "is_masked", "body", "is_repeated")
+    class State(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        IGNORED: _ClassVar[WebhookDelivery.State]
+        WAITING: _ClassVar[WebhookDelivery.State]
+        DELIVERED: _ClassVar[WebhookDelivery.State]
+        FAILED: _ClassVar[WebhookDelivery.State]
+        DISMISSED: _ClassVar[WebhookDelivery.State]
+    IGNORED: WebhookDelivery.State
+    WAITING: WebhookDelivery.State
+    DELIVERED: WebhookDelivery.State
+    FAILED: WebhookDelivery.State
+    DISMISSED: WebhookDelivery.State
+    ID_FIELD_NUMBER: _ClassVar[int]
+    WEBHOOK_FIELD_NUMBER: _ClassVar[int]
+    EVENT_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    RECEIVED_AT_FIELD_NUMBER: _ClassVar[int]
+    REMEMBERED_UNTIL_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    CALLER_FIELD_NUMBER: _ClassVar[int]
+    GITHUB_EVENT_FIELD_NUMBER: _ClassVar[int]
+    LOST_EVENTS_FIELD_NUMBER: _ClassVar[int]
+    IS_MASKED_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    IS_REPEATED_FIELD_NUMBER: _ClassVar[int]
+    id: _ids_pb2.WfRunId
+    webhook: str
+    event: str
+    state: WebhookDelivery.State
+    received_at: _timestamp_pb2.Timestamp
+    remembered_until: _timestamp_pb2.Timestamp
+    error: str
+    caller: str
+    github_event: str
+    lost_events: int
+    is_masked: bool
+    body: str
+    is_repeated: bool
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., webhook: _Optional[str] = ..., event: _Optional[str] = ..., state: _Optional[_Union[WebhookDelivery.State, str]] = ..., received_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., remembered_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., caller: _Optional[str] = ..., github_event: _Optional[str] = ..., lost_events: _Optional[int] = ..., is_masked: bool = ..., body: _Optional[str] = ..., is_repeated: bool = ...) -> None: ...
+
+class ListWebhookDeliveriesRequest(_message.Message):
+    __slots__ = ("bookmark", "limit", "name")
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    bookmark: bytes
+    limit: int
+    name: str
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., name: _Optional[str] = ...) -> None: ...
+
+class WebhookDeliveryList(_message.Message):
+    __slots__ = ("results", "bookmark")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[WebhookDelivery]
+    bookmark: bytes
+    def __init__(self, results: _Optional[_Iterable[_Union[WebhookDelivery, _Mapping]]] = ..., bookmark: _Optional[bytes] = ...) -> None: ...

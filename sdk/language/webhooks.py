@@ -1,0 +1,54 @@
+"""`Webhook`, which turns another system's signed deliveries into an event."""
+
+import json
+from collections.abc import Mapping
+from typing import Any, Literal
+
+from konik.api.pb.webhooks_pb2 import WebhookRoute
+from konik.api.programs.webhook_routes import GITHUB_EVENT, SIGNATURES
+from konik.sdk.errors import WorkflowError
+from konik.sdk.language.primitives import Event, Request
+from konik.sdk.values import schema
+
+
+class Webhook:
+    """An address at which signed deliveries become an event. It is registered with the workflows that use the event.
+
+    `key` and `content` are paths into the JSON body, such as `data.object.id`. The content is the whole body by
+    default. `when` has the value that a delivery must have at each path. Webhooks with one name share their address.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        event: Event[Any],
+        *,
+        signature: Literal["standard", "stripe", "github"],
+        key: str,
+        when: Mapping[str, str | int | bool] | None = None,
+        content: str = "",
+    ) -> None:
+        when = {GITHUB_EVENT if path.lower() == GITHUB_EVENT.lower() else path: x for path, x in (when or {}).items()}
+        needs = {
+            "an Event, such as Event('paid', Payment)": isinstance(event, Event) and not isinstance(event, Request),
+            f"one of the signatures {', '.join(SIGNATURES)}": signature in SIGNATURES,
+            "paths such as 'data.id' for key and content": key and isinstance(key, str) and isinstance(content, str),
+            "one string, integer or boolean for each path of when": all(
+                isinstance(x, str | int) for x in when.values()
+            ),
+            f"signature='github' to read {GITHUB_EVENT}": signature == "github" or GITHUB_EVENT not in when,
+        }
+        if unmet := [need for need, is_met in needs.items() if not is_met]:
+            raise WorkflowError(f"the webhook {name} needs {unmet[0]}")
+        if schema.holds_envelope(event.content):
+            raise WorkflowError(
+                f"the webhook {name} gets plain JSON, so {event.name} cannot be Sealed, Stored or a File"
+            )
+        self.name = name
+        self.event = event
+        self.signature = signature
+        self._route = WebhookRoute(event=event.name, key=key, content=content)
+        self._route.is_masked = schema.is_masked(event.content)
+        for path in sorted(when):
+            self._route.when.add(path=path, json=json.dumps(when[path]))
+        event._webhooks.append(self)  # pyright: ignore[reportPrivateUsage]

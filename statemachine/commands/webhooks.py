@@ -1,0 +1,134 @@
+"""DeliverWebhook, and the messages that turn a delivery into its event.
+
+The command only stores the delivery. Each later step is a transaction of its own, whose refusal makes the delivery an
+incident: the conversion in the delivery's home, and the event in the home of its key.
+"""
+
+from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
+from konik.api.pb.ids_pb2 import CorrelatedEventId, ExternalEventDefId, WfRunId
+from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
+from konik.api.pb.internal_pb2 import DeliveredEvent, DeliveryOutcome, IncidentAction, IncidentOutcome
+from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, RUN
+from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, WebhookDelivery
+from konik.statemachine import messages, version
+from konik.statemachine.commands import events
+from konik.statemachine.context import Context
+from konik.statemachine.programs.codec.records import FINAL_KEY
+from konik.statemachine.queries import webhook_payloads, webhooks
+from konik.statemachine.registry import StoredAnswer, Traits, command
+from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid
+from konik.statemachine.runs import entrances, ownership
+from konik.statemachine.runs.events import uuid_keys, webhook_deliveries
+from konik.statemachine.runs.incidents import records, resolution
+from konik.statemachine.runs.jobs import progress
+from konik.statemachine.storage import keys
+from konik.statemachine.storage.encoding import set_timestamp
+from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, WEBHOOK_DELIVERIES, webhook_delivery_key
+from konik.statemachine.topology import routes
+
+
+@command(
+    "DeliverWebhook",
+    DeliverWebhookRequest,
+    (ACL_EXTERNAL_EVENT, RUN),
+    since=version.WEBHOOKS,
+    traits=Traits(idempotent=True, adds_work=True, filters_names=True, admits_webhook=True),
+)
+def deliver_webhook(context: Context, request: DeliverWebhookRequest) -> WebhookDelivery | StoredAnswer:
+    """Raises NOT_FOUND, INVALID_ARGUMENT or PERMISSION_DENIED, and never for the body."""
+    if request.is_signed and not webhooks.is_caller(context, request.name):
+        raise Rejection(Code.PERMISSION_DENIED, f"only the public listener can verify a delivery to {request.name}")
+    if not request.id:
+        raise invalid("a delivery needs an id, by which its repetitions are recognised")
+    webhook = webhooks.require(context, request.name)
+    if (route := webhook_payloads.route_of(webhook, request.body, request.github_event)) is None:
+        return WebhookDelivery(webhook=webhook.name, state=WebhookDelivery.IGNORED)
+    id = routes.delivery_id(request)
+    known = webhook_deliveries.find(context, id)
+    if not request.is_signed:
+        context.require((ACL_EXTERNAL_EVENT, RUN), (known or route).event)
+    key = webhook_delivery_key(context.tenant, id)
+    if known is not None:
+        return StoredAnswer(WEBHOOK_DELIVERIES, key, WebhookDelivery(is_repeated=True).SerializeToString())
+    delivery = WebhookDelivery(id=id, webhook=webhook.name, event=route.event, github_event=request.github_event)
+    delivery.caller = context.principal
+    delivery.is_masked = any(other.is_masked for other in webhook.routes)
+    set_timestamp(delivery.received_at, context.now_ms)
+    context.txn.put(webhook_deliveries.body_key(context, delivery), request.body)
+    webhook_deliveries.start_waiting(context, delivery)
+    context.send(_on_stored, id)
+    return StoredAnswer(WEBHOOK_DELIVERIES, key)
+
+
+def _on_unfit(context: Context, id: WfRunId, reason: str) -> None:
+    if (delivery := webhook_deliveries.find(context, id)) is not None:
+        webhook_deliveries.fail(context, delivery, reason)
+
+
+@messages.on("SendDelivery", WfRunId, otherwise=_on_unfit)
+def _on_stored(context: Context, id: WfRunId) -> None:
+    if (delivery := webhook_deliveries.find(context, id)) is not None:
+        _send(context, delivery)
+
+
+def _send(context: Context, delivery: WebhookDelivery) -> None:
+    """Reads the body by the current routes and types, which a deploy may have corrected. Raises Rejection."""
+    body = context.txn.get(webhook_deliveries.body_key(context, delivery)) or b""
+    route = webhook_payloads.route_of(webhooks.require(context, delivery.webhook), body, delivery.github_event)
+    if route is None:
+        raise failed_precondition("no route of the webhook wants this delivery any more")
+    request = PutCorrelatedEventRequest(
+        key=webhook_payloads.key_of(context, route, body),
+        external_event_def_id=ExternalEventDefId(name=route.event),
+        content=webhook_payloads.content_of(context, route, body),
+        # The key ignores a second copy of an event that still waits, but must accept one after a loss.
+        guid=f"{delivery.id.id}-{delivery.lost_events}",
+    )
+    ownership.require_own_objects(context, request)
+    if list(entrances.members(context, request.content, [FINAL_KEY])):
+        raise invalid(f"the content has the key {FINAL_KEY}, which would bypass the validators of its class")
+    delivery.event = route.event
+    webhook_deliveries.start_waiting(context, delivery)
+    context.send(_on_event, DeliveredEvent(delivery=delivery.id, caller=delivery.caller, request=request))
+
+
+def _on_event_refused(context: Context, event: DeliveredEvent, reason: str) -> None:
+    context.send(webhook_deliveries.OUTCOME, DeliveryOutcome(delivery=event.delivery, loss=reason))
+
+
+@messages.on("PutDeliveredEvent", DeliveredEvent, otherwise=_on_event_refused)
+def _on_event(context: Context, event: DeliveredEvent) -> None:
+    request = event.request
+    id = CorrelatedEventId(key=request.key, external_event_def_id=request.external_event_def_id)
+    if (key := uuid_keys.of_sender(context, id).key) != id.key:
+        request.key = key
+        context.send(_on_event, event)
+        return
+    try:
+        events.put_correlated_event(context, request, delivered=event)
+    except Rejection as rejection:
+        if rejection.code is not Code.ALREADY_EXISTS:
+            raise
+        # The original message has the key, which may be masked.
+        raise already_exists("its key is taken by an earlier one. To keep several, declare a queue") from None
+
+
+def _on_action_refused(context: Context, action: IncidentAction, reason: str) -> None:
+    _on_unfit(context, action.wf_run_id, reason)
+    context.send(progress.OUTCOME, IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id, refusal=reason))
+
+
+@resolution.ON_DELIVERY.on_receipt(otherwise=_on_action_refused)
+def _on_action(context: Context, action: IncidentAction) -> None:
+    """Sends a delivery of an incident again, or dismisses it."""
+    membership = records.membership_key(keys.wf_run(context.tenant, action.wf_run_id), action.request.id)
+    joined = context.load(INCIDENT_MEMBERSHIPS, membership)
+    delivery = webhook_deliveries.find(context, action.wf_run_id)
+    outcome = IncidentOutcome(job=action.job, wf_run_id=action.wf_run_id)
+    if delivery is None or joined is None or joined.entry != action.entry:
+        outcome.skipped = True
+    elif action.request.action == ResolveIncidentRequest.ABORT:
+        webhook_deliveries.finish(context, delivery, WebhookDelivery.DISMISSED)
+    else:
+        _send(context, delivery)
+    context.send(progress.OUTCOME, outcome)

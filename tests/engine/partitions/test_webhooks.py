@@ -1,0 +1,59 @@
+"""A delivery, its key and its run are in different partitions, which split and fail over."""
+
+import json
+
+import pytest
+
+from konik.api.pb.bulk_job_pb2 import BulkJob
+from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
+from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, WebhookDelivery
+from konik.statemachine import limits
+from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.routed import call
+from tests.engine.partitions.splitting import Splitting
+from tests.engine.partitions.test_bulk_migrations import deploy
+from tests.engine.partitions.test_cluster_wide_commands import finish
+from tests.engine.reading import status_of
+from tests.engine.test_incidents import incidents
+from tests.workflows.webhooks.shop import buy, payment, states
+
+KEYS = [f"ABCDEF00-0000-0000-0000-{number:012}" for number in range(8)]
+
+
+@pytest.mark.parametrize("parent", [0, pytest.param(1, marks=pytest.mark.slow)])
+def test_each_delivery_reaches_one_run_through_a_failover_and_a_split(parent):
+    def deliver_all():
+        """Each key gets two deliveries, so one of them is an incident."""
+        bodies = [json.dumps(payment(key)).encode() for key in KEYS * 2]
+        requests = [DeliverWebhookRequest(name="bank", id=str(id), body=body) for id, body in enumerate(bodies)]
+        return {call(cluster, "DeliverWebhook", request, WebhookDelivery).is_repeated for request in requests}
+
+    def start_all(prefix):
+        for number, key in enumerate(KEYS):
+            cluster.home(id := f"{prefix}-{number}").start(id, "buy", order=key.lower())
+        cluster.deliver()
+        return lambda: {status_of(cluster.home(id), id) for id in (f"{prefix}-{n}" for n in range(len(KEYS)))}
+
+    def all_states():
+        return sorted(state for partition in cluster.partitions for state in states(partition))
+
+    cluster = Partitioned(2)
+    deploy(cluster, buy)
+    assert deliver_all() == {False}
+    cluster.fail_over()
+    cluster.deliver()
+    splitting = Splitting(cluster.partitions, parent)
+    splitting.fork()
+    splitting.finish()
+    assert deliver_all() == {True}
+    assert states(splitting.child) and all_states() == ["FAILED"] * 8 + ["WAITING"] * 8
+    found = [incident for partition in cluster.partitions for incident in incidents(partition).results]
+    assert sum(incident.wf_runs for incident in found) == 8
+
+    first, second = start_all("first"), start_all("second")
+    assert (first(), second()) == ({"COMPLETED"}, {"RUNNING"})
+    request = ResolveIncidentRequest(wf_spec_name="webhook:bank", id=found[0].id, action="RESCUE")
+    assert finish(cluster, call(cluster, "ResolveIncident", request, BulkJob)).incident_resolution.succeeded == 8
+    assert (second(), all_states()) == ({"COMPLETED"}, ["DELIVERED"] * 16)
+    cluster.wait(limits.WEBHOOK_MEMORY_MS / 1000 + 1)
+    assert all_states() == [] and not any(partition.unexpected for partition in cluster.partitions)

@@ -1,0 +1,233 @@
+"""The route of the public listener, over a state machine in memory. The providers' own libraries sign."""
+
+import asyncio
+import hmac
+import json
+import time
+from base64 import b64encode
+from datetime import UTC, datetime
+from types import SimpleNamespace
+from urllib.parse import urlencode
+
+import httpx
+import pytest
+import standardwebhooks
+
+from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest
+from konik.api.pb.webhooks_pb2 import ListWebhooksRequest, WebhookDef, WebhookList
+from konik.cluster.callers.proposer import NO_LEADER, QUEUE_FULL, UNKNOWN_OUTCOME
+from konik.cluster.gateway.webhook_refusals import WebhookRefusals
+from konik.server.http.capacity import UNLIMITED
+from konik.server.http.public.budgets import Budgets
+from konik.server.http.public.listener import PublicRoutes
+from konik.server.http.public.requests import PublicServices
+from konik.statemachine.entry import ok, refused
+from konik.statemachine.rejection import Code
+from konik.statemachine.storage import keys
+from konik.testing import Cluster
+from tests.workflows.json_routes.harness import Gateway
+from tests.workflows.webhooks.shop import buy, deliveries, is_stored, payment, refund, release, states
+
+SECRET, OTHER = ("whsec_" + b64encode(bytes([number]) * 32).decode() for number in (1, 2))
+GITHUB_SECRET = "It's a Secret to Everybody"
+BODY = json.dumps(payment("ä"), indent=1, ensure_ascii=False)
+
+
+class Node(Gateway):
+    def __init__(self, folder):
+        self.kit = Cluster(buy, refund, release)
+        super().__init__(self.kit.engine)
+        self.folder, self.refusal, self.asked, self.stale_view = folder, None, 0, None
+        self.webhook_refusals = WebhookRefusals("node")
+        self.partitions = SimpleNamespace(config=SimpleNamespace(node="node"), replica=lambda number, node: self)
+        self._routes = PublicRoutes(
+            PublicServices(self, SimpleNamespace(webhook_secrets=folder, url=""), None, UNLIMITED, Budgets(1 << 20))
+        )
+        for name, secret in (("bank", SECRET), ("stripe", SECRET), ("github", GITHUB_SECRET)):
+            (folder / f"default.{name}").write_text(secret)
+
+    async def operate(self, name, prefix):
+        stored = self.stale_view or [
+            WebhookDef.FromString(raw) for _, raw in self.kit.engine.view.scan(prefix, keys.after(prefix))
+        ]
+        return ok(WebhookList(results=stored).SerializeToString())
+
+    async def command(self, *arguments):
+        self.asked += 1
+        return self.refusal or await super().command(*arguments)
+
+    async def query(self, *arguments):
+        self.asked += 1
+        return self.refusal or await super().query(*arguments)
+
+    def send(self, name, body, headers, tenant="default"):
+        async def post():
+            async with httpx.AsyncClient(transport=httpx.ASGITransport(self._routes), base_url="http://node") as client:
+                return await client.post(f"/webhooks/{tenant}/{name}", content=body, headers=headers)
+
+        return asyncio.run(post()).status_code
+
+    def refusals(self):
+        page = self.kit.engine.get("ListWebhooks", ListWebhooksRequest(name="bank"), WebhookList)
+        (webhook,) = WebhookList.FromString(
+            self.webhook_refusals.added_to("default", ok(page.SerializeToString())).body
+        ).results
+        return [(refusal.status, refusal.count) for refusal in webhook.refusals]
+
+
+@pytest.fixture
+def node(tmp_path):
+    return Node(tmp_path)
+
+
+def standard(body=BODY, id="msg_1", age=0, secrets=(SECRET,)):
+    seconds = int(time.time()) - age
+    signatures = (
+        standardwebhooks.Webhook(secret).sign(id, datetime.fromtimestamp(seconds, UTC), body) for secret in secrets
+    )
+    return {"webhook-id": id, "webhook-timestamp": str(seconds), "webhook-signature": " ".join(signatures)}
+
+
+def github(body, event):
+    return {
+        "X-Hub-Signature-256": "sha256=" + hmac.digest(GITHUB_SECRET.encode(), body.encode(), "sha256").hex(),
+        "X-GitHub-Event": event,
+    }
+
+
+def test_a_retry_with_a_new_timestamp_is_the_same_delivery_and_the_run_names_its_sender(node):
+    assert [node.send("bank", BODY, standard(age=age)) for age in (290, 0, -290)] == [200] * 3
+    assert node.kit.start(buy.options(id="run"), "ä").result == 5
+    (event,) = node.kit.engine.get(
+        "ListExternalEvents", ListExternalEventsRequest(wf_run_id={"id": "run"}), ExternalEventList
+    ).results
+    assert (event.caller, states(node.kit.engine)) == ("webhook:bank", ["DELIVERED"])
+
+
+def test_an_unverified_request_gets_401_and_reaches_neither_the_leader_nor_the_log(node, capsys):
+    right = standard()
+    wrong = [
+        {},
+        standard(age=310),
+        standard(age=-310),
+        standard(secrets=[OTHER]),
+        standard(BODY + " "),
+        standard(id=""),
+    ]
+    wrong += [right | {name: text} for name in right for text in ("", "1", b"v1,\xe4")]
+    wrong.append(right | {"webhook-signature": right["webhook-signature"].replace("v1,", "v1a,")})
+    assert {node.send("bank", BODY, headers) for headers in wrong} == {401}
+    assert (node.send("none", BODY, right), node.send("bank", BODY, right, "none")) == (404, 404)
+    assert node.send("bank", " " * (2 << 20), right) == 413
+    assert (node.asked, tuple(capsys.readouterr())) == (0, ("", ""))
+
+
+def test_a_flood_displaces_no_other_refusal(node):
+    unwanted = json.dumps({"type": "marker"})
+    assert node.send("bank", unwanted, standard(unwanted)) == 204
+    for number in range(40):
+        node.send("bank", BODY, standard(id=str(number), secrets=[OTHER]))
+    assert node.refusals() == [(401, 40), (204, 1)]
+    assert not node.logged and not is_stored(node.kit.engine, "marker")
+
+
+def test_a_lagging_node_does_not_ignore_a_new_route(node):
+    node.stale_view = [
+        WebhookDef(tenant="default", name="bank", signature="standard", routes=[{"when": [{"path": "type"}]}])
+    ]
+    assert node.send("bank", BODY, standard()) == 200
+
+
+@pytest.mark.parametrize(
+    "refusal",
+    [
+        NO_LEADER,
+        QUEUE_FULL,
+        UNKNOWN_OUTCOME,
+        *(refused(code, "no") for code in (Code.RESOURCE_EXHAUSTED, Code.DEADLINE_EXCEEDED, Code.INTERNAL)),
+    ],
+)
+def test_what_can_pass_with_time_gets_503(node, refusal):
+    node.refusal = refusal
+    assert [node.send("bank", body, standard(body)) for body in (BODY, "{}")] == [503, 503]
+    assert node.refusals() == [(503, 2)]
+
+
+def test_secrets_rotate_without_a_restart(node):
+    def statuses():
+        return [node.send("bank", BODY, standard(secrets=secrets)) for secrets in ([SECRET], [OTHER], [OTHER, SECRET])]
+
+    assert statuses() == [200, 401, 200]
+    (node.folder / "default.bank.2").write_text(OTHER)
+    assert statuses() == [200, 200, 200]
+    (node.folder / "default.bank").unlink()
+    assert statuses() == [401, 200, 200]
+
+
+def test_a_secret_is_read_as_people_save_it(node):
+    for text, encoding in (
+        (f"{SECRET}\n", "ascii"),
+        (f" {SECRET} \r\n\r\n", "utf-8-sig"),
+        (f"{SECRET}\r\n", "utf-16"),
+        (SECRET[6:].rstrip("="), "ascii"),
+    ):
+        (node.folder / "default.bank").write_bytes(text.encode(encoding))
+        assert node.send("bank", BODY, standard()) == 200
+
+
+@pytest.mark.parametrize("name", ["bank", "stripe", "github"])
+def test_a_missing_empty_or_malformed_secret_gets_503(node, name):
+    file = node.folder / f"default.{name}"
+    for content in (b"", b"\xef\xbb\xbf\r\n", f"# secret\n{SECRET}".encode(), b"caf\xe9"):
+        file.write_bytes(content)
+        assert node.send(name, BODY, standard()) == 503
+    file.unlink()
+    assert node.send(name, BODY, standard()) == 503
+
+
+@pytest.mark.slow
+def test_stripe(node):
+    import stripe
+
+    def header(body, age=0, secret=SECRET):
+        seconds = int(time.time()) - age
+        return f"t={seconds},v1={stripe.WebhookSignature._compute_signature(f'{seconds}.{body}', secret)}"
+
+    def send(body, signature):
+        return node.send("stripe", body, {"Stripe-Signature": signature})
+
+    charge = {"object": {"amount": 5, "metadata": {"order": "a"}, "livemode": False}}
+    first, retry = (
+        json.dumps({"id": "evt_1", "type": "charge.succeeded", "data": charge, "pending_webhooks": count})
+        for count in (2, 1)
+    )
+    assert stripe.WebhookSignature.verify_header(first, header(first), SECRET, 300)
+    assert {
+        send(first, wrong)
+        for wrong in (
+            header(first, 310),
+            header(first, secret=OTHER),
+            header(first).replace("v1", "v0"),
+            header(retry),
+            "t=,v1",
+        )
+    } == {401}
+    rolled = header(retry, 290).replace(",", f",v1={'0' * 64},") + f",v0={'0' * 64}"
+    assert [send(first, header(first)), send(retry, rolled)] == [200, 200]
+    assert (node.kit.start(buy, "a").result, states(node.kit.engine, "stripe")) == (5, ["DELIVERED"])
+
+
+def test_githubs_documented_vector_is_verified_and_kept(node):
+    signature = "sha256=757107ea0eb2509fc211221cce984b8a37570b6d7586c22c46f4379c8b043e17"
+    assert node.send("github", "Hello, World?", {"X-Hub-Signature-256": signature}) == 401
+    assert node.send("github", "Hello, World!", {"X-Hub-Signature-256": signature}) == 200
+    assert [delivery.error for delivery in deliveries(node.kit.engine, "github")] == ["the body is not valid JSON"]
+
+
+@pytest.mark.parametrize("encode", [str, lambda text: urlencode({"payload": text})])
+def test_a_github_delivery_is_known_by_its_body(node, encode):
+    body = encode(json.dumps({"number": "7 + ä", "pull_request": {"merged": True}}))
+    assert [node.send("github", body, github(body, event)) for event in ("ping", "issues")] == [204, 204]
+    assert {node.send("github", body, github(body, "pull_request") | {"X-GitHub-Delivery": id}) for id in "ab"} == {200}
+    assert states(node.kit.engine, "github") == ["WAITING"]
+    assert is_stored(node.kit.engine, "7 + ä")
