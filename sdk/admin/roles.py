@@ -61,7 +61,13 @@ ROLES: Final = {
             ("READ", "USER_TASK WORKFLOW_EVENT STRUCT TASK_WORKER_GROUP"),
         ),
     ),
-    "eraser": Role("Erases the values of finished runs and jobs, which nobody can undo.", _acls(("ERASE", "WORKFLOW"))),
+    "eraser": Role(
+        "Finds and reads runs and jobs, and erases the values of finished ones, which nobody can undo.",
+        _acls(
+            ("VIEW ERASE", "WORKFLOW"),
+            ("VIEW", "TASK USER_TASK EXTERNAL_EVENT WORKFLOW_EVENT STRUCT TASK_WORKER_GROUP"),
+        ),
+    ),
     "backend": Role(
         "An application: starts runs and jobs, sends events, and answers forms in the name of its users.",
         _acls(

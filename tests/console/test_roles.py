@@ -181,9 +181,19 @@ def test_an_operators_reasons_are_recorded_with_their_name(visit):
     expect(rows(region(page, "Who did what"))).to_contain_text(actions)
 
 
+def test_an_eraser_finds_a_customers_run_and_erases_it(visit):
+    page = visit("erin", "eraser")
+    find(page, "ada okafor")
+    page.get_by_role("link", name="loan-1700").click()
+    answer(page, "Erase", {})
+    expect(page.get_by_text("This run was erased by erin")).to_be_visible()
+    find(page, "ada okafor")
+    expect(rows(page).get_by_role("link")).to_have_text(["loan-1420", "loan-310"])
+
+
 STARTERS = {"operator", "backend", "deployer"}
 REPAIRERS = {"operator", "deployer"}
-WITH_ACTIONS = STARTERS | {"worker"}
+WITH_ACTIONS = STARTERS | {"worker", "eraser"}
 """The roles that can change more than forms."""
 HIDDEN = {"backend": ["queues"], "worker": ["queues", "events"]}
 """The pages of `ACTIONS` that a role cannot read."""
