@@ -1,7 +1,9 @@
 """After the steps of the guide, an erased run's marker is in no file of any node, and in no object."""
 
 import asyncio
+import json
 
+import httpx
 import pytest
 
 from konik.sdk import Client, File, Worker, ask, collect_objects, configure_values, workflow
@@ -12,6 +14,8 @@ from tests.processes.server_processes import Cluster
 from tests.processes.test_guests import keep_link, links, send
 from tests.processes.test_large_copies import blocks_in
 from tests.workflows.erasure.planted import MARKER, TASKS, Ballot, Person, Review, Risk, claim, lines, paid
+from tests.workflows.webhooks import shop
+from tests.workflows.webhooks.test_listener import SECRET, standard
 
 pytestmark = pytest.mark.slow
 
@@ -19,6 +23,7 @@ pytestmark = pytest.mark.slow
 @workflow
 def with_scan(person: Person, scan: File) -> str:
     ask(Person, guest=f"{person.name}@example.org", notify=keep_link)
+    shop.refunded.wait(person.name)
     return claim(person)
 
 
@@ -48,6 +53,10 @@ async def finish_claim(addresses, public):
             run = await client.start(with_scan.options(id="claim-1"), Person(MARKER, f"Dear {MARKER}"), scan)
             token = (await asyncio.to_thread(links.get, timeout=60)).partition("#")[2]
             assert [send(public, token, route, name=MARKER) for route in ("draft", "answer")] == [204, 204]
+            body = json.dumps({"type": "refunded", "data": {"order": MARKER, "cents": 1, "payer": MARKER}})
+            httpx.post(
+                f"http://{public}/webhooks/default/bank", content=body, headers=standard(body)
+            ).raise_for_status()
             for event in (paid, lines, lines):
                 await client.send(event, MARKER, MARKER)
             form = await open_form(client, run)
@@ -72,6 +81,8 @@ def cluster(tmp_path, monkeypatch):
     configure_values(objects=tmp_path / "objects")
     options = {"follow_clock_jumps": True, "has_public": True}
     with Cluster(tmp_path, command=lambda node: jumping_server.COMMAND, **options) as cluster:
+        cluster.webhook_secrets.mkdir(exist_ok=True)
+        (cluster.webhook_secrets / "default.bank").write_text(SECRET)
         yield cluster.bootstrap()
     configure_values()
 

@@ -33,6 +33,7 @@ from tests.workflows.erasure.planted import (
     traces,
 )
 from tests.workflows.guests import harness as guests
+from tests.workflows.webhooks import shop
 
 
 def steps(cluster, run):
@@ -195,3 +196,14 @@ def test_a_guest_loses_the_address_and_the_whole_answer():
     assert erased(cluster, run) == []
     [answer] = cluster.answers().forms
     assert (answer.user, answer.caller, answer.values) == (None, "guest", {})
+
+
+def test_a_webhook_keeps_only_the_delivery_that_no_run_has_taken_until_its_incident_is_aborted():
+    cluster = Cluster(shop.buy)
+    cluster.deliver(shop.bank, shop.payment(MARKER, payer=MARKER), id=MARKER)
+    assert erased(cluster, cluster.start(shop.buy, MARKER)) == []
+
+    cluster.deliver(shop.bank, shop.payment(MARKER, amount=MARKER))
+    assert traces(cluster.engine)
+    cluster.abort_incident(*cluster.incidents())
+    assert traces(cluster.engine) == []
