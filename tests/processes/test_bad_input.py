@@ -17,6 +17,7 @@ from littlehorse.workflow import Workflow, WorkflowThread
 
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest
+from konik.api.pb.forms_pb2 import GuestRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest, PutWfSpecRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
@@ -42,7 +43,8 @@ OBJECT_BYTES_MAX = 1_047_000
 BY_NAME = {rpc.name: rpc for rpc in RPCS.values()}
 POLL_TASK, AWAIT = BY_NAME["PollTask"], BY_NAME["AwaitWorkflowEvent"]
 STREAMS = {POLL_TASK.path: PollTaskRequest, WORK: WorkRequest}
-UNARY = [rpc for rpc in RPCS.values() if rpc is not POLL_TASK]
+FOR_GUESTS = [rpc for rpc in RPCS.values() if rpc.request is GuestRequest]
+UNARY = [rpc for rpc in RPCS.values() if rpc is not POLL_TASK and rpc not in FOR_GUESTS]
 
 Code = grpc.StatusCode
 PRECISE = {
@@ -193,6 +195,7 @@ def test_bytes_that_are_no_message_are_refused_by_every_rpc(raw_api: RawApi, raw
         answer = raw_api.call(rpc, raw)
         assert answer.code is Code.INVALID_ARGUMENT, f"{rpc.name}: {answer}"
         assert f"cannot be read as {rpc.request.DESCRIPTOR.name}:" in answer.text
+    assert {raw_api.call(rpc, raw).code for rpc in FOR_GUESTS} == {Code.PERMISSION_DENIED}
     for path in STREAMS:
         assert raw_api.stream(path, raw).code is Code.INVALID_ARGUMENT
     assert raw_api.everything() == before

@@ -106,10 +106,11 @@ ACTIONS = [
     ("ResolveIncident", -1, "set", in_bulk("repair_incident", set={"cents": 2})),
     ("ResolveIncident", 1, "dismissed", lambda c, run: (run.abort(), in_bulk("abort_incident")(c, run))),
 ]
-WITH_OWN_TESTS = """StartOwnRun SendOwnRequest AnswerOwnForm EraseWfRun
+WITH_OWN_TESTS = """StartOwnRun SendOwnRequest AnswerOwnForm AnswerGuestForm EraseWfRun
     RunWf CompleteUserTaskRun DeleteWfRun CreateBulkJob PutSwitchRule ApplyWorkflowMigrationPlan
     ControlWfRuns MigrateWfSpec TriggerSchedule BackfillSchedule PutExternalEvent PutCorrelatedEvent PutRequest"""
-ONLY_IN_THE_FORM = "SaveUserTaskRunProgress PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment"
+ONLY_IN_THE_FORM = """SaveUserTaskRunProgress PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment
+    SaveGuestForm ChargeGuestUpload"""
 DATA_FOR_THE_CODE = """DeleteCorrelatedEvent ReportTask CompleteTask RenewLease
     PutCheckpoint AcquireTaskPermit ReleaseTaskPermit"""
 OF_NO_RUN = """PutTenant PutPrincipal DeletePrincipal PutQuota DeleteQuota PutLimit OverrideLimit DeleteLimit

@@ -52,7 +52,9 @@ class FakeNode:
     """The `Partitions` of node n1. It has one partition until `place` is called."""
 
     def __init__(self, data: Path) -> None:
-        self.config: Any = SimpleNamespace(node="n1", data_dir=data, tls=None, listeners={}, disk_reserve_bytes=0)
+        self.config: Any = SimpleNamespace(
+            node="n1", data_dir=data, tls=None, tls_listeners={}, public=None, disk_reserve_bytes=0
+        )
         self.config.min_election_timeout_s, self.config.max_election_timeout_s = 0.3, 0.6
         self.unserved: set[int] = set()
         self.routing = routing.SINGLE
