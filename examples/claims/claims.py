@@ -1,4 +1,4 @@
-"""An insurance claim: a model drafts its items, an adjuster checks them, two of three approve, and the insurer pays."""
+"""An insurance claim: an agent starts it, a model drafts its items, people check and approve them, and a bank pays."""
 
 import os
 from dataclasses import dataclass, field
@@ -7,12 +7,14 @@ from decimal import Decimal
 from enum import Enum
 from typing import Annotated
 
+import bank
 from msgspec import Meta
 
 from konik.sdk import (
     Answer,
     Assignment,
     Buttons,
+    Calendar,
     Event,
     Failure,
     File,
@@ -20,27 +22,43 @@ from konik.sdk import (
     Labels,
     Masked,
     Multiline,
+    Request,
     Total,
+    Webhook,
     ask,
     first,
+    interrupt,
     reassign,
+    reminder,
+    run_id,
     stage,
+    started_by,
     task,
     task_context,
+    wait_until,
     workflow,
 )
 
 Euros = Annotated[Decimal, Meta(ge=0, multiple_of=0.01), Total()]
 
-withdrawn = Event("claim-withdrawn", str)
-"""Its key is the claim's number, and its content the reason."""
+office = Calendar("Europe/Berlin")
+"""Monday to Friday. With the `holidays` package, add `holidays=holidays.DE()`."""
+
+withdraw = Request("withdraw", by_starter=True)
+
+paid = Event("claim-paid", str)
+"""Its key is the run's id, and its content the bank's booking number."""
+
+confirmation = Webhook(
+    "bank", paid, signature="standard", when={"type": "transfer.booked"}, key="data.reference", content="data.booking"
+)
 
 
 @dataclass
 class Claim:
-    number: str
+    policy: str
     claimant: str
-    agent: Annotated[str, Meta(description="The login of the employee who is in contact with the claimant.")]
+    email: Annotated[str, Meta(description="The claimant's address. It gets a link if documents are missing.")]
     damaged_on: date
     what_happened: Annotated[str, Multiline()]
     iban: Masked[str]
@@ -90,6 +108,7 @@ class Vote:
 class Settlement:
     amount: Decimal
     approved_by: list[str]
+    booking: str = ""
 
 
 class Rejected(Failure):
@@ -97,7 +116,11 @@ class Rejected(Failure):
 
 
 class Withdrawn(Failure):
-    content: str
+    pass
+
+
+class TooLate(Failure):
+    pass
 
 
 PRICES = {
@@ -124,41 +147,48 @@ def draft_items(documents: list[File]) -> list[Item]:
 def mail_link(form: Assignment) -> None:
     if form.user != form.caller:  # A person who has claimed a form needs no mail about it.
         console = os.environ.get("CLAIMS_CONSOLE", "http://localhost:4023")
-        print(f"Mail to {form.user or form.group}: {form.title}\n  {console}/#/forms/{form.id}", flush=True)
+        link = form.url or f"{console}/#/forms/{form.id}"  # A guest's link is a secret. A real task must not print it.
+        print(f"Mail to {form.user or form.group}: {form.title}\n  {link}", flush=True)
 
 
 @task
-def transfer(iban: Masked[str], amount: Decimal) -> None:
-    """A real payment passes the idempotency key to the bank, because a task can run again."""
-    print(f"Paid {amount} to {iban[:4]}… ({task_context().idempotency_key})", flush=True)
+def transfer(iban: Masked[str], amount: Decimal, reference: str) -> None:
+    """It passes the idempotency key, because a task can run again."""
+    bank.transfer(iban, amount, reference, task_context().idempotency_key)
 
 
 def shown(claim: Claim, documents: list[File]) -> Claim:
-    return Claim(claim.number, claim.claimant, claim.agent, claim.damaged_on, claim.what_happened, "", documents)
+    return Claim(claim.policy, claim.claimant, claim.email, claim.damaged_on, claim.what_happened, "", documents)
 
 
 def assess(claim: Claim, documents: list[File]) -> Answer[Assessment]:
-    """Asks an adjuster until the adjuster decides. It adds the agent's further uploads to `documents`."""
+    """Asks an adjuster until the adjuster decides. It adds the claimant's further uploads to `documents`."""
     draft = Assessment(draft_items(claim.documents), Decision.PROPOSE)
     while True:
         stage("Being assessed")
         checked = ask.answer(
             Assessment,
             group="adjusters",
-            title=f"Assess {claim.number}, {claim.claimant}",
+            title=f"Assess {claim.policy}, {claim.claimant}",
             show=shown(claim, documents),
             initial=draft,
-            exclude=[claim.agent],
+            exclude=[started_by()],
             notify=mail_link,
-            due=timedelta(days=2),
-            escalate=[reassign(timedelta(days=5), group="senior-adjusters")],
+            due=office.after(days=2),
+            escalate=[reassign(office.after(days=5), group="senior-adjusters")],
             comments=True,
         )
         if checked.value.decision is not Decision.ASK:
             return checked
         stage("Waiting for documents")
-        title = f"More documents for {claim.number}, {claim.claimant}"
-        documents += ask(Documents, user=claim.agent, title=title, notes=checked.value.reason, notify=mail_link).files
+        documents += ask(
+            Documents,
+            guest=claim.email,
+            title=f"More documents for your claim under {claim.policy}",
+            notes=checked.value.reason,
+            notify=mail_link,
+            reminders=[reminder(timedelta(days=7), mail_link)],
+        ).files
         draft = Assessment(checked.value.items, Decision.PROPOSE)
 
 
@@ -182,7 +212,7 @@ def decide(claim: Claim) -> Settlement:
         until=is_decided,
         title=f"Approve {amount} for {claim.claimant}",
         show=Proposal(shown(claim, documents), checked.value.items, checked.value.reason, comments),
-        exclude=[claim.agent, checked.user],
+        exclude=[started_by(), checked.user],
         notify=mail_link,
     )
     approvers = [vote.user for vote in votes if vote.value.is_approved]
@@ -191,18 +221,28 @@ def decide(claim: Claim) -> Settlement:
     return Settlement(amount, approvers)
 
 
-def await_withdrawal(number: str) -> Settlement:
-    raise Withdrawn(withdrawn.wait(number))
-
-
-@workflow(searchable=["claim.number", "claim.claimant"])
+@workflow(searchable=["claim.policy", "claim.claimant"])
 def settle(claim: Claim) -> Settlement:
+    is_withdrawn = False
+    is_decided = False
+
+    @interrupt(withdraw)
+    def on_withdraw() -> None:
+        nonlocal is_withdrawn
+        if is_decided:
+            raise TooLate("The payment has been ordered.")
+        is_withdrawn = True
+
     try:
-        settlement = first(lambda: decide(claim), lambda: await_withdrawal(claim.number))
+        settlement = first(lambda: decide(claim), lambda: wait_until(lambda: is_withdrawn))
+        if settlement is None or is_withdrawn:
+            raise Withdrawn("The claim is closed.")
     except (Rejected, Withdrawn):
         stage("Closed without payment")
         raise
+    is_decided = True
     stage("Being paid")
-    transfer(claim.iban, settlement.amount)
+    transfer(claim.iban, settlement.amount, run_id())
+    settlement.booking = paid.wait(run_id())
     stage("Paid")
     return settlement

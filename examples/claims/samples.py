@@ -44,6 +44,14 @@ def invoice() -> File:
 
 DOCUMENTS = [photo("floor.png", 130), photo("corner.png", 70), invoice()]
 CLAIMS = [
-    Claim(f"C-{number}", name, "sam", date(2027, 1, 2), "The dishwasher leaked.", "DE02120300000000202051", DOCUMENTS)
+    Claim(
+        f"P-{number}",
+        name,
+        f"{name.split()[0].lower()}@example.com",
+        date(2027, 1, 2),
+        "The dishwasher leaked.",
+        "DE02120300000000202051",
+        DOCUMENTS,
+    )
     for number, name in enumerate(("Ada Okafor", "Ben Larsen", "Chen Wei"), 1041)
 ]

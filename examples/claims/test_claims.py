@@ -1,12 +1,12 @@
 """These tests need no server, and skip the days of waiting."""
 
 from collections.abc import Iterator
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
 
 import pytest
-from claims import Documents, Vote, settle, withdrawn
+from claims import Documents, Settlement, TooLate, Vote, confirmation, settle, withdraw
 from samples import CLAIMS, photo
 
 from konik.sdk import InvalidArgument, PermissionDenied, configure_values
@@ -16,7 +16,7 @@ from konik.testing import Cluster
 @pytest.fixture
 def cluster(tmp_path: Path) -> Iterator[Cluster]:
     configure_values(objects=tmp_path)
-    yield Cluster(settle)
+    yield Cluster(settle, now=datetime(2027, 1, 8, 9, tzinfo=UTC))  # A Friday.
     configure_values()
 
 
@@ -31,21 +31,33 @@ def vote(cluster: Cluster, user: str, is_approved: bool = True) -> None:
     cluster.answer(Vote(is_approved), user)
 
 
-def test_the_corrected_amount_is_paid_after_two_approvals(cluster: Cluster) -> None:
+def upload(cluster: Cluster, mails: pytest.CaptureFixture[str]) -> None:
+    cluster.answer(Documents([photo("wall.png", 20)]), link=mails.readouterr().out.split()[-1])
+
+
+def test_the_corrected_amount_is_paid_after_two_approvals(cluster: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
     run = cluster.start(settle, CLAIMS[0])
     assess(cluster, "ask for documents", granted="1500.00")
-    cluster.answer(Documents([photo("wall.png", 20)]), "sam")
+    upload(cluster, capsys)
     assess(cluster)
     vote(cluster, "rita")
     vote(cluster, "colin", is_approved=False)
     vote(cluster, "dana")
-    assert (run.result.amount, run.result.approved_by) == (Decimal("3866.90"), ["rita", "dana"])
+    with pytest.raises(TooLate):
+        cluster.request(run, withdraw)
+    cluster.deliver(confirmation, {"type": "transfer.booked", "data": {"reference": run.id.id, "booking": "B-7"}})
+    assert run.result == Settlement(Decimal("3866.90"), ["rita", "dana"], "B-7")
 
 
-def test_the_approvers_see_the_documents_that_the_agent_has_added(cluster: Cluster) -> None:
+def test_the_assessment_is_due_in_two_working_days(cluster: Cluster) -> None:
+    cluster.start(settle, CLAIMS[0])
+    assert [f"{form.due:%A}" for form in cluster.forms()] == ["Tuesday"]
+
+
+def test_the_approvers_see_the_documents_of_the_claimant(cluster: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
     cluster.start(settle, CLAIMS[0])
     assess(cluster, "ask for documents")
-    cluster.answer(Documents([photo("wall.png", 20)]), "sam")
+    upload(cluster, capsys)
     assess(cluster)
     (row,) = cluster.inbox().forms
     names = [file["name"] for file in cluster.form(row.id).shown["claim"]["documents"]]
@@ -60,7 +72,8 @@ def test_an_adjuster_cannot_change_what_was_claimed(cluster: Cluster) -> None:
 
 
 def test_nobody_has_two_parts_in_one_claim(cluster: Cluster) -> None:
-    cluster.start(settle, CLAIMS[0])
+    with cluster.called_by("sam"):
+        cluster.start(settle, CLAIMS[0])
     assess(cluster)
     vote(cluster, "rita")
     for user in ("sam", "carol", "rita"):
@@ -72,7 +85,7 @@ def test_a_withdrawal_closes_the_vote(cluster: Cluster) -> None:
     run = cluster.start(settle, CLAIMS[0])
     assess(cluster)
     cluster.skip(timedelta(days=3))
-    cluster.send(withdrawn, CLAIMS[0].number, "sold the flat")
+    cluster.request(run, withdraw)
     assert (run.failure, cluster.forms()) == ("withdrawn", [])
 
 

@@ -21,6 +21,7 @@ from tests.processes.authority import Authority
 
 with pytest.MonkeyPatch.context() as patch:
     patch.syspath_prepend(ROOT / "examples" / "claims")
+    import bank
     from claims import settle
     from samples import CLAIMS, photo
 
@@ -85,9 +86,15 @@ def client(tmp_path_factory, provider, address):
     configure_values(objects=directory / "objects")
     tasks = [*loan.tasks, *settle.tasks]
     with (
-        working(directory / "nodes", 1, [loan, settle], tasks, grant, tables=lambda node: listener) as cluster,
+        working(
+            directory / "nodes", 1, [loan, settle], tasks, grant, tables=lambda node: listener, has_public=True
+        ) as cluster,
         SyncClient(cluster.addresses) as client,
+        pytest.MonkeyPatch.context() as patch,
     ):
+        cluster.webhook_secrets.mkdir()
+        (cluster.webhook_secrets / "default.bank").write_text(bank.SECRET)
+        patch.setenv("CLAIMS_PUBLIC_LISTENER", cluster.public["node-1"])
         yield client
     configure_values()
 
@@ -197,8 +204,8 @@ def test_a_loan_is_paid_after_three_different_people_have_approved_it(visit, cli
     assert (str(payment.amount), payment.approved_by) == ("11500.10", ["carol", "rita", "colin"])
 
 
-def test_a_claims_department_settles_a_claim(visit, client, images):
-    run = client.start(settle.options(id="C-1041"), replace(CLAIMS[0], agent="Sam"))
+def test_a_claims_department_settles_a_claim(visit, browser, client, images, capsys):
+    run = client.start(settle.options(id="C-1041"), CLAIMS[0])
     [form] = eventually(lambda: client.forms(run), "the assessment is open")
 
     lena = visit("lena", f"/#/forms/{form.id}")
@@ -218,16 +225,19 @@ def test_a_claims_department_settles_a_claim(visit, client, images):
     button(ada, "Ask for documents").click()
     expect(ada.get_by_role("region", name="Answer").locator("td.changed")).to_have_text(re.compile("1820,00.*1500,5"))
 
-    sam = visit("sam", "/#/forms/mine")
-    sam.get_by_role("link", name="More documents for C-1041").click()
+    [link] = eventually(lambda: re.findall(r"http\S+/guest/#\w+", capsys.readouterr().out), "the claimant's mail")
     drawing = {"name": "plan.svg", "mimeType": "image/png", "buffer": b"<svg onload='alert(1)'/>"}
     picture = {"name": "wall.png", "mimeType": "image/png", "buffer": photo("wall.png", 20).content}
-    field(sam, "Files").set_input_files([picture, drawing])
-    expect(button(sam, "Remove plan.svg")).to_be_visible()
-    button(sam, "Answer").click()
+    with browser.new_context() as context:
+        claimant = context.new_page()
+        claimant.goto(link)
+        field(claimant, "Files").set_input_files([picture, drawing])
+        expect(button(claimant, "Remove plan.svg")).to_be_visible()
+        button(claimant, "Send").click()
+        expect(claimant.get_by_role("heading", name="Thank you")).to_be_visible()
 
     ada.goto("/#/forms/groups")
-    ada.get_by_role("link", name="Assess C-1041").click()
+    ada.get_by_role("link", name="Assess P-1041").click()
     expect(ada.get_by_role("img", name="wall.png")).to_be_visible()
     expect(ada.get_by_role("link", name="plan.svg")).to_be_visible()
     expect(ada.get_by_role("img", name="plan.svg")).to_have_count(0)

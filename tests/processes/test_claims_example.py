@@ -12,10 +12,18 @@ from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.sdk import SyncClient
 from tests.polling import eventually
 from tests.ports import free_ports
+from tests.processes.test_http_api import post
 
 pytestmark = pytest.mark.slow
 
 SCRIPT = Path(__file__).parents[2] / "examples" / "claims" / "run.py"
+
+
+def deliveries(port):
+    listed = post(
+        f"127.0.0.1:{port + DEV_PORT_OFFSETS[2]}", "/konik.v1.Overview/ListWebhookDeliveries", {"name": "bank"}
+    )
+    return [delivery["caller"] for delivery in listed.json.get("results", ()) if delivery["state"] == "DELIVERED"]
 
 
 def test_it_pays_a_claim_and_takes_its_cluster_down_at_ctrl_c(tmp_path):
@@ -23,12 +31,13 @@ def test_it_pays_a_claim_and_takes_its_cluster_down_at_ctrl_c(tmp_path):
     command = [sys.executable, SCRIPT, "--port", str(port)]
     with output.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as process:
         try:
-            eventually(lambda: "Assess C-1041" in output.read_text(), "a mail", why_not=output.read_text)
+            eventually(lambda: "Assess P-1041" in output.read_text(), "a mail", why_not=output.read_text)
             with SyncClient(f"127.0.0.1:{port}") as client:
                 for user in ("carol", "rita", "colin"):
                     form = client.form(eventually(lambda: client.inbox(title="ada").forms, "a form")[0].id)
                     client.answer(form.run, form.values or {"is_approved": True}, user, id=form.id)
-            eventually(lambda: "Paid 4186.90" in output.read_text(), "the payment", why_not=output.read_text)
+            assert eventually(lambda: deliveries(port), "a confirmation", why_not=output.read_text) == ["webhook:bank"]
+            assert "Paid 4186.90" in output.read_text()
         finally:
             process.send_signal(signal.SIGINT)
     assert process.returncode == 0 and "Traceback" not in output.read_text()
