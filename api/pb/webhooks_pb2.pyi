@@ -158,16 +158,6 @@ class WebhookDelivery(_message.Message):
     is_repeated: bool
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., webhook: _Optional[str] = ..., event: _Optional[str] = ..., state: _Optional[_Union[WebhookDelivery.State, str]] = ..., received_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., remembered_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., caller: _Optional[str] = ..., github_event: _Optional[str] = ..., lost_events: _Optional[int] = ..., is_masked: bool = ..., body: _Optional[str] = ..., is_repeated: bool = ...) -> None: ...
 
-class ListWebhookDeliveriesRequest(_message.Message):
-    __slots__ = ("bookmark", "limit", "name")
-    BOOKMARK_FIELD_NUMBER: _ClassVar[int]
-    LIMIT_FIELD_NUMBER: _ClassVar[int]
-    NAME_FIELD_NUMBER: _ClassVar[int]
-    bookmark: bytes
-    limit: int
-    name: str
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., name: _Optional[str] = ...) -> None: ...
-
 class WebhookDeliveryList(_message.Message):
     __slots__ = ("results", "bookmark")
     RESULTS_FIELD_NUMBER: _ClassVar[int]

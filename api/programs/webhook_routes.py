@@ -16,19 +16,21 @@ PATH: Final = "/webhooks/{tenant}/{name}"
 def at(document: Json, path: str) -> Json:
     """Returns the part at a dotted path, or None. A number selects an item of a list."""
     for name in path.split(".") if path else ():
-        if isinstance(document, list):
-            document = {str(index): item for index, item in enumerate(document)}
-        document = document.get(name) if isinstance(document, dict) else None
+        if isinstance(document, list) and name.isascii() and name.isdigit() and int(name) < len(document):
+            document = document[int(name)]
+        else:
+            document = document.get(name) if isinstance(document, dict) else None
     return document
 
 
 def wants(route: WebhookRoute, document: Json, github_event: str) -> bool:
     """GitHub's `ping` is only for a route that names it."""
-    when = {condition.path: condition.json for condition in route.when}
-    if github_event == "ping" and GITHUB_EVENT not in when:
-        return False
-    found = {path: github_event if path == GITHUB_EVENT else at(document, path) for path in when}
-    return all(isinstance(part, str | int) and json.dumps(part) == when[path] for path, part in found.items())
+    for condition in route.when:
+        part = github_event if condition.path == GITHUB_EVENT else at(document, condition.path)
+        is_short = isinstance(part, int) or (isinstance(part, str) and len(part) < len(condition.json))
+        if not is_short or json.dumps(part) != condition.json:
+            return False
+    return github_event != "ping" or any(condition.path == GITHUB_EVENT for condition in route.when)
 
 
 def overlap(routes: Sequence[WebhookRoute]) -> str | None:

@@ -126,7 +126,7 @@ async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any
         found += [_incident(each, await error_of(client, each.latest, each.step.label)) for each in page.results]
         is_incomplete |= page.incomplete
     # A workflow that has incidents exists, so only an empty list costs the extra call.
-    if name and not found and await latest_version(client, name) is None:
+    if name and not found and not name.startswith("webhook:") and await latest_version(client, name) is None:
         raise _unknown(name)
     if is_incomplete:
         log.warning("The cluster is still adding the runs from before its upgrade, so some incidents may be missing.")

@@ -5,8 +5,9 @@ from typing import Any
 
 from konik.api.pb.webhooks_pb2 import PutWebhookRequest, WebhookDef
 from konik.api.programs.webhook_routes import overlap
-from konik.sdk.errors import DeployError
+from konik.sdk.errors import AlreadyExists, DeployError
 from konik.sdk.language.primitives import Event
+from konik.sdk.logs import logger
 from konik.sdk.registration import unchanged
 from konik.sdk.transport.interfaces import Caller
 
@@ -25,4 +26,13 @@ def requests_of(events: Iterable[Event[Any]], *, is_deploy: bool) -> list[PutWeb
 
 
 async def register(client: Caller, requests: Iterable[PutWebhookRequest]) -> list[WebhookDef]:
-    return [await unchanged.put(client, "PutWebhook", request, WebhookDef) for request in requests]
+    """A process with older code must still start, so only a deploy fails for a conflict with the deployed routes."""
+    registered = list[WebhookDef]()
+    for request in requests:
+        try:
+            registered.append(await unchanged.put(client, "PutWebhook", request, WebhookDef))
+        except AlreadyExists as conflict:
+            if not request.unless_known:
+                raise
+            logger(__name__).warning("%s", conflict.message)
+    return registered

@@ -79,7 +79,7 @@ _FIELDS_BY_LIMIT: Final = {
         PutWebhookRequest.name PutWebhookRequest.signature DeleteWebhookRequest.name DeleteWebhookRequest.event
         WebhookRoute.event WebhookRoute.key WebhookRoute.content ListWebhooksRequest.name
         DeliverWebhookRequest.name DeliverWebhookRequest.id DeliverWebhookRequest.github_event
-        ListWebhookDeliveriesRequest.name WebhookRoute.Condition.path WebhookRoute.Condition.json
+        WebhookRoute.Condition.path WebhookRoute.Condition.json
         Header.name CompleteTaskRequest.signature StreamChunk.name ReadStreamRequest.name
         GetStreamAddressRequest.name WorkRequest.previous_mailbox ReportTaskRun.disowned_by
         RetryDelay.closes_limit PollTaskRequest.queue GetLimitKeyRequest.permit
@@ -145,7 +145,7 @@ _FIELDS_BY_LIMIT: Final = {
         ListAnswersRequest.bookmark ListAnswersRequest.user_id ListRunRowsRequest.bookmark
         ListFormsRequest.assignee ConvertAnswerRequest.user_id
         ListSchemasRequest.bookmark ListOwnRunsRequest.bookmark SearchWfRunRequest.started_by
-        ListWebhooksRequest.bookmark ListWebhookDeliveriesRequest.bookmark
+        ListWebhooksRequest.bookmark
         FindRunsRequest.bookmark FindRunsRequest.text
         ListClaimsRequest.bookmark ReadStreamRequest.after StreamChunk.pieces[] StreamChunk.tags[] Header.value
     """,

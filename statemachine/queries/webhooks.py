@@ -3,7 +3,6 @@
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, READ
 from konik.api.pb.webhooks_pb2 import (
-    ListWebhookDeliveriesRequest,
     ListWebhooksRequest,
     WebhookDef,
     WebhookDelivery,
@@ -56,8 +55,8 @@ def list_webhooks(reader: Reader, request: ListWebhooksRequest) -> WebhookList:
     return fill(reader, request, WebhookList(), everything(prefix), pick=pick)
 
 
-@query("ListWebhookDeliveries", ListWebhookDeliveriesRequest, _READ, traits=Traits(filters_names=True))
-def list_deliveries(reader: Reader, request: ListWebhookDeliveriesRequest) -> WebhookDeliveryList:
+@query("ListWebhookDeliveries", ListWebhooksRequest, _READ, traits=Traits(filters_names=True))
+def list_deliveries(reader: Reader, request: ListWebhooksRequest) -> WebhookDeliveryList:
     def pick(raw: bytes) -> bytes | None:
         delivery = webhook_deliveries.find(reader, WfRunId.FromString(raw))
         return delivery.SerializeToString() if delivery is not None and reader.allows(_READ, delivery.event) else None

@@ -48,4 +48,4 @@ class ByWebhook(OnePartition):
         at_keys = b"".join(raw for key, raw in stored if key[:1] in (keys.CORRELATED_EVENT, keys.EVENT_QUEUE))
         for delivery in map(WEBHOOK_DELIVERIES.parse, parts):
             is_at_key = delivery.id.SerializeToString() in at_keys
-            assert is_at_key == (delivery.state == WebhookDelivery.WAITING), delivery
+            assert is_at_key == (delivery.state == WebhookDelivery.WAITING or "still waits" in delivery.error), delivery

@@ -23,6 +23,12 @@ ARRAY = {"array": {"items": [{"int": 1}], "element_type": INT}}
 MAP = {"map": {"entries": [{"key": {"int": 0}, "value": {"int": 1}}], "map_type": {"key_type": INT, "value_type": INT}}}
 STRUCT = {"struct": {**POINT, "struct": {"fields": {"x": {"value": {"int": 1}}}}}}
 
+WEBHOOK = {
+    "name": "bank",
+    "signature": "github",
+    "routes": [{"event": "settled", "when": [{"path": "type", "json": "1"}], "key": "id", "content": "data"}],
+}
+
 VARIABLES = {
     "array": ({"inline_array_def": {"array_type": INT}}, ARRAY),
     "bytes": ({"primitive_type": "BYTES"}, {"bytes": b"b"}),
@@ -132,6 +138,8 @@ def _definitions():
     yield "PutExternalEventDef", {"name": "paid", "correlated_event_config": {}}
     yield "PutWorkflowEventDef", {"name": "told"}
     yield "PutLimit", {"name": "lock", "settings": SETTINGS}
+    yield "PutExternalEventDef", {"name": "settled", "correlated_event_config": {"queue_limit": 1}}
+    yield "PutWebhook", WEBHOOK
     yield "PutSubscription", {"name": "feed"}
 
 
@@ -265,6 +273,9 @@ def world():
         ("RegisterTaskWorker", {"task_worker_id": "worker", "task_def_id": {"name": "work"}}),
         ("PutExternalEvent", {"wf_run_id": {"id": "waiter"}, **paid}),
         ("PutCorrelatedEvent", {"key": "key", **paid}),
+        ("PutWebhook", WEBHOOK | {"name": "new"}),
+        ("DeliverWebhook", {"name": "bank", "id": "1", "body": b'{"type": 1, "id": 1}', "github_event": "push"}),
+        ("DeleteWebhook", {"name": "bank", "event": "settled"}),
         ("DeleteCorrelatedEvent", {"id": {"key": "key", **paid}}),
         ("PutRequest", {"wf_run_id": PYTHON_RUN, "external_event_def_id": {"name": "ask"}}),
         ("CheckEvent", paid),

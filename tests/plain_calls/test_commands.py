@@ -32,7 +32,6 @@ NAMES = {
     "held": "sdk.wf_run_id_text(cluster.start(fails).id)",
     "group": "incident.id",
     "body": "[(file := fixture('tmp_path') / 'body.json').write_text('{\"id\": 1}'), file][1]",
-    "delivery": "[cluster.deliver(webhook, {}), cluster.incidents()[0].latest_run][1]",
     "job": "[cluster.abort_incident(incident), SyncClient.bulk_jobs()[0].id][1]",
     "schedule": "[scheduled.id, cluster.skip(5 * MINUTE)][0]",
     "fixed_group": "[group, cluster.deploy(sdk.workflow(name='fails')(fixed))][0]",
@@ -113,7 +112,6 @@ subscription set all
 subscription set all; subscription delete all
 webhook list
 webhook send {webhook.name} {body}
-webhook delivery {delivery}
 webhook delete {webhook.name}
 queue list
 queue pause + one

@@ -11,7 +11,6 @@ from rich.text import Text
 
 from konik.api.inputs.documents import parse_json, read_text
 from konik.api.pb import webhooks_pb2 as pb
-from konik.api.pb.ids_pb2 import WfRunId
 from konik.sdk.cli.arguments import Yes, confirmed
 from konik.sdk.cli.connection import Certificates, Server, ask_cluster
 from konik.sdk.cli.errors import as_usage_error
@@ -50,21 +49,9 @@ def send(
         parse_json(text := read_text(body))
     request = pb.DeliverWebhookRequest(name=name, id=uuid4().hex, body=text.encode(), github_event=github_event)
     sent = ask_cluster(server, certificates, lambda client: client.call("DeliverWebhook", request, pb.WebhookDelivery))
-    _print(sent)
+    state = pb.WebhookDelivery.State.Name(sent.state).lower()
+    typer.echo(printable(f"{state}: {sent.error}" if sent.error else state))
     raise typer.Exit(int(sent.state in (sent.IGNORED, sent.FAILED)))
-
-
-@app.command()
-def delivery(
-    id: Annotated[str, typer.Argument(help="From `konik incidents runs`.")],
-    server: Server = None,
-    certificates: Certificates = None,
-) -> None:
-    """Show a delivery, with its body if that is kept."""
-    request = WfRunId(id=id)
-    _print(
-        ask_cluster(server, certificates, lambda client: client.call("GetWebhookDelivery", request, pb.WebhookDelivery))
-    )
 
 
 @app.command()
@@ -79,9 +66,3 @@ def delete(
     request = pb.DeleteWebhookRequest(name=name, event=event)
     if yes or confirmed(f"delete the webhook {name}{f' for {event}' if event else ''}?"):
         ask_cluster(server, certificates, lambda client: client.call("DeleteWebhook", request, Empty))
-
-
-def _print(delivery: pb.WebhookDelivery) -> None:
-    state = pb.WebhookDelivery.State.Name(delivery.state).lower()
-    heading = f"{delivery.id.id} {state}" if delivery.state else "ignored: it matches no `when`"
-    typer.echo(printable("\n".join(filter(None, (heading, delivery.error, delivery.body)))))

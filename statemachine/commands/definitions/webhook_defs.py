@@ -13,7 +13,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.limits.names import require_name
 from konik.statemachine.queries import schemas, webhooks
 from konik.statemachine.registry import Traits, command
-from konik.statemachine.rejection import failed_precondition, invalid, not_found
+from konik.statemachine.rejection import already_exists, failed_precondition, invalid, not_found
 from konik.statemachine.storage.tables import WEBHOOK_DEFS, webhook_def_key
 
 _WRITE = (ACL_EXTERNAL_EVENT, WRITE_METADATA)
@@ -22,7 +22,7 @@ _BY_EVENT = Traits(filters_names=True)
 
 @command("PutWebhook", PutWebhookRequest, _WRITE, since=version.WEBHOOKS, traits=_BY_EVENT)
 def put_webhook(context: Context, request: PutWebhookRequest) -> WebhookDef:
-    """Raises INVALID_ARGUMENT, NOT_FOUND for an unknown event, or FAILED_PRECONDITION."""
+    """Raises INVALID_ARGUMENT, NOT_FOUND, FAILED_PRECONDITION, or ALREADY_EXISTS for a conflict of routes."""
     name = request.name
     require_name("Webhook", name)
     if len(name) > limits.WEBHOOK_NAME_CHARACTERS_MAX:
@@ -38,13 +38,13 @@ def put_webhook(context: Context, request: PutWebhookRequest) -> WebhookDef:
         routes = kept + [route for route in request.routes if route.event in changed]
         advice = f"To remove a deployed route, run `konik webhook delete {name} --event EVENT`"
         if kept and request.signature != webhook.signature:
-            raise failed_precondition(
+            raise already_exists(
                 f"the webhook {name} has signature={webhook.signature!r} for {kept[0].event}. {advice}"
             )
         if len(routes) > limits.WEBHOOK_ROUTES_MAX:
             raise failed_precondition(f"the webhook {name} may have {limits.WEBHOOK_ROUTES_MAX} routes. {advice}")
         if problem := webhook_routes.overlap(routes):
-            raise failed_precondition(f"the webhook {name} is ambiguous: {problem}. {advice}")
+            raise already_exists(f"the webhook {name} is ambiguous: {problem}. {advice}")
         known = [*webhook.known, *(_digest(request.signature, _of(request, event)) for event in sorted(changed))]
         webhook = WebhookDef(tenant=context.tenant, name=name, signature=request.signature, routes=routes)
         webhook.known.extend(known[-limits.WEBHOOK_DECLARATIONS_KEPT :])

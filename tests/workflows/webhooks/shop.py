@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from decimal import Decimal
 
-from konik.api.pb.webhooks_pb2 import ListWebhookDeliveriesRequest, WebhookDelivery, WebhookDeliveryList
+from konik.api.pb.webhooks_pb2 import ListWebhooksRequest, WebhookDelivery, WebhookDeliveryList
 from konik.sdk import Event, Webhook, workflow
 
 
@@ -55,7 +55,7 @@ def payment(order="a", amount=5, **more):
 
 
 def deliveries(engine, name="bank"):
-    return engine.get_all("ListWebhookDeliveries", ListWebhookDeliveriesRequest(name=name), WebhookDeliveryList)
+    return engine.get_all("ListWebhookDeliveries", ListWebhooksRequest(name=name), WebhookDeliveryList)
 
 
 def states(engine, name="bank"):

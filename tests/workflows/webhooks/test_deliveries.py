@@ -19,6 +19,7 @@ from konik.api.pb.webhooks_pb2 import (
     WebhookList,
 )
 from konik.sdk import (
+    AlreadyExists,
     DeployError,
     Event,
     FailedPrecondition,
@@ -94,7 +95,7 @@ def test_an_event_that_waits_for_a_month_is_an_incident_and_still_reaches_one_ru
     if is_rescued:
         kit.rescue_incident(incident)
     assert kit.start(buy, "a").result == 5
-    assert (kit.incidents(), kit.start(buy, "a").status) == ([], "RUNNING")
+    assert (kit.incidents("webhook:bank"), kit.start(buy, "a").status) == ([], "RUNNING")
 
 
 @pytest.mark.parametrize("options", [{}, {"queue": 2}])
@@ -157,11 +158,11 @@ def test_a_delivery_whose_key_is_taken_reaches_the_next_run_after_a_rescue(kit):
 
 
 def test_a_rescue_reads_the_body_by_the_corrected_declaration():
-    wrong, feed = waiting_for(int, key="ID")
+    wrong, feed = waiting_for(int, key="ids.1")
     kit = Cluster(wrong)
     run = kit.start(wrong)
-    assert kit.deliver(feed, {"id": "a", "data": 3}) == "failed"
-    kit.deploy(waiting_for(int)[0])
+    assert kit.deliver(feed, {"ids": ["a"], "data": 3}) == "failed"
+    kit.deploy(waiting_for(int, key="ids.0")[0])
     kit.rescue_incident(*kit.incidents())
     assert run.result == 3
 
@@ -250,13 +251,15 @@ def test_a_restarted_worker_does_not_revert_a_deploy_and_restores_a_missing_webh
     assert keys() == ["new"]
 
 
-def test_routes_that_one_delivery_could_match_are_refused(kit):
+def test_routes_that_one_delivery_could_match_are_refused(kit, caplog):
     read, feed = waiting_for(int)
     Webhook("bank", feed.event, signature="standard", key="id", when={"live": True})
     with pytest.raises(DeployError, match="routes to news and to paid"):
         kit.deploy(read, buy)
-    with pytest.raises(FailedPrecondition, match="konik webhook delete bank"):
+    with pytest.raises(AlreadyExists, match="konik webhook delete bank"):
         kit.deploy(read)
+    run_blocking(read.register(kit.client()))
+    assert "konik webhook delete bank" in caplog.text
 
 
 def test_an_event_for_a_handler_is_refused():
