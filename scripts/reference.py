@@ -55,7 +55,7 @@ GROUPS = {
     "Define tasks and workflows": (
         "task Task workflow WorkflowFunction Failure TaskFailed ChildNotStarted InvalidChildId Aborted"
     ),
-    "Wait in a workflow": "sleep Event wait_until timeout Calendar",
+    "Wait in a workflow": "sleep Event Webhook wait_until timeout Calendar",
     "Ask a person": "ask Answer Assignment reminder reassign started_by File",
     "Control a workflow's flow": "parallel first spawn undo restart run_id stage",
     "Talk to a running workflow": "interrupt Request WorkflowEvent",

@@ -411,11 +411,10 @@ class Cluster:
         """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
         self._do(self._client.send(event, key, content, id=id, needs_receiver=needs_receiver))
 
-    def deliver(self, webhook: Webhook, payload: object, *, id: str | None = None, github_event: str = "") -> str:
-        """Delivers a JSON payload as if it were signed. A repetition has the same `id`.
-
-        Returns "delivered", "waiting", "ignored" or "failed". The reason for the last is in `incidents()`.
-        """
+    def deliver(
+        self, webhook: Webhook, payload: object, *, id: str | None = None, github_event: str | None = None
+    ) -> str:
+        """Returns "delivered", "waiting", "ignored" or "failed". A repeated delivery has the same `id`."""
         body = json.dumps(payload).encode()
         request = DeliverWebhookRequest(name=webhook.name, id=id or uuid4().hex, body=body, github_event=github_event)
         delivery = self._do(self._client.call("DeliverWebhook", request, WebhookDelivery))

@@ -1581,12 +1581,6 @@ export interface ListVisitsRequest {
   limit?: number;
 }
 
-export interface ListWebhookDeliveriesRequest {
-  bookmark?: string;
-  limit?: number;
-  name?: string;
-}
-
 export interface ListWebhooksRequest {
   bookmark?: string;
   limit?: number;
@@ -4608,7 +4602,7 @@ export interface Methods {
   "konik.v1.Overview/ListIncidents": [ListIncidentsRequest, IncidentList];
   "konik.v1.Overview/ListIncidentRuns": [ListIncidentRunsRequest, IncidentRunList];
   "konik.v1.Overview/ListWebhooks": [ListWebhooksRequest, WebhookList];
-  "konik.v1.Overview/ListWebhookDeliveries": [ListWebhookDeliveriesRequest, WebhookDeliveryList];
+  "konik.v1.Overview/ListWebhookDeliveries": [ListWebhooksRequest, WebhookDeliveryList];
   "konik.v1.Overview/GetWebhookDelivery": [WfRunId, WebhookDelivery];
   "konik.v1.Overview/ListSchedules": [ListSchedulesRequest, ScheduleList];
   "konik.v1.Overview/CountRecentRuns": [CountRecentRunsRequest, RecentRuns];

@@ -26,24 +26,21 @@ class Webhook:
         signature: Literal["standard", "stripe", "github"],
         key: str,
         when: Mapping[str, str | int | bool] | None = None,
-        content: str = "",
+        content: str | None = None,
     ) -> None:
-        when = {GITHUB_EVENT if path.lower() == GITHUB_EVENT.lower() else path: x for path, x in (when or {}).items()}
+        when = {GITHUB_EVENT if path.lower() == "x-github-event" else path: when[path] for path in when} if when else {}
+        has_scalars = all(isinstance(value, str | int) for value in when.values())
         needs = {
             "an Event, such as Event('paid', Payment)": isinstance(event, Event) and not isinstance(event, Request),
             f"one of the signatures {', '.join(SIGNATURES)}": signature in SIGNATURES,
-            "paths such as 'data.id' for key and content": key and isinstance(key, str) and isinstance(content, str),
-            "one string, integer or boolean for each path of when": all(
-                isinstance(x, str | int) for x in when.values()
-            ),
+            "paths such as 'data.id'": key and isinstance(key, str) and isinstance(content or "", str),
+            "one string, integer or boolean for each path of `when`": has_scalars,
             f"signature='github' to read {GITHUB_EVENT}": signature == "github" or GITHUB_EVENT not in when,
         }
         if unmet := [need for need, is_met in needs.items() if not is_met]:
             raise WorkflowError(f"the webhook {name} needs {unmet[0]}")
         if schema.holds_envelope(event.content):
-            raise WorkflowError(
-                f"the webhook {name} gets plain JSON, so {event.name} cannot be Sealed, Stored or a File"
-            )
+            raise WorkflowError(f"the webhook {name} gets plain JSON, so its event cannot be Sealed, Stored or a File")
         self.name = name
         self.event = event
         self.signature = signature

@@ -20,7 +20,7 @@ _WRITE = (ACL_EXTERNAL_EVENT, WRITE_METADATA)
 _BY_EVENT = Traits(filters_names=True)
 
 
-@command("PutWebhook", PutWebhookRequest, _WRITE, since=version.WEBHOOKS, traits=_BY_EVENT)
+@command("PutWebhook", PutWebhookRequest, _WRITE, "name", since=version.WEBHOOKS, traits=_BY_EVENT)
 def put_webhook(context: Context, request: PutWebhookRequest) -> WebhookDef:
     """Raises INVALID_ARGUMENT, NOT_FOUND, FAILED_PRECONDITION, or ALREADY_EXISTS for a conflict of routes."""
     name = request.name
@@ -77,7 +77,7 @@ def _digest(signature: str, routes: list[WebhookRoute]) -> bytes:
     return blake2b(raw, digest_size=8).digest()
 
 
-@command("DeleteWebhook", DeleteWebhookRequest, _WRITE, since=version.WEBHOOKS, traits=_BY_EVENT)
+@command("DeleteWebhook", DeleteWebhookRequest, _WRITE, "name", since=version.WEBHOOKS, traits=_BY_EVENT)
 def delete_webhook(context: Context, request: DeleteWebhookRequest) -> Empty:
     """Raises NOT_FOUND."""
     webhook = webhooks.require(context, request.name)

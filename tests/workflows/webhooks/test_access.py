@@ -1,6 +1,7 @@
 """Who may declare, send and read webhooks and their deliveries."""
 
 import json
+from contextlib import suppress
 from dataclasses import dataclass
 
 import pytest
@@ -9,7 +10,10 @@ from konik.api.pb import webhooks_pb2 as pb
 from konik.api.pb.event_requests_pb2 import PutCorrelatedEventRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.sdk import Event, Masked, Webhook, workflow
-from konik.statemachine.rejection import Code
+from konik.statemachine.entry import Accepted
+from konik.statemachine.registry import METHODS
+from konik.statemachine.rejection import Code, Rejection
+from konik.statemachine.security import audit
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster
 from konik.testing.engine import Refused
@@ -85,6 +89,23 @@ def test_a_webhook_can_only_deliver_to_itself(kit):
     assert kit.start(buy, "a").result == 5
     kit.engine.principal = own
     assert [webhook.name for webhook in listed(kit.engine)] == ["bank"]
+
+
+def test_a_webhook_has_no_permission_although_the_cluster_is_open(kit):
+    caller = CallerIdentity("webhook:bank", is_webhook=True).pack()
+    admitted = set()
+    for name in (name for name, method in METHODS.items() if method.permission):
+        with suppress(Rejection):
+            kit.engine.machine.authorise(name, "default", caller, b"")
+            admitted.add(name)
+    assert admitted == {"DeliverWebhook", "ListWebhooks"}
+
+
+def test_the_audit_trail_has_nothing_of_a_body(kit):
+    kit.deliver(bank, payment("marker"))
+    records = [audit.record(effect) for effect in kit.engine.effects if isinstance(effect, Accepted)]
+    assert {record.about for record in records if record.method == "PutWebhook"} == {"bank", "stripe"}
+    assert records[-1].method == "DeliverWebhook" and "marker" not in str(records)
 
 
 @dataclass
