@@ -426,7 +426,7 @@ class RunInputs(_message.Message):
     def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[RunInputs.Input, _Mapping]]] = ..., stage: _Optional[str] = ...) -> None: ...
 
 class ClosedForm(_message.Message):
-    __slots__ = ("guid", "repairs_made", "wf_spec_id", "loop_items", "id")
+    __slots__ = ("guid", "repairs_made", "wf_spec_id", "loop_items", "id", "copy")
     class LoopItemsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -439,12 +439,14 @@ class ClosedForm(_message.Message):
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     LOOP_ITEMS_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    COPY_FIELD_NUMBER: _ClassVar[int]
     guid: str
     repairs_made: int
     wf_spec_id: _ids_pb2.WfSpecId
     loop_items: _containers.ScalarMap[str, bytes]
     id: _ids_pb2.UserTaskRunId
-    def __init__(self, guid: _Optional[str] = ..., repairs_made: _Optional[int] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., loop_items: _Optional[_Mapping[str, bytes]] = ..., id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ...) -> None: ...
+    copy: bytes
+    def __init__(self, guid: _Optional[str] = ..., repairs_made: _Optional[int] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., loop_items: _Optional[_Mapping[str, bytes]] = ..., id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., copy: _Optional[bytes] = ...) -> None: ...
 
 class VariableChange(_message.Message):
     __slots__ = ("variable", "next")

@@ -14,7 +14,7 @@ from konik.statemachine.context import Context
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.rejection import failed_precondition
-from konik.statemachine.runs import twins, wf_runs
+from konik.statemachine.runs import form_successors, twins, wf_runs
 from konik.statemachine.runs.events import correlation, guids, key_guards, open_batches
 from konik.statemachine.runs.incidents import compensations, membership, records
 from konik.statemachine.runs.permits import abandoned_locks, claims
@@ -217,6 +217,8 @@ def remove_part(context: Context, part: bytes, key: bytes, raw: bytes) -> None:
     if table is None:
         if part == keys.PART_LISTED_CALL:
             call_lists.remove(context, key)
+        elif part == keys.PART_CLOSED_FORM:
+            form_successors.remove_row(context, key)
         context.txn.delete(key)
         if part == keys.PART_TIMER:
             context.txn.delete(raw)

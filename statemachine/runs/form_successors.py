@@ -68,23 +68,38 @@ def on_closed(at: At, form: UserTaskRun) -> None:
     """Call it when the engine cancels an open form."""
     if not version.REOPENED_FORMS.is_active(at.run.context.txn):
         return _legacy_on_closed(at, form)
-    own, *above = step_places.paths(at.run, form.node_run_id)
-    # A rewind starts a child workflow again as another run, so the rewound run keeps the row.
-    rewound = [path for path in (own, *above) if path[0].run.wf_run.HasField("rewind")]
-    _leave_row(path := rewound[-1] if rewound else own, form)
-    if rewound and siblings.is_seat(form) and _is_last_open_seat(at.run.context, form):
+    _leave_rows(at.run, form)
+    is_rewound = any(path[0].run.wf_run.HasField("rewind") for path in step_places.paths(at.run, form.node_run_id))
+    if is_rewound and siblings.is_seat(form) and _is_last_open_seat(at.run.context, form):
         for seat in votes.seats(at.run.context, form):
-            if seat.status == DONE and (place := _path_like(path, at.run, seat)) is not None:
-                _leave_row(place, seat)
+            if seat.status == DONE:
+                _leave_rows(at.run, seat)
 
 
 def _is_last_open_seat(reader: Reader, form: UserTaskRun) -> bool:
     return all(seat.id == form.id for seat in siblings.of_users(reader, form, None))
 
 
-def _leave_row(path: list[Step], form: UserTaskRun) -> None:
-    row = ClosedForm(id=form.id, loop_items=_loop_items(path))
+def _leave_rows(run: Run, form: UserTaskRun) -> None:
+    """A repair can start a child workflow again as another run, even after it has ended. So the top run has a copy."""
+    paths = [path for path in step_places.paths(run, form.node_run_id) if path[0].run.plan.semantics.has_codec]
+    if len(paths) > 1:
+        _leave_row(paths[-1], form)
+        _leave_row(paths[0], form, copy=_key(paths[-1], form))
+    elif paths:
+        _leave_row(paths[0], form)
+
+
+def _leave_row(path: list[Step], form: UserTaskRun, copy: bytes = b"") -> None:
+    row = ClosedForm(id=form.id, loop_items=_loop_items(path), copy=copy)
     path[0].run.context.txn.put(_key(path, form), row.SerializeToString(deterministic=True))
+
+
+def remove_row(context: Context, key: bytes) -> None:
+    """Also removes its copy."""
+    if copy := ClosedForm.FromString(context.txn.get(key) or b"").copy:
+        context.txn.delete(copy)
+    context.txn.delete(key)
 
 
 def _path_like(model: list[Step], run: Run, form: UserTaskRun) -> list[Step] | None:
@@ -98,14 +113,14 @@ def on_dropped(run: Run, form: UserTaskRun) -> None:
     _legacy_on_dropped(run.context, form)
     if (form.status == CANCELLED or siblings.is_seat(form)) and version.REOPENED_FORMS.is_active(run.context.txn):
         for path in step_places.paths(run, form.node_run_id):
-            run.context.txn.delete(_key(path, form))
+            remove_row(run.context, _key(path, form))
 
 
 def inherit(at: At, form: UserTaskRun, found: Predecessor | None) -> None:
     """Gives a new form the work of its predecessor, if it has one. `found` is the result of `predecessor`."""
     context = at.run.context
     if found is not None:
-        context.txn.delete(found.row)
+        remove_row(context, found.row)
     if (earlier := found.form if found else _legacy_take_predecessor(at, form)) is None:
         return
     if version.REOPENED_FORMS.is_active(context.txn):
@@ -148,7 +163,7 @@ def _search(path: list[Step], at: At, form: UserTaskRun) -> Predecessor | None:
         row = ClosedForm.FromString(raw)
         earlier = _load(context, row.id)
         if earlier is None or (place := _place(context, earlier, path)) is Placement.LATER_ROUND:
-            context.txn.delete(key)
+            remove_row(context, key)
         elif place is Placement.OTHER:
             continue
         elif _has_wording_of(at, form, earlier) or (place is Placement.SAME and _has_items_of(path, row)):

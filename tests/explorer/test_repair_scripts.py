@@ -38,6 +38,9 @@ SCRIPTS = {
         "[Switchable(), Sleep(), Parallel([Form()], [SignOff()])], [Start(), Time(), Work(), Rewind(0, False), Time()]"
     ),
     "draft-in-a-child": "[Repairable(), Child([Form()])], [Start(), Work(), Rewind(0, True)]",
+    "draft-in-a-failed-child": (
+        "[Repairable(), Child([Deadline([Announced()])])], [Start(), Work(), Time(), Rewind(0, False)]"
+    ),
     "draft-before-a-second-form": (
         "[OnInterrupt('calls'), Repairable(), Catch([Form()]), Form()],"
         " [Interrupt('calls'), Start(), Work(), Fail(0), Rewind(0, False)]"

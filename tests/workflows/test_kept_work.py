@@ -321,6 +321,66 @@ def test_a_rewind_of_the_parent_keeps_the_work_in_its_children():
     assert run.result == ["other", DRAFT["note"], "other"]
 
 
+@workflow(deadline=HOUR)
+def hurried(item: str) -> str:
+    return ask(Review, group="adjusters", show=item).note
+
+
+@workflow
+def patient(item: str) -> str:
+    try:
+        return ask(Review, group="adjusters", show=item, deadline=HOUR).note
+    except TimeoutError:
+        return "late"
+
+
+@workflow
+def delegating(item: str) -> str:
+    return hurried(item)
+
+
+@pytest.mark.parametrize("child", [hurried, patient, delegating])
+def test_a_rewind_of_the_parent_keeps_the_work_on_a_form_that_its_child_has_closed(child):
+    @workflow
+    def parent() -> None:
+        fetch()
+        child("roof")
+        sleep(24 * HOUR)
+
+    kit, run, old = opened(parent)
+    for _ in range(2):
+        kit.skip(2 * HOUR)
+        run.rewind(fetch)
+        assert work(kit) == [KEPT] and kit.form(old.id).status == "open"
+
+
+def test_the_next_child_starts_empty():
+    @workflow
+    def parent() -> None:
+        patient("roof")
+        while True:
+            patient("roof")
+
+    kit, _, _ = opened(parent)
+    for _ in range(2):
+        kit.skip(HOUR)
+        assert work(kit) == [EMPTY]
+        work_on(kit, kit.forms()[0])
+
+
+def test_the_closed_forms_of_dropped_children_leave_nothing_in_their_parent():
+    @workflow(keep_steps=10)
+    def parent() -> None:
+        for number in range(100):
+            patient(str(number))
+
+    kit = Cluster(parent)
+    run = kit.start(parent)
+    kit.skip(20 * HOUR)
+    rows = keys.wf_run("default", run.id) + keys.PART_CLOSED_FORM
+    assert 0 < len(list(kit.engine.view.scan(rows, keys.after(rows)))) <= 5
+
+
 def voting(title):
     @workflow(name="settle")
     def settle() -> list[str]:
