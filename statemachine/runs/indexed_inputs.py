@@ -63,10 +63,12 @@ def update(run: Run) -> None:
             known = {path: text for path, text in known.items() if variable_of(path) != name}
     texts = dict(input_texts.texts((field for field in fields if field.path not in known), readable))
     texts |= {path: text for path, text in known.items() if variable_of(path) in readable}
+    inputs = [RunInputs.Input(path=path, text=text) for path, text in sorted(texts.items())]
     if stored is not None and stored.stage:
-        texts |= {each.path: each.text for each in stored.inputs if each.path == stages.PATH}
-    if texts:
-        inputs = [RunInputs.Input(path=path, text=text) for path, text in sorted(texts.items())]
+        inputs += [each for each in stored.inputs if each.path == stages.PATH]
+    if not version.KEPT_STAGES.is_active(context.txn):
+        inputs.sort(key=lambda entry: entry.path)
+    if inputs:
         record = RunInputs(id=run.wf_run.id, wf_spec_name=run.plan.spec.id.name, inputs=inputs)
         record.start_time.CopyFrom(run.wf_run.start_time)
         record.stage = "" if stored is None else stored.stage

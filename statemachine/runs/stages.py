@@ -5,6 +5,7 @@ from konik.api.pb.run_actions_pb2 import RunAction
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs import stages
+from konik.statemachine import version
 from konik.statemachine.context import Reader
 from konik.statemachine.runs import run_actions
 from konik.statemachine.runs.form_options import one_line
@@ -27,6 +28,8 @@ def enter(run: Run, text: str) -> None:
     if text:
         record.inputs.add(path=stages.PATH, text=index_text(VariableValue(str=text)))
     context.save(RUN_INPUTS, key, record)
+    if not record.inputs and version.KEPT_STAGES.is_active(context.txn):
+        context.remove(RUN_INPUTS, key)
     run_actions.record(run, RunAction.STAGE, RunAction(), text)
 
 

@@ -608,6 +608,8 @@ PACKED_STATE: Final = Change(8)
 """A replica stores its state in compressed blocks. No entry's result changes, but earlier releases cannot read them."""
 INDEXED_WORDS: Final = Change(8)
 """The later words of indexed inputs and variables are indexed, and so is the own id of a child."""
+KEPT_STAGES: Final = Change(8)
+"""A move stores a run's stage as the run does: after its indexed inputs. A run with neither has no record of them."""
 COMPLETE_HISTORY: Final = Change(8)
 """An event records its sender, and the assignment of a form that an escalation has made it."""
 RECORDED_OUTAGES: Final = Change(8)

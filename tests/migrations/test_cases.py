@@ -59,6 +59,7 @@ for each in parallel(range(1)):
     paid.wait(key)
     note(key)"""
 RECOMPUTED_CALL = "total = 2\ntotal += flaky(total)\npaid.wait(key)\nnote(str(total))"
+STAGED = "announce_stage(key)\npaid.wait(key)"
 
 CASES = {
     "a failed run that the new code would have compensated": (
@@ -97,6 +98,7 @@ CASES = {
         "note(key)\npaid.wait(key)\nown.wait(key)\nnote(key)",
         [(60, "send", "paid", "first"), (120, "rewind", "note"), (180, "upgrade", 3), (240, MOVE)],
     ),
+    "a stage beside an indexed input": (STAGED, f"{STAGED}\nnote(key)", [(60, MOVE)]),
     "a variable without a known type that is set and then renamed": (
         "total = 1\npaid.wait(key)\nnote(str(total))\ntotal = key",
         "total_renamed = 1\npaid.wait(key)\nnote(str(total_renamed))\ntotal_renamed = key",
@@ -405,6 +407,13 @@ def test_fixed_code_before_the_first_step_keeps_the_deadline_of_its_run(holds, l
     cluster = moved(versions, (300, MOVE), *later, (1_200, "wait"))
     assert len(cluster.calls) == 1 + len(later)
     assert cluster.run().end_time.ToMilliseconds() == cluster.started_ms + 600_000
+
+
+def test_a_stage_that_has_ended_leaves_no_record_in_a_run_without_indexed_inputs():
+    body = 'announce_stage("Waiting")\nnote("")\nannounce_stage("")\npaid.wait("ada")'
+    sources = (version(each, "").source for each in (body, f"{body}\nslow(1)"))
+    masked = "flow(key: Annotated[str, Var(masked=True)])"
+    moved((Version(each.replace("flow(key: str)", masked)) for each in sources), (60, MOVE))
 
 
 def test_a_rescue_before_the_first_step_keeps_the_deadline_of_its_run():
