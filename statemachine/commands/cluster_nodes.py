@@ -35,7 +35,7 @@ from konik.statemachine.metrics import counters
 from konik.statemachine.partitions import backup_records, restores
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs import ids
+from konik.statemachine.runs import ids, sibling_backfill
 from konik.statemachine.runs.incidents import backfill as incident_backfill
 from konik.statemachine.runs.jobs import queue as job_queue
 from konik.statemachine.runs.queues import backfill as call_backfill
@@ -82,6 +82,8 @@ def _begin_changes(context: Context, before: int) -> None:
         queue.recall_unread(context)
     if version.CALL_STATES.is_active(context.txn) and not version.CALL_STATES.is_in(before):
         call_backfill.begin(context)
+    if version.EARLIER_SIBLINGS.is_active(context.txn) and not version.EARLIER_SIBLINGS.is_in(before):
+        sibling_backfill.begin(context)
     if not version.JOB_QUEUES.is_in(before):
         job_queue.restart_all(context)
     if version.PARTIAL_PAUSES.is_active(context.txn) and not version.PAUSED_LIMITS.is_in(before):

@@ -21,6 +21,7 @@ from konik.api.pb.ids_pb2 import (
     NodeRunId,
     TaskDefId,
     TaskRunId,
+    UserTaskRunId,
     WfRunId,
 )
 from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest
@@ -72,6 +73,7 @@ _HOMES: Final[dict[type[Message], Home | None]] = {
     WfRunId: slots.of_wf_run,
     NodeRunId: _run("wf_run_id"),
     TaskRunId: _run("wf_run_id"),
+    UserTaskRunId: _run("wf_run_id"),
     ExternalEventId: _run("wf_run_id"),
     ExternalEvent: _run("id.wf_run_id"),
     AbortWfRunRequest: _run("wf_run_id"),

@@ -578,6 +578,8 @@ GUESTS: Final = Change(8)
 """A form can go to a guest, a reminder can get the assignment, and the cluster stores the setting `public.url`."""
 SINGLE_SEATS: Final = Change(8)
 """An escalation gives a person no second form with the same `distinct` key."""
+EARLIER_SIBLINGS: Final = Change(8)
+"""The open forms from before SIBLING_FORMS are listed too, in the background."""
 PARTIAL_VOTES: Final = Change(8)
 """In this language version, the TimeoutError of a vote can carry the answers so far."""
 UNOPENED_FORMS: Final = Change(8)

@@ -416,6 +416,13 @@ def test_a_stage_that_has_ended_leaves_no_record_in_a_run_without_indexed_inputs
     moved((Version(each.replace("flow(key: str)", masked)) for each in sources), (60, MOVE))
 
 
+def test_a_form_with_a_distinct_key_moves_after_it_has_opened_under_version_6():
+    body = 'ask(Approval, group="sales", distinct=key)'
+    sources = (version(each, "").source for each in (body, f"{body}\nnote(key)"))
+    versions = (Version(each.replace("@workflow", f"{DEFINITIONS['Approval']}\n@workflow")) for each in sources)
+    moved(versions, (60, "upgrade", 6), (60, MOVE))
+
+
 def test_a_rescue_before_the_first_step_keeps_the_deadline_of_its_run():
     options = "deadline=timedelta(minutes=10), hold_failures=timedelta(hours=1)"
     versions = (version(f"letter = key[4]\npaid.wait(key)\nnote('{text}')", options) for text in "ab")

@@ -12,6 +12,7 @@ import msgspec
 import pytest
 from pydantic import BaseModel, Field, SecretStr, create_model
 
+from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, UserTaskRun
 from konik.sdk import (
     Answer,
@@ -32,6 +33,7 @@ from konik.sdk import (
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.client.recordings import record
 from konik.sdk.errors import PermissionDenied, WorkflowSyntaxError
+from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster, rehearse, replay
 from tests.earlier_versions import sdk_of_any_version
@@ -229,6 +231,23 @@ def test_nobody_answers_two_forms_with_one_key_even_while_the_run_is_paused():
     run.resume()
     cluster.answer(Vote(), "ada")
     assert sorted(run.result) == ["ada", "bob"]
+
+
+@pytest.mark.usefixtures("any_version")
+def test_an_answer_releases_a_claim_from_version_6_under_its_key(monkeypatch):
+    monkeypatch.setattr(limits, "INDEXED_LOOKUPS_PER_BATCH", 1)
+    cluster = cluster_of_version(6)
+    cluster.deploy(flow := workflow(two_signers))
+    for _ in range(2):
+        cluster.start(flow)
+    for form in cluster.forms():
+        cluster.claim_form(form.id, user="ada")
+    for number in (7, 8):
+        cluster.engine.call("konik.RaiseVersion", RaiseVersion(version=number))
+        cluster.skip(HOUR)
+    for form in cluster.forms(group="risk"):
+        cluster.answer(Vote(), "ada", id=form.id)
+    assert [form.user for form in cluster.forms()] == [None, None]
 
 
 def test_a_local_run_skips_refused_answers():

@@ -46,7 +46,7 @@ TREATMENTS = {
         ActOnWfRunOfIncident CompareAfterRecovery DeleteWfRunOfBulkJob DrainBacklog FindPassedOverWaiters
         ForwardCorrelatedEvent MigrateWfRun MigrateWfRunOfBulkJob RepairWfRunOfIncident RestartBulkJobs
         ResumeAfterRecovery ReviewBulkJobs ReviewLimitKey RunScheduledWf SettleCorrelationKey SweepClaims
-        SweepLimitKeys TrimFeed MarkPartialPauses""",
+        SweepLimitKeys TrimFeed MarkPartialPauses ListEarlierForm ListEarlierForms""",
 }
 
 
