@@ -65,7 +65,7 @@ GROUPS = {
     "Start runs on a schedule": "Schedule SyncSchedule SCHEDULED_TIME",
     "Run tasks": "Worker Interceptor",
     "Hide, store and convert values": (
-        "Var Masked reveal Words Multiline Sealed Stored configure_values collect_objects convert"
+        "Var Masked reveal Words Sealed Stored configure_values collect_objects convert"
     ),
 }
 """The names that an application uses, by purpose. The other names of `konik.sdk` are on the pages below."""
