@@ -266,7 +266,7 @@ benchmark-json: setup ## Compare the CPU time of a start and of a worker over pl
 	$(V)/python -m scripts.benchmark_json $(OPTIONS)
 	$(V)/python -m scripts.benchmark_json_worker
 
-benchmark-uploads: setup ## Compare a job's latency with and without ten uploads
+benchmark-uploads: setup ## Compare a job's latency with and without ten uploads, or a flood
 	$(V)/python -m scripts.benchmark_uploads
 
 benchmark-peers: comparison-setup ## Compare an order's bytes, CPU and time with DBOS and Restate; needs root and npm; WRITE=--write updates docs/performance.md

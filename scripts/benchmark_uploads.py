@@ -1,13 +1,14 @@
-"""Compares the 99th percentile of a job's latency with and without ten uploads through the leader."""
+"""Compares the 99th percentile of a job's latency with and without ten uploads, or a flood, at the leader."""
 
 import asyncio
 import os
 import statistics
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
+from functools import partial
 from http.client import HTTPConnection
 from multiprocessing import get_context
 from pathlib import Path
@@ -26,6 +27,7 @@ RATIO_MAX = 2.0
 UPLOADS, FILE_BYTES, CHUNK_BYTES = 10, 20_000_000, 250_000
 BYTES_PER_S = 6_250_000
 """Of each upload: 50 Mbit/s."""
+FLOOD_CONNECTIONS = 900
 SECONDS, ROUNDS = 8, 3
 
 
@@ -49,28 +51,45 @@ def upload_for_ever(port: int) -> None:
             raise RuntimeError(f"an upload got the status {status}")
 
 
-def upload_at_once(port: int) -> None:
-    os.nice(19)  # Browsers run on other machines.
-    list(ThreadPoolExecutor(UPLOADS).map(upload_for_ever, [port] * UPLOADS))
+def upload_at_once(client_port: int) -> None:
+    list(ThreadPoolExecutor(UPLOADS).map(upload_for_ever, [client_port + DEV_PORT_OFFSETS[2]] * UPLOADS))
+
+
+async def send_wrong_links(port: int) -> None:
+    while True:
+        with suppress(OSError):
+            reader, writer = await asyncio.open_connection("127.0.0.1", port)
+            writer.write(b"GET /guest/form HTTP/1.1\r\nHost: a\r\n\r\n" * 1000)
+            while await reader.read(1 << 16):
+                pass
+            writer.close()
+
+
+def flood(client_port: int) -> None:
+    async def send_all() -> None:
+        await asyncio.gather(*(send_wrong_links(client_port + DEV_PORT_OFFSETS[3]) for _ in range(FLOOD_CONNECTIONS)))
+
+    asyncio.run(send_all())
 
 
 @contextmanager
-def uploading(port: int) -> Iterator[None]:
-    """The uploads have a process of their own, so that they do not delay the client that measures."""
-    process = get_context("spawn").Process(target=upload_at_once, args=(port,))
+def running(load: Callable[[int], None], client_port: int) -> Iterator[None]:
+    """The load has a process of its own, so that it does not delay the client that measures."""
+    process = get_context("spawn").Process(target=load, args=(client_port,))
     process.start()
+    os.setpriority(os.PRIO_PROCESS, process.pid or 0, 19)  # Its senders run on other machines.
     try:
         yield
     finally:
         process.kill()
 
 
-async def p99_ms(has_uploads: bool) -> float:
+async def p99_ms(load: Callable[[int], None], has_load: bool) -> float:
     async with started(3, Path("build/uploads")) as cluster, Worker(cluster.client, [echo]):
         status = await cluster.whole()
         leader = next(each for each in status.members if each.node == status.leader)
         took = list[float]()
-        with uploading(Address.parse(leader.address).port + DEV_PORT_OFFSETS[2]) if has_uploads else nullcontext():
+        with running(load, Address.parse(leader.address).port) if has_load else nullcontext():
             await asyncio.sleep(2)
             await (await cluster.client.start(echo, "a")).result()
             while sum(took) < SECONDS:
@@ -78,17 +97,19 @@ async def p99_ms(has_uploads: bool) -> float:
                 await (await cluster.client.start(echo, "a")).result()
                 took.append(time.monotonic() - start)
         stored = sum(each.stat().st_size for each in Path("build/uploads").glob("**/objects/**/*") if each.is_file())
-        if has_uploads and stored < UPLOADS * FILE_BYTES:
+        if has_load and load is upload_at_once and stored < UPLOADS * FILE_BYTES:
             raise RuntimeError(f"the uploads have stored only {stored} bytes")
         return statistics.quantiles(took, n=100)[-1] * 1000
 
 
 def main() -> int:
+    rows = []
     with progress(console := Console()) as shown:
-        found = run_measurement(alternate("uploads", [True, False], ROUNDS, p99_ms, shown))
-    row = tables.Row("p99 of a job, beside ten uploads", "{:.1f} ms", found[True], found[False], RATIO_MAX)
-    console.print(Markdown(tables.table(tables.FEATURE_COSTS, [row])))
-    return row.is_missed
+        for name, load in (("ten uploads", upload_at_once), ("a flood at the public listener", flood)):
+            found = run_measurement(alternate(name, [True, False], ROUNDS, partial(p99_ms, load), shown))
+            rows.append(tables.Row(f"p99 of a job, beside {name}", "{:.1f} ms", found[True], found[False], RATIO_MAX))
+    console.print(Markdown(tables.table(tables.FEATURE_COSTS, rows)))
+    return any(row.is_missed for row in rows)
 
 
 if __name__ == "__main__":
