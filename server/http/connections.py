@@ -107,6 +107,8 @@ class HttpConnection(H11Protocol):
     def connection_lost(self, exc: Exception | None) -> None:
         self._leave_port()
         super().connection_lost(exc)
+        # A cycle would keep the connection's buffers until a full collection, which a node rarely makes.
+        cast(_UvicornTransport, self.transport).close = self._socket.close
 
     def data_received(self, data: bytes) -> None:
         if self._phase is _Phase.DISCARDING:

@@ -122,8 +122,8 @@ async def test_a_flood_reaches_no_log_and_displaces_nobody(node):
     async with Client(node.cluster.addresses) as client:
         await client.deploy(buy)
         logged = server.tail(1 << 30)
-        # More bodies stall than may arrive at once, and more refusals are due than may wait.
-        counts = {"unsigned": 250, "wrong link": 20, "stalled": 400, "malformed": 2}
+        # More bodies stall than may arrive at once.
+        counts = {"unsigned": 100, "wrong link": 20, "stalled": 400, "malformed": 2}
         floods = [asyncio.create_task(flood(node, kind, statuses)) for kind in counts for _ in range(counts[kind])]
         try:
             expected = {("unsigned", 401), ("wrong link", 401), ("stalled", 503), ("malformed", 400)}

@@ -29,7 +29,7 @@ async function send(route: string, body?: object): Promise<Response> {
   }).catch(() => undefined);
   if (response?.ok) return response;
   const { code, detail = "", errors = [] }: Problem = (await response?.json().catch(() => ({}))) ?? {};
-  if (!code || response!.status >= 500) throw Error(UNREACHABLE);
+  if (!code || response!.status === 429 || response!.status >= 500) throw Error(UNREACHABLE);
   const fields = errors.map(({ pointer, detail }) => ({ path: pointer, expected: detail.replace(/^expected /, "") }));
   throw new Refusal(code, `${detail.charAt(0).toUpperCase()}${detail.slice(1)}.`, fields);
 }

@@ -16,25 +16,28 @@ WEBHOOK_PER_SECOND_MAX: Final = 200
 BURST_SECONDS: Final = 5.0
 WAIT_SECONDS_MAX: Final = 5.0
 """Providers wait 10 s or more for a response."""
+REFUSAL_SECONDS_MAX: Final = 20.0
+"""The longer a flood's connections are held, the fewer new ones it opens."""
 ARRIVING_BYTES_MAX: Final = 16 << 20
 
 
 class Rate:
     """A token bucket for each key. Callers wait for their token in order."""
 
-    def __init__(self, per_second: float) -> None:
+    def __init__(self, per_second: float, wait_seconds_max: float = WAIT_SECONDS_MAX) -> None:
+        self._wait_seconds_max = wait_seconds_max
         self._interval = 1 / per_second
         self._last_turns: dict[str, float] = {}
         """By the event loop's clock, for the keys whose bucket is not full. The least recently used key is first."""
 
     async def turn(self, key: str = "") -> bool:
-        """Waits for a token. Returns False at once if that would take longer than WAIT_SECONDS_MAX."""
+        """Waits for a token. Returns False at once if that would take too long."""
         now = asyncio.get_running_loop().time()
         full = now - BURST_SECONDS
         while self._last_turns and self._last_turns[oldest := next(iter(self._last_turns))] < full:
             del self._last_turns[oldest]
         turn = max(self._last_turns.get(key, full), full) + self._interval
-        if turn > now + WAIT_SECONDS_MAX:
+        if turn > now + self._wait_seconds_max:
             return False
         self._last_turns.pop(key, None)
         self._last_turns[key] = turn
@@ -79,12 +82,11 @@ class ArrivingBodies:
 
 
 class Budgets:
-    """The budgets of one port. Unverified requests can hold half of its connections, and no more."""
+    """The budgets of one port. Unverified requests can never hold all of its connections."""
 
     def __init__(self, connections_max: int) -> None:
-        per_second = connections_max / 8 / WAIT_SECONDS_MAX
-        self.refusals = Rate(per_second)
-        self.pages = Rate(per_second)
+        self.refusals = Rate(connections_max / 2 / REFUSAL_SECONDS_MAX, REFUSAL_SECONDS_MAX)
+        self.pages = Rate(connections_max / 8 / WAIT_SECONDS_MAX)
         self.bodies = ArrivingBodies(max(1, connections_max // 4))
         self.guests = Rate(GUEST_PER_SECOND_MAX)
         self.webhooks = Rate(WEBHOOK_PER_SECOND_MAX)

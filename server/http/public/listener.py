@@ -47,10 +47,7 @@ class PublicRoutes:
         except ClientDisconnect:
             raise
         except Exception as error:
-            problem = dispatch.problem_of(error)
-            if problem.is_transient:  # Not every provider repeats a delivery after 429.
-                problem.status = HTTPStatus.SERVICE_UNAVAILABLE
-            response = problem.response()
+            response = dispatch.problem_of(error).response()
         if found is None or not found.is_verified:
             budgets = self._services.budgets
             rate = budgets.pages if response.status_code < HTTPStatus.BAD_REQUEST else budgets.refusals

@@ -17,6 +17,7 @@ from konik.api.pb.webhooks_pb2 import (
 )
 from konik.api.programs import webhook_routes
 from konik.api.programs.http_routes import JsonRoute
+from konik.cluster.gateway.router import Router
 from konik.cluster.operations import requests, webhook_secrets
 from konik.server.http.plain import dispatch
 from konik.server.http.plain.responses import Problem, no_content, success
@@ -42,15 +43,19 @@ async def deliver(request: PublicRequest) -> Response:
     except ClientDisconnect:
         raise
     except Exception as error:
-        problem = dispatch.problem_of(error)
-        if problem.is_transient or problem.status is HTTPStatus.INTERNAL_SERVER_ERROR:
-            problem.status = HTTPStatus.SERVICE_UNAVAILABLE
-        serving.webhook_refusals.note(webhook.tenant, webhook.name, problem.status, str(problem))
-        raise problem from None
+        return _refusal(serving, webhook, dispatch.problem_of(error))
     if delivery.state == WebhookDelivery.IGNORED:
         serving.webhook_refusals.note(webhook.tenant, webhook.name, HTTPStatus.NO_CONTENT, "it matches no `when`")
         return no_content()
     return success({"id": delivery.id.id, "repeated": delivery.is_repeated})
+
+
+def _refusal(serving: Router, webhook: WebhookDef, problem: Problem) -> Response:
+    """Not every provider repeats a delivery after 429."""
+    if problem.is_transient or problem.status is HTTPStatus.INTERNAL_SERVER_ERROR:
+        problem.status = HTTPStatus.SERVICE_UNAVAILABLE
+    serving.webhook_refusals.note(webhook.tenant, webhook.name, problem.status, str(problem))
+    return problem.response()
 
 
 async def _stored(request: PublicRequest, webhook: WebhookDef) -> WebhookDelivery:

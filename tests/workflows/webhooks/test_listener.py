@@ -1,6 +1,7 @@
 """The route of the public listener, over a state machine in memory. The providers' own libraries sign."""
 
 import asyncio
+import gc
 import hmac
 import json
 import time
@@ -18,6 +19,7 @@ from konik.api.pb.webhooks_pb2 import ListWebhooksRequest, WebhookDef, WebhookLi
 from konik.cluster.callers.proposer import NO_LEADER, QUEUE_FULL, UNKNOWN_OUTCOME
 from konik.cluster.gateway.webhook_refusals import WebhookRefusals
 from konik.server.http.capacity import UNLIMITED
+from konik.server.http.plain.responses import Problem
 from konik.server.http.public.budgets import Budgets
 from konik.server.http.public.listener import PublicRoutes
 from konik.server.http.public.requests import PublicServices
@@ -231,3 +233,14 @@ def test_a_github_delivery_is_known_by_its_body(node, encode):
     assert {node.send("github", body, github(body, "pull_request") | {"X-GitHub-Delivery": id}) for id in "ab"} == {200}
     assert states(node.kit.engine, "github") == ["WAITING"]
     assert is_stored(node.kit.engine, "7 + ä")
+
+
+def test_a_refusal_is_freed_without_the_garbage_collector(node):
+    """It would keep its body and its connection until the next full collection."""
+    gc.collect(0)
+    gc.disable()
+    try:
+        assert node.send("bank", BODY, {}) == 401
+        assert not any(type(young) is Problem for young in gc.get_objects(0))
+    finally:
+        gc.enable()

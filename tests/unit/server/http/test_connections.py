@@ -1,11 +1,13 @@
 """A client can read every refusal, and no crowd locks a port. Each test runs on uvloop, with and without TLS."""
 
 import asyncio
+import gc
 import gzip
 import logging
 import socket
 import ssl
 import threading
+import weakref
 from contextlib import ExitStack, suppress
 from http.client import HTTPResponse
 from types import SimpleNamespace
@@ -282,3 +284,15 @@ def test_waits_leave_capacity_for_calls_and_calls_for_probes(port):
     assert response(port.send(get("/readyz"))).status == 200
     waits[0].close()
     eventually(lambda: response(port.send(post(WAIT, b"{}"))).status == 200, "the capacity is free again")
+
+
+def test_a_closed_connection_is_freed_without_the_garbage_collector(port):
+    """A node makes few full collections, and a connection with TLS has 100 kB of buffers."""
+    gc.disable()
+    try:
+        client = port.hold(b"GET /hold HTTP/1.1\r\nHost: a\r\n\r\n")
+        [connection] = map(weakref.ref, list(port.http._connections.phases))
+        client.close()
+        eventually(lambda: connection() is None, "the connection is freed")
+    finally:
+        gc.enable()
