@@ -147,3 +147,7 @@ async def test_a_flood_reaches_no_log_and_displaces_nobody(node):
             await asyncio.wait(floods)
     assert server.tail(1 << 30) == logged
     assert node.cluster.committed() < 100 < statuses.total()
+
+
+def test_an_added_parameter_is_ignored(node):
+    assert node.status("GET", "/guest/?utm_source=mail") == 200

@@ -78,8 +78,9 @@ _HANDLERS: Final[tuple[tuple[JsonRoute, Handler], ...]] = (
 class RouteTable[H]:
     """The routes of a listener, each with its handler."""
 
-    def __init__(self, handlers: Sequence[tuple[JsonRoute, H]], advice: str) -> None:
-        """`advice` is for a request that has no route."""
+    def __init__(self, handlers: Sequence[tuple[JsonRoute, H]], advice: str, *, is_strict: bool = True) -> None:
+        """`advice` is for a request that has no route. Only a strict table refuses an unknown parameter."""
+        self._is_strict = is_strict
         self.handlers = handlers
         self._advice = advice
         paths = (route.path for route, _ in handlers)
@@ -89,7 +90,7 @@ class RouteTable[H]:
         """Returns the route, its handler, and the parameters of the path and of the query."""
         try:
             route, handler, path = self._match(request)
-            return route, handler, path, _query(request, route)
+            return route, handler, path, _query(request, route, self._is_strict)
         except UnicodeDecodeError:
             raise invalid(_NOT_UTF_8) from None
 
@@ -172,10 +173,12 @@ def problem_of(error: Exception) -> Problem:
     return Problem.of(Code.INTERNAL, INTERNAL)
 
 
-def _query(request: Request, route: JsonRoute) -> dict[str, str]:
+def _query(request: Request, route: JsonRoute, is_strict: bool) -> dict[str, str]:
     found: dict[str, str] = {}
     for name, value in parse_qsl(request.scope["query_string"].decode(), keep_blank_values=True, errors="strict"):
         if name not in route.query:
+            if not is_strict:
+                continue
             raise invalid(f"there is no parameter {name[:100]!r}; this route takes {', '.join(route.query) or 'none'}")
         if name in found:
             raise invalid(f"the parameter {name} is given twice")

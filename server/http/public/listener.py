@@ -19,6 +19,7 @@ PublicHandler = Callable[[PublicRequest], Awaitable[Response]]
 ROUTES: Final = dispatch.RouteTable[PublicHandler](
     [*guests.ROUTES, (webhooks.DELIVER, webhooks.deliver)],
     "this address serves only guests' forms and webhooks",
+    is_strict=False,  # Mail services add parameters to a link.
 )
 _FOLDERS: Final = tuple({f"/{route.path.split('/')[1]}/".encode() for route, _ in ROUTES.handlers})
 
