@@ -6,12 +6,13 @@ from functools import cache
 from konik.api.pb.changes_pb2 import Subscription
 from konik.api.pb.incidents_pb2 import IncidentList
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
-from konik.api.pb.queries_pb2 import UserTaskRunIdList
+from konik.api.pb.queries_pb2 import UserTaskRunIdList, UserTaskRunList
 from konik.api.pb.requesters_pb2 import OwnRun, StartForm
-from konik.sdk import Request, ask, interrupt, started_by, workflow
+from konik.sdk import Assignment, Request, ask, interrupt, started_by, task, workflow
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_workflows
 from konik.statemachine.registry import METHODS, MethodKind
+from konik.testing import guests
 from konik.testing.client import EngineClient
 from tests.engine.python import specs
 from tests.engine.workshop import Cluster
@@ -160,6 +161,15 @@ def _requested(text: str) -> None:
     ask(Reason, user=started_by())
 
 
+@task
+def _mail(form: Assignment) -> None: ...
+
+
+@workflow(name="inviting")
+def _inviting() -> None:
+    ask(Reason, guest="ada@example.com", notify=_mail)
+
+
 @cache
 def world():
     """Returns the cluster, and a list of methods with requests. Do not change either."""
@@ -205,6 +215,7 @@ def world():
     call("PutPrincipal", id="ada", global_acls=ACLS)
     call("PutTenant", id="acme")
     call("PutQuota", tenant={"id": "acme"}, write_requests_per_second=5)
+    of_guest = _guest_examples(cluster)
     of_requester = _requester_examples(cluster)
     cluster.wait(1)
     search = request("SearchUserTaskRun", user_task_def_name="form")
@@ -224,7 +235,7 @@ def world():
         (f"Delete{kind}", {"id": {"name": "unused"}})
         for kind in ("StructDef", "TaskDef", "UserTaskDef", "ExternalEventDef", "WorkflowEventDef", "WfSpec")
     ]
-    examples += of_requester
+    examples += of_requester + of_guest
     listed = {"id": RUN, "instance": "0"}
     examples += [(f"{verb}Schedule", SCHEDULE) for verb in ("Pause", "Resume", "Trigger")]
     examples += [(f"{verb}WfRun", {"wf_run_id": PYTHON_RUN}) for verb in ("Stop", "Resume", "Abort", "Terminate")]
@@ -352,6 +363,17 @@ def _requester_examples(cluster):
         ("SendOwnRequest", {**started, "name": _AMEND.name, "content": {"str": "1"}}),
         ("AnswerOwnForm", {**named, **answer}),
     ]
+
+
+def _guest_examples(cluster):
+    guests.provide_public_url(cluster, _inviting.compiled.request)
+    run_blocking(register_workflows(EngineClient(cluster), [_inviting.compiled], is_deploy=True))
+    cluster.start("inviting", "inviting")
+    [form] = cluster.get(
+        "ListUserTaskRuns", request("ListUserTaskRuns", wf_run_id={"id": "inviting"}), UserTaskRunList
+    ).results
+    sent = {"grant": guests.current_grant(cluster, form), "results": {"text": {"str": "1"}}}
+    return [(method, sent) for method in ("SaveGuestForm", "AnswerGuestForm", "ChargeGuestUpload")]
 
 
 def _plain_query(method):

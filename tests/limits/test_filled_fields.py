@@ -1,5 +1,6 @@
 """No field can make a request expensive: each one is filled up to its limit, in every method."""
 
+from contextlib import nullcontext
 from random import Random
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from konik.statemachine.limits import admission
 from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
+from konik.testing.guests import as_guest
 from tests.limits.contract import sized_fields
 from tests.limits.cost import measure
 from tests.limits.examples import request, world
@@ -24,7 +26,8 @@ def with_consequences(method, raw):
     """Sends the request, uses what it has created, and lets timers fire and messages arrive."""
 
     def scenario(meter):
-        result = meter.send(method, raw)
+        with as_guest(meter.cluster) if METHODS[method].traits.for_guests else nullcontext():
+            result = meter.send(method, raw)
         if result.code is Code.OK and METHODS[method].kind is MethodKind.COMMAND:
             sent = METHODS[method].request.FromString(raw)
             if method == "PutWfSpec":

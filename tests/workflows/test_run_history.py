@@ -108,7 +108,8 @@ ACTIONS = [
 ]
 WITH_OWN_TESTS = """StartOwnRun SendOwnRequest AnswerOwnForm AnswerGuestForm EraseWfRun
     RunWf CompleteUserTaskRun DeleteWfRun CreateBulkJob PutSwitchRule ApplyWorkflowMigrationPlan
-    ControlWfRuns MigrateWfSpec TriggerSchedule BackfillSchedule PutExternalEvent PutCorrelatedEvent PutRequest"""
+    ControlWfRuns MigrateWfSpec TriggerSchedule BackfillSchedule PutExternalEvent PutCorrelatedEvent PutRequest
+    DeliverWebhook"""
 ONLY_IN_THE_FORM = """SaveUserTaskRunProgress PutUserTaskRunComment EditUserTaskRunComment DeleteUserTaskRunComment
     SaveGuestForm ChargeGuestUpload"""
 DATA_FOR_THE_CODE = """DeleteCorrelatedEvent ReportTask CompleteTask RenewLease
@@ -116,7 +117,8 @@ DATA_FOR_THE_CODE = """DeleteCorrelatedEvent ReportTask CompleteTask RenewLease
 OF_NO_RUN = """PutTenant PutPrincipal DeletePrincipal PutQuota DeleteQuota PutLimit OverrideLimit DeleteLimit
     CancelBulkJob DeleteBulkJob PauseQueues PutRetention PutWfSpec DeleteWfSpec PutStandaloneTask RegisterTaskWorker
     PutWorkflowMigrationPlan DeleteWorkflowMigrationPlan ScheduleWf PauseSchedule ResumeSchedule CancelBackfill
-    EditSchedule RefreshTimeZone DeleteScheduledWfRun PutSubscription DeleteSubscription AcknowledgeChanges"""
+    EditSchedule RefreshTimeZone DeleteScheduledWfRun PutSubscription DeleteSubscription AcknowledgeChanges
+    PutWebhook DeleteWebhook"""
 
 
 def test_every_command_is_recorded_or_known_to_need_no_record():
