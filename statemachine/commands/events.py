@@ -36,6 +36,7 @@ from konik.statemachine.runs.events import (
     receivers,
     uuid_keys,
 )
+from konik.statemachine.runs.events.webhook_deliveries import DELETED
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp
@@ -179,9 +180,9 @@ def delete_correlated_event(context: Context, request: DeleteCorrelatedEventRequ
     if not external_events.config_of(context, id.external_event_def_id.name).queue_limit:
         loans.cancel(context, id)
     if (queue := queues.find(context, id)) is not None:
-        queues.pop(context, id, queue)
+        queues.pop(context, id, queue, DELETED)
     elif (event := context.load(CORRELATED_EVENTS, correlated_event_key(context.tenant, id))) is not None:
-        correlation.remove(context, event)
+        correlation.remove(context, event, DELETED)
     return Empty()
 
 

@@ -29,7 +29,7 @@ def retain(context: Context, id: CorrelatedEventId, guid: str, digest: bytes = b
 
 
 def on_event_removed(context: Context, event: CorrelatedEvent, loss: str = "") -> None:
-    """Call it when an event leaves its key for good. `loss` says why, unless a run took it or a client deleted it."""
+    """Call it when an event leaves its key for good. `loss` says why, unless a run took it."""
     _count(context, event.id, event.guid, -1)
     external_events.stop_expiry(context, event)
     if event.HasField("delivery"):

@@ -1,6 +1,6 @@
 """The record of a webhook's delivery, from its arrival until it is forgotten.
 
-    WAITING ──► DELIVERED       a run has taken its event, or a client has deleted it
+    WAITING ──► DELIVERED       a run has taken its event
      ▲   │
      │   ▼
     FAILED ───► DISMISSED       FAILED is an incident: rescuing it sends the delivery again
@@ -25,6 +25,7 @@ from konik.statemachine.storage.tables import WEBHOOK_DELIVERIES, webhook_delive
 from konik.statemachine.timing import timers
 
 OUTCOME: Final = messages.MessageKind("ReportOutcomeOfDelivery", DeliveryOutcome)
+DELETED: Final = "a client has deleted it"
 
 _CAUSE: Final = b""
 """A delivery is in one incident at most."""
@@ -77,11 +78,11 @@ def _on_outcome(context: Context, outcome: DeliveryOutcome) -> None:
     delivery = find(context, outcome.delivery)
     if delivery is None or delivery.state not in (WebhookDelivery.WAITING, WebhookDelivery.FAILED):
         return
-    if outcome.loss:
+    if outcome.loss not in ("", DELETED):
         delivery.lost_events += 1
         fail(context, delivery, f"no run has taken the event: {outcome.loss}")
     else:
-        finish(context, delivery, WebhookDelivery.DELIVERED)
+        finish(context, delivery, WebhookDelivery.DISMISSED if outcome.loss else WebhookDelivery.DELIVERED)
 
 
 @timers.on("webhook_delivery")

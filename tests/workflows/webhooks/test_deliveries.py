@@ -8,6 +8,7 @@ from typing import Annotated, TypedDict
 import pytest
 from pydantic import BaseModel, ConfigDict, Field
 
+from konik.api.pb.event_requests_pb2 import DeleteCorrelatedEventRequest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
@@ -65,6 +66,15 @@ def test_one_address_serves_several_types(kit):
     assert kit.deliver(bank, payment()) == "delivered"
     assert bought.result == 5
     assert not is_stored(kit.engine, "marker")
+
+
+def test_a_delivery_whose_event_is_deleted_is_dismissed(kit):
+    assert kit.deliver(bank, payment()) == "waiting"
+    kit.engine.call(
+        "DeleteCorrelatedEvent",
+        DeleteCorrelatedEventRequest(id={"key": "a", "external_event_def_id": {"name": bank.event.name}}),
+    )
+    assert states(kit.engine) == ["DISMISSED"]
 
 
 def test_an_amount_keeps_its_digits(kit):
