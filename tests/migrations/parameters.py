@@ -77,7 +77,10 @@ CALLEES = {
     ),
     "Event.send": Callee(r"\.send", {"key": _KEYS, "content": _TEXT, "needs_receiver": ("True",)}),
     "Event.interrupt": Callee(r"\.interrupt", {"run": ('"other"',), "content": _TEXT, "needs_receiver": ("True",)}),
-    "Request": Callee("= Request", {"name": ('"other"',), "content": ("str | int",), "reply": ("int | None",)}),
+    "Request": Callee(
+        "= Request",
+        {"name": ('"other"',), "content": ("str | int",), "reply": ("int | None",), "by_starter": ("True",)},
+    ),
     "WorkflowEvent": Callee("= WorkflowEvent", {"name": ('"other"',), "content": ("str | None",)}),
     "WorkflowEvent.throw": Callee(r"\.throw", {"content": _TEXT}),
     "Failure": Callee("raise Declined", {"content": _NUMBER}),

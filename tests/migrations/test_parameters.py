@@ -19,7 +19,8 @@ NOT_IN_WORKFLOWS = {
     "Task.options(match_times) "
     "WorkflowFunction.options(delay) Task.every Task.options(id) Task.options(if_exists) Task.options(delay) "
     "TaskStart( RepeatedTask(",
-    "it chooses how a deploy works, and is not compiled": "workflow(from_now_on)",
+    "it chooses how a deploy works, and is not compiled": "workflow(from_now_on) Webhook(",
+    "it is inlined like a helper function; tests/workflows/test_working_days.py moves a run": "Calendar",
     "it states the default": "task(strict) workflow(strict)",
     "it compiles to an assignment": "reveal(",
     "it compiles to the call of a task": "validate(",

@@ -26,15 +26,17 @@ pytestmark = pytest.mark.asyncio
 
 UNARY = sorted((rpc.name, rpc.kind, rpc.request) for rpc in RPCS.values() if rpc.kind is not MethodKind.STREAM)
 DENIED = refused(Code.PERMISSION_DENIED, "Tenant not allowed")
+ANSWER = b"\xfa\x7f\x06answer"
+"""Any message can read it, as an unknown field."""
 MALFORMED = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"
 
 
 async def test_a_method_goes_to_the_node_as_what_it_is_registered_for(serving, client):
-    serving.answer = lambda: ok(b"answer")
+    serving.answer = lambda: ok(ANSWER)
     for name, kind, request_type in UNARY:
         serving.calls.clear()
         body, trailers = await client.call(name, request_type().SerializeToString())
-        assert body == b"answer", name
+        assert body == ANSWER, name
         assert trailers["konik-time"] == "1234", name
         [(called, call, _, _)] = serving.calls
         assert called == ("command" if kind is MethodKind.COMMAND else "query"), name

@@ -23,8 +23,8 @@ class State:
     def context(self) -> Context:
         return Context(self.view, self.plans, "default", "anonymous", now_ms=0, index=1, counter=0)
 
-    def reader(self, tenant: str = "default") -> Reader:
-        return Reader(self.view, self.plans, tenant, "anonymous", 0)
+    def reader(self, tenant: str = "default", principal: str = "anonymous") -> Reader:
+        return Reader(self.view, self.plans, tenant, principal, 0)
 
     def save(self, table: Table[Any], key: bytes, message: Message) -> None:
         context = self.context()
@@ -42,10 +42,10 @@ class State:
         METHODS[method].run(context, request)
         context.commit()
 
-    def ask(self, method: str, request: Message, tenant: str = "default") -> Any:
+    def ask(self, method: str, request: Message, tenant: str = "default", principal: str = "anonymous") -> Any:
         registered = METHODS[method]
         assert isinstance(request, registered.request)
-        return registered.run(self.reader(tenant), request)
+        return registered.run(self.reader(tenant, principal), request)
 
     def all_pages(self, method: str, request: Any) -> list[Any]:
         """The results of all pages, as one list."""

@@ -286,7 +286,7 @@ def test_no_bookmark_shows_anything_of_another_tenant(
         bookmark=data.draw(st.sampled_from((stored, stored[:cut] + more, more, own)))
     )
     try:
-        answer = full_state.ask(method, request, tenant=tenant)
+        answer = full_state.ask(method, request, tenant, "rita" if method == "ListOwnRuns" else "anonymous")
     except Rejection as rejection:
         assert rejection.code is REFUSED_EARLIER.get(method, Code.INVALID_ARGUMENT)
     else:
