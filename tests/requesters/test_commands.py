@@ -49,3 +49,12 @@ def test_runs_are_listed_by_their_starter(call):
     his = start(call, BOB)
     assert [run["id"]["id"] for run in rows("list", "--started-by", "bob")] == [his.id]
     assert "empty" in konik("list", "--started-by", "", code=2).stderr
+
+
+def test_a_list_says_that_it_has_stopped_at_its_default_limit(call):
+    start(call)
+    assert konik("list").stderr == ""
+    for number in range(20):
+        start(call, item=str(number))
+    assert "For more, pass --limit" in konik("list").stderr
+    assert konik("list", "--limit", "20").stderr == ""

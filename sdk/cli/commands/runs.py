@@ -145,7 +145,13 @@ def list_runs(
     if is_export:
         ask(partial(_export, find, inputs or [], Destination(file_format, to, force), limit))
     else:
-        _print(ask, find, output, watched)
+        _print(ask, find if limit or watched else partial(_noting_the_limit, find), output, watched)
+
+
+async def _noting_the_limit[C: Connection](find: Callable[[C], Awaitable[Matches]], client: C) -> Matches:
+    if len((found := await find(client)).runs) == LISTED:
+        typer.echo(f"These are the first {LISTED} runs. For more, pass --limit.", err=True)
+    return found
 
 
 async def _export[C: Connection](
