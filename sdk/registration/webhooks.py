@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from typing import Any
 
+from konik.api.pb.registrations_pb2 import Registration, UnchangedDefinition
 from konik.api.pb.webhooks_pb2 import PutWebhookRequest, WebhookDef
 from konik.api.programs.webhook_routes import overlap
 from konik.sdk.errors import AlreadyExists, DeployError
@@ -23,6 +24,12 @@ def requests_of(events: Iterable[Event[Any]], *, is_deploy: bool) -> list[PutWeb
         if problem := overlap(request.routes) if request.signature == new.signature else "it has two signatures":
             raise DeployError(f"the webhook {webhook.name} is ambiguous: {problem}")
     return list(requests.values())
+
+
+async def check(client: Caller, requests: Iterable[PutWebhookRequest]) -> None:
+    """Raises for a conflict or a missing permission, before a deploy has changed anything."""
+    for request in requests:
+        await client.call("GetUnchangedDefinition", Registration(webhook=request), UnchangedDefinition)
 
 
 async def register(client: Caller, requests: Iterable[PutWebhookRequest]) -> list[WebhookDef]:

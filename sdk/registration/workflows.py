@@ -92,6 +92,7 @@ async def register_workflows(
     """
     await require_language(client)
     routes = webhooks.requests_of((event for code in workflows for event in code.event_objects), is_deploy=is_deploy)
+    await webhooks.check(client, routes if is_deploy else ())
     declared = await declarations.look_up(client, workflows)
     names = dict.fromkeys(each.request.name for each in workflows)
     workflows = [each for each in workflows if each.request.name not in declared.skipped]

@@ -118,15 +118,21 @@ def convert_event(reader: Reader, request: ConvertEventRequest) -> VariableValue
     else:
         plans = schemas.receivers(reader, name)
     with reader.as_context() as context:
-        return event_content(context, name, declared, plans, lambda place: incoming.parse(reader, request.json))
+        return event_content(
+            context, name, declared, readers(plans, name), lambda place: incoming.parse(reader, request.json)
+        )
 
 
 def event_content(
-    context: Context, name: str, declared: TypeDefinition, plans: Iterable[Plan], read: Callable[[Place], Json]
+    context: Context,
+    name: str,
+    declared: TypeDefinition,
+    types: Iterable[tuple[Plan | None, Json]],
+    read: Callable[[Place], Json],
 ) -> VariableValue:
     """Converts for the first version that the content fits. `read` returns a new document for each one's type."""
     first = None
-    for plan, described in _readers(plans, name):
+    for plan, described in types:
         conversion, note = Conversion(context, plan), plan.programs.notes.on_value("event", name) if plan else BLANK
         value = conversion.value(read(Place.of_value(context, plan, described)), declared, described, "", note)
         if not conversion.wrong:
@@ -136,7 +142,7 @@ def event_content(
     raise first.refusal(f"the content does not fit the event {name}")
 
 
-def _readers(plans: Iterable[Plan], event: str) -> Iterator[tuple[Plan | None, Json]]:
+def readers(plans: Iterable[Plan], event: str) -> Iterator[tuple[Plan | None, Json]]:
     """Yields each version and type that reads the event. If there is none, only its ExternalEventDef decides."""
     readers = ((plan, each) for plan in plans for each in plan.programs.event_types.get(event, ()))
     yield next(readers, (None, UNKNOWN))

@@ -1,6 +1,7 @@
 """Reads the body of a webhook's delivery. Commands call it, so a change of its results needs a new version."""
 
 from contextlib import suppress
+from functools import partial, reduce
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.webhooks_pb2 import WebhookDef, WebhookRoute
@@ -39,23 +40,31 @@ def key_of(context: Context, route: WebhookRoute, body: bytes) -> str:
 
 
 def content_of(context: Context, route: WebhookRoute, body: bytes) -> VariableValue:
-    """Raises Rejection. Unknown fields stay if the type allows them, because another version may read them."""
+    """Raises Rejection. A field that no version of a workflow declares is dropped, because it may be a secret."""
     information = schemas.require_event_def(context, route.event).type_information
     if not information.HasField("return_type"):
         return VariableValue()
 
-    def converted(*, drops_unknown: bool) -> VariableValue:
-        def read(place: Place) -> Json:
-            document = webhook_routes.at(_parsed(context, body), route.content)
-            return _known_part(document, place) if drops_unknown else document
+    document = webhook_routes.at(_parsed(context, body), route.content)
+    readers = list(conversions.readers(schemas.receivers(context, route.event), route.event))
+    converted = partial(conversions.event_content, context, route.event, information.return_type, readers)
 
-        plans = schemas.receivers(context, route.event)
-        return conversions.event_content(context, route.event, information.return_type, plans, read)
+    def known_to_any(_: Place) -> Json:
+        return reduce(_union, (_known_part(document, Place.of_value(context, *reader)) for reader in readers))
 
     with suppress(Rejection, InvalidValue):
-        ingest(whole := converted(drops_unknown=False), information.return_type, "content", context)
-        return whole
-    return converted(drops_unknown=True)
+        ingest(shared := converted(known_to_any), information.return_type, "content", context)
+        return shared
+    return converted(partial(_known_part, document))  # The type forbids the fields of other versions.
+
+
+def _union(first: Json, second: Json) -> Json:
+    """Merges two parts of one document."""
+    if isinstance(first, dict) and isinstance(second, dict):
+        return second | {key: _union(part, second.get(key)) for key, part in first.items()}
+    if isinstance(first, list) and isinstance(second, list):
+        return list(map(_union, first, second))
+    return first
 
 
 def _parsed(context: Context, body: bytes) -> Json:

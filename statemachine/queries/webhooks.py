@@ -67,11 +67,12 @@ def list_deliveries(reader: Reader, request: ListWebhooksRequest) -> WebhookDeli
 
 @query("GetWebhookDelivery", WfRunId, _READ, traits=Traits(filters_names=True))
 def get_delivery(reader: Reader, request: WfRunId) -> WebhookDelivery:
-    """Masks the whole body, because one that does not fit can have a secret anywhere."""
+    """Shows only the body of a failed delivery, and masks all of it, because it can have a secret anywhere."""
     if (delivery := webhook_deliveries.find(reader, request)) is None:
         raise not_found("there is no such delivery; one that has reached a run is forgotten after 30 days")
     reader.require(_READ, delivery.event)
-    if (body := reader.txn.get(webhook_deliveries.body_key(reader, delivery))) is not None:
+    if delivery.state == WebhookDelivery.FAILED:
+        body = reader.txn.get(webhook_deliveries.body_key(reader, delivery)) or b""
         webhook = reader.load(WEBHOOK_DEFS, webhook_def_key(reader.tenant, delivery.webhook)) or WebhookDef()
         delivery.is_masked |= any(route.is_masked for route in webhook.routes)
         delivery.body = MASK.str if delivery.is_masked else body.decode(errors="replace")

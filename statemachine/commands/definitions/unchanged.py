@@ -15,7 +15,7 @@ from konik.statemachine.commands.definitions import wf_specs
 from konik.statemachine.context import Context, Plans, Reader
 from konik.statemachine.partitions import definitions
 from konik.statemachine.registry import query
-from konik.statemachine.rejection import Rejection, invalid
+from konik.statemachine.rejection import Code, Rejection, invalid
 from konik.statemachine.security.subject import name_of
 from konik.statemachine.values.work import WorkExceeded
 
@@ -30,8 +30,13 @@ def get_unchanged_definition(reader: Reader, registration: Registration) -> Unch
     if is_upgrading or not definitions.is_copied(reader.txn, definitions.latest(reader.txn)):
         return UnchangedDefinition()
     reader.plans = Plans()  # The replica's cache must not see the discarded writes.
-    with suppress(Rejection, WorkExceeded), reader.as_context() as context:
-        response = _response(context, getattr(registration, field))
+    with suppress(WorkExceeded), reader.as_context() as context:
+        try:
+            response = _response(context, getattr(registration, field))
+        except Rejection as rejection:
+            if field == "webhook" and rejection.code in (Code.ALREADY_EXISTS, Code.PERMISSION_DENIED):
+                raise  # A deploy registers its webhooks last, and must not stop halfway.
+            return UnchangedDefinition()
         context.flush()
         if not (context.txn.has_writes or context.sent or context.effects):
             return UnchangedDefinition(response=response.SerializeToString(deterministic=True))

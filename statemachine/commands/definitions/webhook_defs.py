@@ -45,6 +45,8 @@ def put_webhook(context: Context, request: PutWebhookRequest) -> WebhookDef:
             raise failed_precondition(f"the webhook {name} may have {limits.WEBHOOK_ROUTES_MAX} routes. {advice}")
         if problem := webhook_routes.overlap(routes):
             raise already_exists(f"the webhook {name} is ambiguous: {problem}. {advice}")
+        for event in sorted(changed):  # Last, because a deploy asks for the other refusals before it has the events.
+            _require_consumed(context, event)
         known = [*webhook.known, *(_digest(request.signature, _of(request, event)) for event in sorted(changed))]
         webhook = WebhookDef(tenant=context.tenant, name=name, signature=request.signature, routes=routes)
         webhook.known.extend(known[-limits.WEBHOOK_DECLARATIONS_KEPT :])
@@ -60,12 +62,15 @@ def _is_change(context: Context, webhook: WebhookDef, request: PutWebhookRequest
     if digest == _digest(webhook.signature, stored) or (request.unless_known and stored and digest in webhook.known):
         return False
     context.require((ACL_EXTERNAL_EVENT, RUN), event)
+    return True
+
+
+def _require_consumed(context: Context, event: str) -> None:
     event_def = schemas.require_event_def(context, event)
     declared_events.require_wait(context, event_def)
     config = event_def.correlated_event_config
     if not (config.delete_after_first_correlation or config.queue_limit):
         raise failed_precondition(f"a webhook needs an event that a run consumes. Declare {event} with `Event(…)`")
-    return True
 
 
 def _of(webhook: WebhookDef | PutWebhookRequest, event: str) -> list[WebhookRoute]:

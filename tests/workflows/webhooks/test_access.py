@@ -130,5 +130,5 @@ def test_a_masked_field_hides_the_whole_body(data):
     kit.engine.call("DeleteWebhook", pb.DeleteWebhookRequest(name="feed"))
     (delivery,) = deliveries(kit.engine, "feed")
     shown = kit.engine.get("GetWebhookDelivery", delivery.id, pb.WebhookDelivery)
-    assert shown.body == "*****"
+    assert shown.body == ("*****" if delivery.state == delivery.FAILED else "")
     assert "4242424242" not in f"{shown} {delivery} {kit.incidents()}"

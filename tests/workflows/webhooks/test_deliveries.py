@@ -1,6 +1,6 @@
 """A delivery becomes one event or an incident."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, make_dataclass
 from datetime import timedelta
 from decimal import Decimal
 from typing import Annotated, TypedDict
@@ -38,7 +38,7 @@ from konik.statemachine.rejection import Code
 from konik.testing import Cluster
 from konik.testing.engine import Engine
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.webhooks.shop import Payment, bank, buy, is_stored, payment, refund, states
+from tests.workflows.webhooks.shop import Payment, bank, buy, deliveries, is_stored, payment, refund, states
 
 MONTH = timedelta(days=30)
 
@@ -141,7 +141,6 @@ def test_an_event_that_a_run_drops_as_early_can_be_sent_again():
         (b'{"type": "paid", "data": {"amount": "much", "order": "a"}}', "amount: expected"),
         (b'{"type": "paid", "data": {"order": "a"}}', "amount: expected"),
         (b'{"type": "refunded", "data": {"order": "a"}}', "does not fit the event refunded"),
-        (b'{"type": "paid", "data": {"amount": 1, "order": "a", "$final": {"amount": "9"}}}', "$final"),
     ],
 )
 def test_what_does_not_fit_keeps_its_body_until_it_is_dismissed(kit, body, error):
@@ -175,6 +174,32 @@ def test_a_rescue_reads_the_body_by_the_corrected_declaration():
     kit.deploy(waiting_for(int, key="ids.0")[0])
     kit.rescue_incident(*kit.incidents())
     assert run.result == 3
+
+
+def test_only_the_fields_that_some_version_declares_are_kept():
+    def version(**fields):
+        return waiting_for(make_dataclass("Paid", [(name, int, default) for name, default in fields.items()]))
+
+    (old, feed), (new, _) = version(cents=0, fee=0), version(cents=0, tax=0)
+    kit = Cluster(old)
+    run = kit.start(old)
+    kit.deploy(new, force=True)
+    assert kit.deliver(feed, {"id": "a", "data": {"cents": 5, "fee": 2, "client_secret": "marker"}}) == "delivered"
+    assert (run.result.cents, run.result.fee) == (5, 2)
+    assert not is_stored(kit.engine, "marker")
+
+
+def test_a_delivery_cannot_bypass_validators(kit):
+    kit.deliver(bank, {"type": "paid", "data": {"amount": 1, "order": "a", "$final": {"amount": "9"}}})
+    assert kit.start(buy, "a").result == 1
+    read, feed = waiting_for(dict[str, dict[str, str]])
+    assert Cluster(read).deliver(feed, {"id": "a", "data": {"$final": {"amount": "9"}}}) == "failed"
+
+
+def test_the_body_of_a_waiting_delivery_is_not_shown(kit):
+    kit.deliver(bank, payment())
+    [delivery] = deliveries(kit.engine)
+    assert kit.engine.get("GetWebhookDelivery", delivery.id, WebhookDelivery).body == ""
 
 
 class Line(BaseModel):
@@ -268,6 +293,7 @@ def test_routes_that_one_delivery_could_match_are_refused(kit, caplog):
         kit.deploy(read, buy)
     with pytest.raises(AlreadyExists, match="konik webhook delete bank"):
         kit.deploy(read)
+    assert not is_stored(kit.engine, "news"), "a refused deploy changes nothing"
     run_blocking(read.register(kit.client()))
     assert "konik webhook delete bank" in caplog.text
 
