@@ -85,6 +85,8 @@ class _Model:
         self.program, self.loop, self.root = program, _VirtualLoop(), None
         self.marks, self.calls, self.queues, self.waiters = set(), {}, defaultdict(asyncio.Queue), set()
         self.counts, self.sent = Counter(), Counter()
+        self.outcome = None
+        """The task cannot hold it, because a task that returns with a pending cancellation counts as cancelled."""
         self.declined = None
         """The reason why this history cannot be compared."""
 
@@ -95,8 +97,7 @@ class _Model:
                 if self.declined is None:
                     _STIMULI[type(edge.stimulus)](self, edge.stimulus, earlier.node.ledger, edge.node.ledger)
                     self.loop.run_forever()
-            outcome = self.root.result() if self.root is not None and self.root.done() else None
-            return None if self.declined else (set(self.marks), outcome)
+            return None if self.declined else (set(self.marks), self.outcome)
         finally:
             while tasks := asyncio.all_tasks(self.loop):
                 for each in (*tasks, *self.calls.values()):
@@ -113,7 +114,10 @@ class _Model:
     # Stimuli
 
     def on_start(self, stimulus, before, after):
-        self.root = self.loop.create_task(self.main())
+        async def run():
+            self.outcome = await self.main()
+
+        self.root = self.loop.create_task(run())
 
     def on_send(self, stimulus, before, after):
         for each in set(after.sent) - set(before.sent):
