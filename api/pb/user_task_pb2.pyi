@@ -162,18 +162,20 @@ class UserTaskEscalation(_message.Message):
     def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ..., is_done: bool = ...) -> None: ...
 
 class AssignUserTaskRunRequest(_message.Message):
-    __slots__ = ("user_task_run_id", "override_claim", "user_group", "user_id", "reason")
+    __slots__ = ("user_task_run_id", "override_claim", "user_group", "user_id", "reason", "guest")
     USER_TASK_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     OVERRIDE_CLAIM_FIELD_NUMBER: _ClassVar[int]
     USER_GROUP_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    GUEST_FIELD_NUMBER: _ClassVar[int]
     user_task_run_id: _ids_pb2.UserTaskRunId
     override_claim: bool
     user_group: str
     user_id: str
     reason: str
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., override_claim: bool = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+    guest: str
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., override_claim: bool = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., reason: _Optional[str] = ..., guest: _Optional[str] = ...) -> None: ...
 
 class CompleteUserTaskRunRequest(_message.Message):
     __slots__ = ("user_task_run_id", "results", "user_id", "scheduled_time", "check_constraints")
@@ -306,7 +308,7 @@ class UserTaskEvent(_message.Message):
         is_notification: bool
         def __init__(self, task_run: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., is_notification: bool = ...) -> None: ...
     class UTESaved(_message.Message):
-        __slots__ = ("user_id", "results")
+        __slots__ = ("user_id", "results", "guest")
         class ResultsEntry(_message.Message):
             __slots__ = ("key", "value")
             KEY_FIELD_NUMBER: _ClassVar[int]
@@ -316,22 +318,26 @@ class UserTaskEvent(_message.Message):
             def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
         USER_ID_FIELD_NUMBER: _ClassVar[int]
         RESULTS_FIELD_NUMBER: _ClassVar[int]
+        GUEST_FIELD_NUMBER: _ClassVar[int]
         user_id: str
         results: _containers.MessageMap[str, _values_pb2.VariableValue]
-        def __init__(self, user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ...) -> None: ...
+        guest: str
+        def __init__(self, user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., guest: _Optional[str] = ...) -> None: ...
     class UTEAssigned(_message.Message):
-        __slots__ = ("old_user_id", "old_user_group", "new_user_id", "new_user_group", "is_escalation")
+        __slots__ = ("old_user_id", "old_user_group", "new_user_id", "new_user_group", "is_escalation", "new_guest")
         OLD_USER_ID_FIELD_NUMBER: _ClassVar[int]
         OLD_USER_GROUP_FIELD_NUMBER: _ClassVar[int]
         NEW_USER_ID_FIELD_NUMBER: _ClassVar[int]
         NEW_USER_GROUP_FIELD_NUMBER: _ClassVar[int]
         IS_ESCALATION_FIELD_NUMBER: _ClassVar[int]
+        NEW_GUEST_FIELD_NUMBER: _ClassVar[int]
         old_user_id: str
         old_user_group: str
         new_user_id: str
         new_user_group: str
         is_escalation: bool
-        def __init__(self, old_user_id: _Optional[str] = ..., old_user_group: _Optional[str] = ..., new_user_id: _Optional[str] = ..., new_user_group: _Optional[str] = ..., is_escalation: bool = ...) -> None: ...
+        new_guest: str
+        def __init__(self, old_user_id: _Optional[str] = ..., old_user_group: _Optional[str] = ..., new_user_id: _Optional[str] = ..., new_user_group: _Optional[str] = ..., is_escalation: bool = ..., new_guest: _Optional[str] = ...) -> None: ...
     class UTECommented(_message.Message):
         __slots__ = ("user_comment_id", "user_id", "comment")
         USER_COMMENT_ID_FIELD_NUMBER: _ClassVar[int]

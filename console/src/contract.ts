@@ -161,6 +161,7 @@ export interface AssignUserTaskRunRequest {
   userGroup?: string;
   userId?: string;
   reason?: string;
+  guest?: string;
 }
 
 export interface AuditPart {
@@ -3830,6 +3831,7 @@ export interface UserTaskEvent_UTEAssigned {
   newUserId?: string;
   newUserGroup?: string;
   isEscalation?: boolean;
+  newGuest?: string;
 }
 
 export interface UserTaskEvent_UTECancelled {
@@ -3854,6 +3856,7 @@ export interface UserTaskEvent_UTECompleted {
 export interface UserTaskEvent_UTESaved {
   userId?: string;
   results?: Record<string, VariableValue>;
+  guest?: string;
 }
 
 export interface UserTaskEvent_UTETaskExecuted {

@@ -649,11 +649,16 @@ class Client(Connection):
         *,
         user: str | None = None,
         group: str | None = None,
+        guest: str | None = None,
         override_claim: bool = False,
         reason: str = "",
     ) -> None:
-        """Replaces both the user and the group of a form. One that has a user needs `override_claim`."""
-        await inbox.assign(self, FormId.parse(id), user, group, override_claim=override_claim, reason=reason)
+        """Replaces both the user and the group of a form, or sends a `guest` a new link.
+
+        A form that has a user or a guest needs `override_claim`.
+        """
+        task = await inbox.stored_task(self, FormId.parse(id))
+        await inbox.send_assignment(self, task, user, group, guest, override_claim=override_claim, reason=reason)
 
     async def save_form(self, id: str, draft: object, *, user: str | None = None) -> None:
         """Replaces a form's draft by a record, or by a dict with any of its fields. Only the answer is checked."""

@@ -28,7 +28,7 @@ from konik.sdk.client import form_values, open_forms
 from konik.sdk.client.open_forms import FormId, OpenForm, user_or_caller
 from konik.sdk.client.run_forms import is_for
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, RequestError
-from konik.sdk.resources.machine_version import require_history
+from konik.sdk.resources.machine_version import require_history, require_latest
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
@@ -206,14 +206,14 @@ def _comments(task: UserTaskRun) -> list[FormComment]:
 
 async def claim(client: "ApiClient", id: FormId, user: str | None) -> None:
     user = await user_or_caller(client, user)
-    task = await _task(client, id, user)
+    task = await stored_task(client, id, user)
     if task.status == ASSIGNED and is_for(task, user):
         return
     try:
         await send_assignment(client, task, user, task.user_group or None, override_claim=False)
     except FailedPrecondition:
         with suppress(RequestError):  # The other claim may be newer than the first read.
-            task = await _task(client, id, user)
+            task = await stored_task(client, id, user)
         if task.user_id and task.status == ASSIGNED and not is_for(task, user):
             raise _not_possible(f"the form {id} is assigned to {task.user_id}, who must release it first") from None
         raise
@@ -221,24 +221,18 @@ async def claim(client: "ApiClient", id: FormId, user: str | None) -> None:
 
 async def release(client: "ApiClient", id: FormId, user: str | None) -> None:
     user = await user_or_caller(client, user)
-    task = await _task(client, id, user)
+    task = await stored_task(client, id, user)
     if task.status == ASSIGNED and not is_for(task, user):
         raise _not_possible(f"the form {id} is assigned to {task.user_id or 'a guest'}, so {user} cannot release it")
     if task.status != UNASSIGNED:
         await _pass_on(client, task, None, None)
 
 
-async def assign(
-    client: "ApiClient", id: FormId, user: str | None, group: str | None, *, override_claim: bool, reason: str = ""
-) -> None:
-    await send_assignment(client, await _task(client, id), user, group, override_claim=override_claim, reason=reason)
-
-
 async def move(
     client: "ApiClient", id: FormId, absent: str, user: str | None, group: str | None, reason: str = ""
 ) -> bool:
     """Takes a form away from the absent user. Returns False if that user no longer has it."""
-    task = await _task(client, id, absent)
+    task = await stored_task(client, id, absent)
     if is_theirs := task.status == ASSIGNED and is_for(task, absent):
         await _pass_on(client, task, user, group, reason)
     return is_theirs
@@ -258,14 +252,17 @@ async def send_assignment(
     task: UserTaskRun,
     user: str | None,
     group: str | None,
+    guest: str | None = None,
     *,
     override_claim: bool,
     reason: str = "",
 ) -> None:
     await require_history(client, reason)
-    request = AssignUserTaskRunRequest(
-        user_task_run_id=task.id, user_id=user, user_group=group, override_claim=override_claim, reason=reason
-    )
+    if guest is not None:
+        await require_latest(client, "an assignment to a guest")
+    request = AssignUserTaskRunRequest(user_task_run_id=task.id, user_id=user, user_group=group, guest=guest)
+    request.override_claim = override_claim
+    request.reason = reason
     await client.call("AssignUserTaskRun", request, Empty)
 
 
@@ -281,12 +278,12 @@ async def send_draft(client: "ApiClient", task: UserTaskRun, draft: dict[str, Va
 
 
 async def comment(client: "ApiClient", id: FormId, text: str, user: str | None) -> None:
-    user, task = await user_or_caller(client, user), await _task(client, id)
+    user, task = await user_or_caller(client, user), await stored_task(client, id)
     request = PutUserTaskRunCommentRequest(user_task_run_id=task.id, user_id=user, comment=text)
     await client.call("PutUserTaskRunComment", request, UserTaskRun)
 
 
-async def _task(client: "ApiClient", id: FormId, user: str | None = None) -> UserTaskRun:
+async def stored_task(client: "ApiClient", id: FormId, user: str | None = None) -> UserTaskRun:
     """Only an answer carries the form's time. Before another command, this refuses the id of an earlier run's form."""
     return (await open_forms.get_for(client, id, user)).user_task_run
 

@@ -10,7 +10,7 @@ from konik.api.pb.ids_pb2 import ExternalEventDefId
 from konik.api.pb.requesters_pb2 import AnswerOwnFormRequest, SendOwnRequestRequest, StartOwnRunRequest
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.runs_pb2 import PutRequestRequest
-from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest, UserTaskRun
+from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.statemachine import version
 from konik.statemachine.commands import events, user_tasks
 from konik.statemachine.commands.wf_runs import run_wf
@@ -19,7 +19,7 @@ from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import already_exists, not_found
 from konik.statemachine.runs import final_values, form_successors, ownership, people, requesters, wf_runs
 from konik.statemachine.runs.requesters import PERMISSION
-from konik.statemachine.runs.user_tasks import OPEN
+from konik.statemachine.runs.user_tasks import OPEN, drop_draft
 from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key, wf_run_key
 
 
@@ -65,7 +65,7 @@ def answer_own_form(context: Context, request: AnswerOwnFormRequest) -> Empty:
     if form is None or not requesters.is_own_form(context, wf_run, form):
         raise not_found(f"this run has no such form for {context.principal}. It may have passed to somebody else")
     if form.status in OPEN:
-        _drop_drafts(form)
+        drop_draft(form)  # A requester sees no draft, so none may fill the gaps of the answer.
     answer = CompleteUserTaskRunRequest(
         user_task_run_id=request.id,
         scheduled_time=request.scheduled_time,
@@ -75,14 +75,6 @@ def answer_own_form(context: Context, request: AnswerOwnFormRequest) -> Empty:
     )
     _check_values(context, answer)
     return user_tasks.complete_user_task_run(context, answer)
-
-
-def _drop_drafts(form: UserTaskRun) -> None:
-    """A requester sees no draft, so none may fill the gaps of the answer."""
-    form.results.clear()
-    for event in form.events:
-        if event.HasField("saved"):
-            event.saved.results.clear()
 
 
 def _check_values(context: Context, request: Message) -> None:

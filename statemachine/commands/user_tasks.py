@@ -24,7 +24,7 @@ from konik.api.pb.user_task_pb2 import (
     UserTaskRun,
 )
 from konik.api.pb.values_pb2 import VariableValue
-from konik.api.programs.steps.forms import folded
+from konik.api.programs.steps.forms import REFUSED, check_guest, folded
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.queries import form_masks
@@ -64,7 +64,7 @@ _WITH_FORM = _FOR_PEOPLE._replace(answers_with=USER_TASK_RUNS)
     traits=Traits(alternatives=(REASSIGN, RUN, ANSWER, SUPERVISE)),
 )
 def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) -> Empty:
-    """Assigns the task to a user, a group or both. The one that the request omits is cleared.
+    """Assigns the task to a user, a group or both, or to a guest. What the request omits is cleared.
 
     A caller without WRITE_METADATA or REASSIGN can only claim the task for itself, or release its own claim.
     With SUPERVISE, it can also release the task, or give it to somebody else within its group.
@@ -78,10 +78,13 @@ def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) ->
         raise invalid("UserId can't be empty")
     if user_group is not None and not user_group.strip():
         raise invalid("UserGroup can't be empty")
-    if user_id is None and user_group is None:
-        raise invalid("Must specify userGroup or userId")
+    has_guest = request.HasField("guest")
+    if (user_id is None and user_group is None) != has_guest:
+        raise invalid("a guest's form has no user or group" if has_guest else "Must specify userGroup or userId")
     task = _seat_to_assign(context, _current(context, request.user_task_run_id), request)
-    if not people.has(context, task, WRITE_METADATA):
+    if has_guest:
+        _require_invitable(context, task, request.guest)
+    elif not people.has(context, task, WRITE_METADATA):
         if user_id == context.principal and user_group is None:
             user_group = _group_of(task)  # A claim keeps the group.
         if not people.has(context, task, REASSIGN) and _is_passed_on(context, task, user_id, user_group):
@@ -93,9 +96,25 @@ def assign_user_task_run(context: Context, request: AssignUserTaskRunRequest) ->
         raise failed_precondition("a guest has the form; set override_claim to take it away, which ends the link")
     if task.HasField("user_id") and not request.override_claim:
         raise failed_precondition("the task is assigned to a user already; set override_claim to take it away")
+    if has_guest:
+        task.guest = request.guest
+        task.guest_upload_bytes = 0
+        user_tasks.drop_draft(task, unless_by_guest=task.guest)
     for form in (task, *_seats_that_follow(context, task, user_id, user_group)):
         _assign(_thread_position(context, form), form, user_id, user_group, request.reason)
     return Empty()
+
+
+def _require_invitable(context: Context, task: UserTaskRun, address: str) -> None:
+    """A login could name a mailbox of its own, so `exclude` and `distinct` apply to the caller too."""
+    if not (people.has(context, task, REASSIGN) or people.has(context, task, WRITE_METADATA)):
+        raise people.denied("sending a form to a guest needs REASSIGN or WRITE_METADATA on ACL_USER_TASK")
+    check_guest(address, invalid)
+    if not (first := user_tasks.first_guest(task)):
+        raise failed_precondition("the workflow has not opened this form with guest=. Assign it to a user or a group")
+    if task.notes.startswith(REFUSED) and folded(address) != folded(first):
+        raise failed_precondition(f"the form shows the refused answer of {first}, so no other guest can get it")
+    _require_eligible(context, task, people.bound_names(context, address))
 
 
 def _seat_to_assign(context: Context, task: UserTaskRun, request: AssignUserTaskRunRequest) -> UserTaskRun:
@@ -381,6 +400,7 @@ def save_user_task_run_progress(context: Context, request: SaveUserTaskRunProgre
     task.results.clear()
     saved = _add_event(context, task).saved
     saved.user_id = user
+    saved.guest = task.guest
     for field, value in results.items():
         task.results[field].CopyFrom(value)
         saved.results[field].CopyFrom(value)

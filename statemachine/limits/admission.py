@@ -88,7 +88,7 @@ _FIELDS_BY_LIMIT: Final = {
         WorkRequest.process WorkRequest.shared_polls[] SharedPoll.worker SharedPoll.excluded
         TaskSet.Queue.task_def TaskSet.Queue.queue QueueSelection.task QueueSelection.queue
         ResolveIncidentRequest.to_queue ListTaskQueuesRequest.task ListCallsRequest.worker_id
-        GuestGrant.tenant GuestGrant.address_digest
+        GuestGrant.tenant GuestGrant.address_digest AssignUserTaskRunRequest.guest
         ListFormsRequest.user_groups[] ListFormsRequest.name ListFormsRequest.title ListAnswersRequest.wf_spec_name
         PartitionCut.entry_digest PartitionCut.state_checksum PartitionCut.computed_by BackupRequest.resume_id
         BackupReport.destination BackupReport.problem ForgetContinuousBackupRequest.destination

@@ -234,7 +234,7 @@ def _of_form(form: UserTaskRun) -> Iterator[tuple[int, RunAction]]:
 
 def _of_event(form: UserTaskRun, event: UserTaskEvent, kind: RunAction.Kind) -> RunAction:
     title = form.title or form.user_task_def_id.name
-    assignee = event.assigned.new_user_id or event.assigned.new_user_group
+    assignee = event.assigned.new_user_id or event.assigned.new_user_group or event.assigned.new_guest
     action = RunAction(wf_run_id=form.id.wf_run_id, form=form.id, kind=kind, time=event.time, caller=event.caller)
     action.detail = cut(f"{title} to {assignee}" if assignee else title, ACTION_TEXT_BYTES_MAX)
     action.user = form.user_id or form.guest if kind == RunAction.ANSWERED else ""

@@ -30,7 +30,6 @@ from konik.api.pb.ids_pb2 import UserTaskRunId
 from konik.api.pb.internal_pb2 import ClosedForm
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.user_task_pb2 import CANCELLED, DONE, FirstForm, UserTaskRun
-from konik.api.programs.steps.forms import folded
 from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.rejection import failed_precondition
@@ -38,6 +37,7 @@ from konik.statemachine.runs import four_eyes, siblings, step_places, user_tasks
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.step_places import Placement, Step
+from konik.statemachine.runs.user_tasks import first_guest
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
@@ -133,19 +133,27 @@ def inherit(at: At, form: UserTaskRun, found: Predecessor | None) -> None:
     if earlier.status == DONE:
         form.events.extend(filter(votes.is_comment, earlier.events))
         return user_tasks.save(context, form)
-    assignee = four_eyes.of(context, form).allowed(earlier.user_id, earlier.user_group)
-    keeps_claim = _is_claimed(earlier) and assignee is not None
-    keeps_draft = keeps_claim or folded(form.guest) in ("", folded(earlier.guest))  # A guest reads no other's draft.
-    for event in earlier.events:
-        if event.WhichOneof("event") in _WORK and (keeps_draft or not event.HasField("saved")):
-            form.events.append(event)
-    if keeps_draft:
-        for name, value in earlier.results.items():
-            form.results[name].CopyFrom(value)
+    form.events.extend(event for event in earlier.events if event.WhichOneof("event") in _WORK)
+    form.results.MergeFrom(earlier.results)
     form.secret_fields.extend(each for each in earlier.secret_fields if each not in form.secret_fields)
-    if keeps_claim and assignee is not None and assignee != (form.user_id or None, form.user_group or None):
-        user_tasks.hand_over(at, form, *assignee)
+    if _is_claimed(earlier):
+        _inherit_claim(at, form, earlier)
+    if form.guest:
+        user_tasks.drop_draft(form, unless_by_guest=form.guest)
     user_tasks.save(context, form)
+
+
+def _inherit_claim(at: At, form: UserTaskRun, earlier: UserTaskRun) -> None:
+    """A corrected address lasts until the workflow itself names another guest."""
+    rules = four_eyes.of(at.run.context, form)
+    assignee = rules.allowed(earlier.user_id, earlier.user_group)
+    if assignee is not None and assignee != (form.user_id or None, form.user_group or None):
+        user_tasks.hand_over(at, form, *assignee)
+    elif earlier.guest and first_guest(form) == first_guest(earlier) and not rules.refusal([earlier.guest]):
+        form.guest = earlier.guest
+        user_tasks.hand_over(at, form, None, None)
+    if first_guest(form) and _is_claimed(form):
+        form.epoch = max(form.epoch, earlier.epoch)  # A link that has ended must not match a later epoch.
 
 
 def predecessor(at: At, form: UserTaskRun) -> Predecessor | None:

@@ -1,8 +1,9 @@
 """Finds the form that a guest's grant opens. The public listener has verified the link's signature.
 
-A form has its guest's address in `guest`, and no user, so no login matches it. Any later assignment clears the address.
+A form has its guest's address in `guest`, and no user, so no login matches it. Any later assignment ends its links.
 """
 
+from operator import attrgetter
 from typing import Final
 
 from konik.api.pb.user_task_pb2 import CANCELLED, GuestGrant, UserTaskRun
@@ -19,19 +20,20 @@ CALLER: Final = CallerIdentity(GUEST, is_guest=True)
 
 TRAITS: Final = Traits(for_guests=True)
 SUBJECT: Final = "grant.user_task_run_id"
+_invitation: Final = attrgetter("guest", "epoch", "title", "notes")
 
 
 def form_of(reader: Reader, grant: GuestGrant) -> UserTaskRun:
     """Returns an open or answered form. Raises FAILED_PRECONDITION.
 
-    After a repair, the link leads to the form's successor if that has the same guest, title and notes.
+    After a repair, the link leads to the form's successor if that has the same assignment, title and notes.
     """
     require_unexpired(grant, reader.now_ms + reader.lag_ms)
     named = reader.load(USER_TASK_RUNS, user_task_run_key(reader.tenant, grant.user_task_run_id))
     if named is None or not named.guest or grant != user_tasks.guest_grant(reader, named, grant.expiry_ms):
         raise closed()
     form = form_successors.latest(reader, named)
-    if form.status == CANCELLED or (form.guest, form.title, form.notes) != (named.guest, named.title, named.notes):
+    if form.status == CANCELLED or _invitation(form) != _invitation(named):
         raise closed()
     return form
 

@@ -17,6 +17,7 @@ from konik.api.pb.user_task_pb2 import (
     UserTaskRun,
     UserTaskRunStatus,
 )
+from konik.api.programs.steps.forms import folded
 from konik.statemachine import version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.meta import guest_links, signatures
@@ -80,6 +81,7 @@ def set_assignee(context: Context, task: UserTaskRun, user_id: str | None, user_
             setattr(assigned, f"new_{field}", new)
     if user_id is not None or user_group is not None:
         task.ClearField("guest")
+    assigned.new_guest = task.guest
     task.epoch += 1
     task.status = UNASSIGNED if user_id is None and not task.guest else ASSIGNED
 
@@ -89,6 +91,19 @@ def correct_assignee(context: Context, task: UserTaskRun, user_id: str | None, u
     if task.epoch == FIRST_EPOCH and (task.user_id, task.user_group) != (user_id or "", user_group or ""):
         set_assignee(context, task, user_id, user_group)
         task.epoch = FIRST_EPOCH
+
+
+def first_guest(form: UserTaskRun) -> str:
+    """Returns the address that the workflow has named, or the empty string."""
+    return form.events[0].assigned.new_guest
+
+
+def drop_draft(form: UserTaskRun, unless_by_guest: str = "") -> None:
+    """Removes the values of all saves, unless this guest has made the latest one."""
+    saves = [event.saved for event in form.events if event.HasField("saved")]
+    if not (unless_by_guest and saves and folded(saves[-1].guest) == folded(unless_by_guest)):
+        for results in (form.results, *(save.results for save in saves)):
+            results.clear()
 
 
 def is_part_of_answer(form: UserTaskRun, number: int) -> bool:

@@ -242,6 +242,7 @@ _ADDED_IN_8: Final = {
     "VariableValue": "claim",
     "ConfigureCluster": "public_url",
     "UTActionTrigger": "takes_assignment",
+    "AssignUserTaskRunRequest": "guest",
     "GuestRequest": "grant results upload_bytes",
     "GuestGrant": "tenant user_task_run_id scheduled_ms epoch address_digest expiry_ms",
     "PutCheckpointRequest": "masked",

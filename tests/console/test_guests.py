@@ -117,7 +117,7 @@ def test_a_guest_fills_in_a_form_on_a_phone_and_continues_on_another(invited, ph
     look_at(first, "form")
 
     page.goto(staff_page)
-    expect(page.get_by_text(f"the guest {ADDRESS}")).to_be_visible()
+    expect(page.get_by_text(f"the guest {ADDRESS}").first).to_be_visible()
     expect(page.get_by_text("saved by the guest")).to_be_visible()
     expect(button(page, "Claim")).to_have_count(0)
 
@@ -137,6 +137,30 @@ def test_a_guest_fills_in_a_form_on_a_phone_and_continues_on_another(invited, ph
 
     forms.field(first, "Days").fill("99")
     expect(first.get_by_role("heading", name="Thank you")).to_be_visible()
+
+
+def test_the_staff_send_the_link_again_and_to_another_address(invited, phone, page):
+    _, first, staff_page = invited
+    page.goto(staff_page)
+    dialog = page.get_by_role("dialog")
+
+    def assign(typed):
+        button(page, "Assign").click()
+        for label, text in typed.items():
+            dialog.get_by_label(re.compile(f"^{label}")).fill(text)
+        dialog.get_by_role("button", name="Assign").click()
+        expect(dialog).to_have_count(0)
+        return links.get(timeout=SECONDS_MAX)
+
+    second = assign({})
+    expect(forms.field(phone(second), "Company")).to_be_visible()
+    assert assign({"Person": "sam"}) == ""
+    expect(page.get_by_text("assigned to sam").first).to_be_visible()
+    third = assign({"Guest": "bob@supplier.example"})
+    expect(page.get_by_text("assigned to the guest bob@supplier.example").first).to_be_visible()
+    expect(forms.field(phone(third), "Company")).to_be_visible()
+    for link in (first, second):
+        expect(phone(link).get_by_text("The form of this link is closed.")).to_be_visible()
 
 
 def test_a_wrong_or_closed_link_says_so_and_shows_nothing(invited, phone):

@@ -105,6 +105,20 @@ MUTANTS = (
         GUEST_TESTS + "asking.py::test_an_assignment_ends_the_link_and_keeps_the_draft",
     ),
     Mutant(
+        "guests: a new link needs the permission to reassign",
+        COMMANDS,
+        "if not (people.has(context, task, REASSIGN) or people.has(context, task, WRITE_METADATA)):",
+        "if False:",
+        "security/test_guests.py::test_each_caller_may_do_with_a_guests_form_what_the_matrix_says",
+    ),
+    Mutant(
+        "guests: another guest gets no draft",
+        COMMANDS,
+        "user_tasks.drop_draft(task, unless_by_guest=task.guest)",
+        "pass",
+        GUEST_TESTS + "reassigning.py::test_a_guest_does_not_get_the_draft_of_the_staff",
+    ),
+    Mutant(
         "erasure: an operator may not erase",
         "konik.statemachine.commands.erasure.command",
         "(ACL_WORKFLOW, ERASE)",

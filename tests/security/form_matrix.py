@@ -92,6 +92,7 @@ def request_for(action, form):
         "release": ("AssignUserTaskRun", forced | {"user_group": form.user_group}),
         "assign": ("AssignUserTaskRun", forced | eve),
         "move": ("AssignUserTaskRun", forced | {"user_group": "reviewer"}),
+        "invite": ("AssignUserTaskRun", forced | {"guest": "eve"}),
         "save": ("SaveUserTaskRunProgress", sam | {"results": YES, "policy": "IGNORE_CLAIM"}),
         "comment": ("PutUserTaskRunComment", sam | {"comment": "new"}),
         "comment as eve": ("PutUserTaskRunComment", eve | {"comment": "new"}),

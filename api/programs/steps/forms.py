@@ -17,6 +17,9 @@ _Error: TypeAlias = Callable[[str], Exception]
 SEATS: Final = "%seats "
 """Starts the `distinct` key of a vote. Its forms are equal, so a person can answer any one of them."""
 
+REFUSED: Final = "Your answer was not accepted."
+"""Starts the notes of a form that asks again. Its `initial` is the refused answer."""
+
 GUEST: Final = "guest"
 """The name of every guest as a caller. Only the form has the address."""
 _ADDRESS: Final = re.compile(r"[^\x00-\x1f\x7f]{1,254}")

@@ -84,18 +84,19 @@ def assign(
     run: Form,
     user: Annotated[str | None, typer.Option(help="The user to assign the form to.")] = None,
     group: Annotated[str | None, typer.Option(help="The group whose members can claim the form.")] = None,
+    guest: Annotated[str | None, typer.Option(help="The address that gets a guest's new link.")] = None,
     override_claim: Annotated[bool, typer.Option("--override-claim", help="Reassign a claimed form.")] = False,
     reason: Reason = "",
     server: Server = None,
     certificates: Certificates = None,
 ) -> None:
-    """Assign a run's open form to a user, a group, or both."""
+    """Assign a run's open form to a user, a group, both, or a guest."""
 
     async def give(client: Client) -> None:
-        if user is None and group is None:
-            raise UsageError("name the assignee: --user, --group, or both")
-        asked = await open_forms.read_asked(client, await _assigned_form(client, run))
-        await inbox.send_assignment(client, asked.task, user, group, override_claim=override_claim, reason=reason)
+        if user is None and group is None and guest is None:
+            raise UsageError("name the assignee: --user, --group, both, or --guest")
+        task = (await open_forms.read_asked(client, await _assigned_form(client, run))).task
+        await inbox.send_assignment(client, task, user, group, guest, override_claim=override_claim, reason=reason)
 
     ask_cluster(server, certificates, give)
 

@@ -245,11 +245,11 @@ def test_the_refused_answer_of_a_login_does_not_go_to_the_guest_of_that_name():
 # Laws 11 and 19
 
 
-def asking(title="Details", other=None, suffix=""):
+def asking(title="Details", other=None, suffix="", notes=None):
     @workflow(name="flow")
     def flow(address: str) -> str:
         note("first")
-        return ask(Supplier, guest=other or address, title=title, notify=mail).name + suffix
+        return ask(Supplier, guest=other or address, title=title, notes=notes, notify=mail).name + suffix
 
     return flow
 
@@ -270,8 +270,11 @@ def test_after_a_rewind_the_link_leads_to_the_new_form_and_its_draft():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("change", "draft"), [({"title": "New"}, {"name": "Ada"}), ({"other": "bob@x.example"}, {})])
-def test_another_title_or_guest_needs_a_consent_and_a_new_link_and_only_the_same_guest_gets_the_draft(change, draft):
+@pytest.mark.parametrize(
+    ("change", "draft"),
+    [({"title": "New"}, {"name": "Ada"}), ({"notes": "New"}, {"name": "Ada"}), ({"other": "bob@x.example"}, {})],
+)
+def test_another_wording_or_guest_needs_a_consent_and_a_new_link_and_only_the_same_guest_gets_the_draft(change, draft):
     kit, run, guest = opened(asking())
     guest.save(name="Ada")
     kit.deploy(asking(**change))
@@ -281,6 +284,20 @@ def test_another_title_or_guest_needs_a_consent_and_a_new_link_and_only_the_same
     new = Guest(guest.gateway, mails(kit)[1].url)
     assert guest.statuses() == {409} and new.draft() == draft and mails(kit)[1].user == change.get("other", ADDRESS)
     assert new.answer().status == (204 if draft else 400)
+
+
+def test_a_rewind_that_changes_the_notes_sends_a_new_link_and_refuses_an_answer_through_the_earlier_one():
+    @workflow
+    def flow(address: str) -> str:
+        return ask(Supplier, guest=address, notes=note("30 days net"), notify=mail).name
+
+    kit, run, guest = opened(flow)
+    guest.save(name="Ada")
+    kit.replace(note, lambda text: "90 days net")
+    run.rewind("note")
+    new = Guest(guest.gateway, mails(kit)[1].url)
+    assert guest.statuses() == {409} and new.read().json["form"]["userTaskRun"]["notes"] == "90 days net"
+    assert new.answer().status == 204 and run.result == "Ada"
 
 
 @pytest.mark.slow

@@ -26,11 +26,18 @@ export function useMayAssign(name?: string, group?: string): boolean {
 }
 
 /** Replaces the form's user and group, even if it is claimed. */
-export function assign(task: UserTaskRun, user?: string, group?: string, reason?: string): Promise<unknown> {
+export function assign(
+  task: UserTaskRun,
+  user?: string,
+  group?: string,
+  reason?: string,
+  guest?: string,
+): Promise<unknown> {
   return call("littlehorse.LittleHorse/AssignUserTaskRun", {
     userTaskRunId: task.id,
     userId: user || undefined,
     userGroup: group || undefined,
+    guest: guest || undefined,
     overrideClaim: true,
     reason,
   });
@@ -38,30 +45,47 @@ export function assign(task: UserTaskRun, user?: string, group?: string, reason?
 
 const PERSON: Asked = { name: "user", label: "Person", type: "STR" };
 const GROUP: Asked = { name: "group", label: "Group", type: "STR" };
+const GUEST: Asked = {
+  name: "guest",
+  label: "Guest",
+  type: "STR",
+  hint: "In place of a person and a group. This address gets a new link, even if it is the same.",
+};
 
 export function Assign({ task }: { task: UserTaskRun }) {
   const mayChangeGroup = useMayAssign(task.userTaskDefId?.name);
-  const current = { user: task.userId ?? "", group: task.userGroup ?? "" };
+  const mayInvite = mayChangeGroup && !!task.events?.[0]?.assigned?.newGuest;
+  const current = { user: task.userId ?? "", group: task.userGroup ?? "", guest: task.guest ?? "" };
+  const fields = mayInvite ? [PERSON, GROUP, GUEST] : mayChangeGroup ? [PERSON, GROUP] : [PERSON];
   const question = task.seats
     ? `Give one seat of the vote to a person${mayChangeGroup ? ", or all its free seats to another group" : ""}.`
     : mayChangeGroup
-      ? `Assign the form to a person, to a group, or to a person in a group.${task.guest ? " That ends the guest's link." : ""}`
+      ? `Assign the form to a person, to a group, or to a person in a group.${mayInvite ? " Or send it to a guest." : ""}${task.guest ? " That ends the guest's earlier links." : ""}`
       : `Assign the form to a person in ${task.userGroup}. Without a name, anybody in the group can claim it.`;
   return (
     <Action
       name="Assign"
       question={question}
       initial={current}
-      isIncomplete={({ user, group }) => !user && !group}
+      isIncomplete={({ user, group, guest }) => !user && !group && !guest}
       hasReason
-      act={async (reason, { changes }) => {
+      act={async (reason, { values, changes }) => {
         // An assignment that changes nothing would still be recorded, and send a notification.
-        if (Object.keys(changes).length === 0) return;
+        if (Object.keys(changes).length === 0 && !values.guest) return;
         const { user, group } = { ...current, ...changes };
-        await assign(task, user, group, reason);
+        await (values.guest ? assign(task, "", "", reason, values.guest) : assign(task, user, group, reason));
       }}
     >
-      {(draft) => <Fields of={mayChangeGroup ? [PERSON, GROUP] : [PERSON]} {...draft} />}
+      {({ values, set }) => (
+        <Fields
+          of={fields}
+          values={values}
+          // Typing in one kind of assignee empties the other.
+          set={(typed) =>
+            set({ ...typed, ...(typed.guest === values.guest ? { guest: "" } : { user: "", group: "" }) })
+          }
+        />
+      )}
     </Action>
   );
 }

@@ -58,8 +58,9 @@ function eventText(event: UserTaskEvent, task: UserTaskRun, vote?: FormVote): st
 }
 
 function assignmentText(assigned: UserTaskEvent_UTEAssigned, caller?: string): string {
-  const { oldUserId, oldUserGroup, newUserId: userId, newUserGroup: userGroup } = assigned;
-  if (!userId && !userGroup) return "sent to a guest";
+  const { oldUserId, oldUserGroup, newUserId: userId, newUserGroup: userGroup, newGuest: guest } = assigned;
+  if (!userId && !userGroup)
+    return `assigned to ${guest ? assigneeOf({ guest }) : "a guest"}${caller ? ` by ${caller}` : ""}`;
   if (assigned.isEscalation) return `escalated to ${assigneeOf({ userId, userGroup })}`;
   if (caller && userGroup === oldUserGroup) {
     if (userId === caller && !oldUserId) return `claimed by ${caller}`;

@@ -11,6 +11,7 @@ from typing import Any, Final, TypeGuard, cast, get_args
 from konik.api.pb.expressions_pb2 import UTActionTrigger, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.api.programs import tree
+from konik.api.programs.steps.forms import REFUSED
 from konik.sdk.compiler import ir
 from konik.sdk.compiler.constructs.common import functions
 from konik.sdk.compiler.constructs.common.arguments import Arguments, arguments_of, bind, bind_for_step, for_step
@@ -28,7 +29,6 @@ from konik.sdk.language.validation import Arrival
 from konik.sdk.values import marked_fields, rules, schema, shown_values
 from konik.sdk.values.records import is_record
 
-_REFUSED: Final = "Your answer was not accepted."
 _COMMENTS: Final = "%comments"
 _COLLECTIONS: Final = (list, tuple, set, frozenset, dict)
 
@@ -94,7 +94,7 @@ def _valid_answer(
         refusal = to.temporary()
         with to.collecting() as refused:
             to.assign(text := to.temporary(str), ir.call("str", refusal))
-            to.assign(reason, tree.BinaryOp("+", f"{_REFUSED} ", ir.Revealed(text)))  # It quotes no masked data.
+            to.assign(reason, tree.BinaryOp("+", f"{REFUSED} ", ir.Revealed(text)))  # It quotes no masked data.
         to.emit(ir.Try(attempt, [ir.Handler([to.exception_name(ValueError, node)], refusal, refused)]))
         again = {"user": Computed(user, str), "notes": _with_notes(reason, given["notes"], node, to), "distinct": NONE}
         again["initial"] = Computed(value, form)
