@@ -2,6 +2,9 @@
 
 import json
 
+from google.protobuf.field_mask_pb2 import FieldMask
+
+from konik.api.pb.forms_pb2 import Form
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
 from konik.api.programs.exchanges import UNKNOWN
@@ -74,6 +77,16 @@ def step_of(reader: Reader, task: UserTaskRun) -> NodeRun:
 
 def list_secrets(reader: Reader, task: UserTaskRun) -> None:
     FormMasks(reader).list_secrets(task, step_of(reader, task))
+
+
+def for_outsider(reader: Reader, task: UserTaskRun, *more: str) -> Form:
+    """Copies the question and the named fields for a guest or a requester, so that a later field is hidden."""
+    list_secrets(reader, task)
+    form_secrets.hide(reader, task)
+    form = schemas.described(reader, task)
+    visible = FieldMask(paths=["title", "notes", "shown", "initial", "secret_fields", *more])
+    visible.MergeMessage(task, form.user_task_run)
+    return form
 
 
 def _place(step: NodeRun) -> tuple[bytes, str, str]:

@@ -32,7 +32,7 @@ from konik.statemachine.runs import form_secrets, form_successors, four_eyes, pe
 from konik.statemachine.security.identity import GROUP_PREFIX, group_name
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import milliseconds
-from konik.statemachine.storage.tables import USER_TASK_DEFS, USER_TASK_RUNS, user_task_def_key, user_task_run_key
+from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
 from konik.statemachine.values import work
 from konik.statemachine.version import index_backfill
 
@@ -68,9 +68,8 @@ def get_form(reader: Reader, request: GetFormRequest) -> Form:
         votes.keep_only_values_of(task, user)  # Another person's answer has got masks for its secret fields.
     if not people.is_caller(reader, user):
         reader.require(_READ, task.user_task_def_id.name)
-    definition = reader.definition(USER_TASK_DEFS, user_task_def_key(reader.tenant, task.user_task_def_id))
-    form = Form(user_task_run=task, fields=definition.fields if definition else ())
-    form.schema, form.shown_schema = schemas.of_form(reader, task, definition)
+    form = schemas.described(reader, task)
+    form.user_task_run.CopyFrom(task)
     if task.status in _OPEN and task.guest:
         form.refusal = people.GUEST_REFUSAL
     elif task.status in _OPEN:

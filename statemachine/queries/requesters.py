@@ -28,12 +28,12 @@ from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.queries import conversions, export_rows, forms, outcomes, run_rows, schema_lists, schemas
-from konik.statemachine.queries.form_masks import list_secrets
+from konik.statemachine.queries.form_masks import for_outsider
 from konik.statemachine.queries.shared.masks import visible
 from konik.statemachine.queries.shared.pagination import between, everything, fill
 from konik.statemachine.registry import Traits, query
 from konik.statemachine.rejection import Rejection, failed_precondition
-from konik.statemachine.runs import form_secrets, requesters, stages
+from konik.statemachine.runs import requesters, stages
 from konik.statemachine.runs.requesters import PERMISSION
 from konik.statemachine.runs.wf_runs import TERMINAL
 from konik.statemachine.storage import keys, tables
@@ -180,23 +180,5 @@ def _forms(reader: Reader, wf_run: WfRun, status: UserTaskRunStatus) -> Iterator
 
 def _form(reader: Reader, task: UserTaskRun) -> Form:
     """It has no draft, because a colleague may have saved that before the form came to the caller."""
-    list_secrets(reader, task)
-    form_secrets.hide(reader, task)
-    shown = UserTaskRun(
-        id=task.id,
-        scheduled_time=task.scheduled_time,
-        user_task_def_id=task.user_task_def_id,
-        status=task.status,
-        title=task.title,
-        notes=task.notes,
-        shown=task.shown if task.HasField("shown") else None,
-        initial=task.initial,
-        secret_fields=task.secret_fields,
-        due_time=task.due_time if task.HasField("due_time") else None,
-        results=task.results if task.status == DONE else None,
-    )
-    key = tables.user_task_def_key(reader.tenant, task.user_task_def_id)
-    definition = reader.definition(tables.USER_TASK_DEFS, key)
-    schema, shown_schema = schemas.of_form(reader, task, definition)
-    fields = definition.fields if definition else ()
-    return Form(user_task_run=shown, fields=fields, schema=schema, shown_schema=shown_schema)
+    answer = ["results"] if task.status == DONE else []
+    return for_outsider(reader, task, "id", "scheduled_time", "user_task_def_id", "status", "due_time", *answer)

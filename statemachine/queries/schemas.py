@@ -10,6 +10,7 @@ from typing import NamedTuple
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.external_event_pb2 import ExternalEventDef
+from konik.api.pb.forms_pb2 import Form
 from konik.api.pb.ids_pb2 import StructDefId, UserTaskDefId, WfSpecId
 from konik.api.pb.schemas_pb2 import CheckEventRequest, WorkflowSchema
 from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_WORKFLOW, READ, RUN
@@ -111,6 +112,15 @@ def of_form(reader: Reader, form: UserTaskRun, definition: UserTaskDef | None) -
     with _within_limit(f"the form {form.user_task_def_id.name}"):
         schema = json.dumps(workflow_schemas.of_form(schemas, answer, (definition or UserTaskDef()).fields))
         return schema, "" if shown == UNKNOWN else json.dumps(schemas.of_value(shown, is_json=True))
+
+
+def described(reader: Reader, task: UserTaskRun) -> Form:
+    """Returns a `Form` with the task's fields and schemas, and without the task."""
+    definition = reader.definition(
+        tables.USER_TASK_DEFS, tables.user_task_def_key(reader.tenant, task.user_task_def_id)
+    )
+    schema, shown_schema = of_form(reader, task, definition)
+    return Form(fields=definition.fields if definition else (), schema=schema, shown_schema=shown_schema)
 
 
 @contextmanager
