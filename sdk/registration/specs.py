@@ -193,6 +193,17 @@ def pinned_children(spec: Spec) -> list[WfSpecId]:
     return [WfSpecId(name=name, major_version=major, revision=revision) for name, major, revision in sorted(found)]
 
 
+async def reads_starter(client: ApiClient, spec: WfSpec) -> bool:
+    """Returns whether a run of this version, or one of its descendants, can call `started_by()`."""
+    family = [spec]
+    for parent in family:
+        names = {node.run_child_wf.wf_spec_name for node in nodes_of(parent)} - {""}
+        children = [await latest_version(client, name) for name in names]
+        children += [await readable(client, id) for id in pinned_children(parent)]
+        family += (child for child in children if child is not None and child not in family)
+    return any(b'"konik.started_by"' in member.SerializeToString() for member in family)
+
+
 def required_inputs(spec: Spec) -> frozenset[str]:
     declared = spec.thread_specs[spec.entrypoint_thread_name].variable_defs if spec.thread_specs else ()
     return frozenset(each.var_def.name for each in declared if each.required)

@@ -7,7 +7,7 @@ from typing import Annotated
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk import SCHEDULED_TIME, Calendar, Event, SyncClient, Var, task, undo, workflow
+from konik.sdk import SCHEDULED_TIME, Calendar, Event, SyncClient, Var, started_by, task, undo, workflow
 from tests.console import subscriptions
 from tests.console.browsing import answer, begin, look, refusal
 from tests.console.clusters import working
@@ -321,3 +321,28 @@ def test_an_error_of_the_workflows_code_is_rescued_only_after_a_change(page, nam
     confirm(dialog)
     answer(page, "Rescue", {})
     eventually(lambda: call(page, "GetWfRun", id=id)["status"] == "COMPLETED", "the rescued run")
+
+
+@workflow
+def sign() -> str:
+    return started_by()
+
+
+@workflow
+def contract() -> str:
+    return sign()
+
+
+@pytest.mark.parametrize("caller", ["anonymous", "olga"])
+def test_only_its_starter_reruns_a_run_whose_child_reads_the_starter(page, cluster, caller):
+    with SyncClient(cluster.addresses) as client:
+        client.deploy(contract)
+        run = client.start(contract)
+        run.result(30)
+    page.route("**/GetCaller", lambda route: route.fulfill(json=route.fetch().json() | {"name": caller}))
+    page.goto(f"/#/runs/{run.id}")
+    button(page, "Rerun").click()
+    dialog = page.get_by_role("dialog")
+    if caller == "olga":
+        expect(dialog.get_by_role("alert")).to_contain_text("only anonymous can rerun this run")
+    expect(button(dialog, "Rerun")).to_be_enabled(enabled=caller == "anonymous")

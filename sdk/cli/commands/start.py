@@ -13,6 +13,7 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.inputs.times import parse_duration_or_time
 from konik.api.pb.external_event_pb2 import CorrelatedEvent
 from konik.api.pb.ids_pb2 import ExternalEventDefId
+from konik.api.pb.overview_pb2 import Caller
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.schemas_pb2 import CheckEventRequest
 from konik.api.pb.values_pb2 import VariableValue
@@ -34,6 +35,7 @@ from konik.sdk.client.recordings import assigned_variables, changed_variables
 from konik.sdk.errors import PermissionDenied
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.names import TASK_OPTIONS
+from konik.sdk.registration.specs import reads_starter
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.runs import require_values
 from konik.sdk.resources.starts import set_delay, set_id, start_run
@@ -249,6 +251,7 @@ def rerun(
     async def repeated(client: Client) -> RunWfRequest:
         earlier = require_values(await existing(client, run))
         spec = await client.call("GetWfSpec", earlier.wf_spec_id, WfSpec)
+        await _require_starter(client, earlier)
         request = await request_of(client, earlier.wf_spec_id.name, inputs)
         request.headers.extend(earlier.headers)
         if spec.HasField("parent_wf_spec"):
@@ -269,6 +272,17 @@ def rerun(
         return request
 
     _start(repeated, id, delay, wait, timeout, server, certificates)
+
+
+async def _require_starter(client: Client, earlier: WfRun) -> None:
+    """The caller starts the new run, so `exclude=[started_by()]` would let the first starter approve it."""
+    name = earlier.wf_spec_id.name
+    is_own = not earlier.started_by or earlier.started_by == (await client.call("GetCaller", Empty(), Caller)).name
+    if not is_own and await reads_starter(client, await current_spec(client, name)):
+        raise UsageError(
+            f"the run's workflow or a child reads started_by(), so only {printable(earlier.started_by)} can rerun it. "
+            f"Rescue or rewind it, or start a run in your own name: konik start {name}"
+        )
 
 
 def _inputs(spec: WfSpec) -> list[str]:

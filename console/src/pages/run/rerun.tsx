@@ -1,9 +1,10 @@
 /** Starts another run with the inputs of one that has finished. */
 
-import { call, everyPage } from "../../api/calls";
+import { useContext } from "preact/hooks";
+import { call, everyPage, Refusal } from "../../api/calls";
 import { useLoaded } from "../../api/hooks";
 import { idText } from "../../api/ids";
-import { useRunDenial } from "../../api/permissions";
+import { CurrentCaller, useRunDenial } from "../../api/permissions";
 import { isTask, requirePlainInputs, TASK_OPTIONS } from "../../api/specs";
 import { Dialog, Opener } from "../../components/dialog";
 import { Trouble } from "../../components/layout";
@@ -37,6 +38,27 @@ function hasObject(spec: WfSpec, name: string, value: VariableValue): boolean {
   );
 }
 
+function unlessDeleted(error: unknown): undefined {
+  if (!(error instanceof Refusal && error.code === "not_found")) throw error;
+}
+
+/** Whether a run of this version, or one of its descendants, can call `started_by()`. */
+async function readsStarter(spec: WfSpec, seen = new Set<string>()): Promise<boolean> {
+  if (seen.has(JSON.stringify(spec.id))) return false;
+  seen.add(JSON.stringify(spec.id));
+  if (JSON.stringify(spec).includes('\\"konik.started_by\\"')) return true;
+  const nodes = Object.values(spec.threadSpecs ?? {}).flatMap((thread) => Object.values(thread.nodes ?? {}));
+  for (const { wfSpecName: name, majorVersion, revision } of nodes.map((node) => node.runChildWf ?? {})) {
+    const children = await Promise.all([
+      name && call("littlehorse.LittleHorse/GetLatestWfSpec", { name }).catch(unlessDeleted),
+      revision !== undefined &&
+        call("littlehorse.LittleHorse/GetWfSpec", { name, majorVersion, revision }).catch(unlessDeleted),
+    ]);
+    for (const child of children) if (child && (await readsStarter(child, seen))) return true;
+  }
+  return false;
+}
+
 export function Rerun({ run, spec }: { run: WfRun; spec: WfSpec }) {
   return (
     <Opener name="Rerun" obstacle={useRunDenial(run.wfSpecId?.name)}>
@@ -47,11 +69,13 @@ export function Rerun({ run, spec }: { run: WfRun; spec: WfSpec }) {
 
 function RerunDialog({ run, spec }: { run: WfRun; spec: WfSpec }) {
   const wfSpecName = run.wfSpecId?.name;
+  const caller = useContext(CurrentCaller)?.name;
+  const isOwn = !run.startedBy || run.startedBy === caller;
   const { answer, trouble } = useLoaded(async () => {
     const latest = await call("littlehorse.LittleHorse/GetLatestWfSpec", { name: wfSpecName });
-    return Promise.all([latest, variablesOf(latest), inputsOf(run)]);
+    return Promise.all([latest, variablesOf(latest), inputsOf(run), !isOwn && readsStarter(latest)]);
   }, []);
-  const [latest, all = [], earlier] = answer ?? [];
+  const [latest, all = [], earlier, needsStarter] = answer ?? [];
   const kept = new Map<string, VariableValue>();
   const inputs = all
     .filter((each) => !each.isInternal)
@@ -91,8 +115,10 @@ function RerunDialog({ run, spec }: { run: WfRun; spec: WfSpec }) {
       question={`A new run of ${wfSpecName} starts${latest ? ` in version ${versionOf(latest.id)}` : ""}, and repeats every step. This run stays as it is.`}
       act={() => editor.submit(start)}
       obstacle={
-        shared &&
-        `The input ${shared} can have a Stored value, which is removed with this run, and the console cannot copy it. Run this instead: konik rerun ${idText(run.id)}`
+        needsStarter
+          ? `The workflow or a child reads started_by(), so only ${run.startedBy} can rerun this run. Rescue or rewind it, or start a run in your own name on the workflow's page.`
+          : shared &&
+            `The input ${shared} can have a Stored value, which is removed with this run, and the console cannot copy it. Run this instead: konik rerun ${idText(run.id)}`
       }
       isIncomplete={!answer}
     >

@@ -2,9 +2,12 @@
 
 import shlex
 from dataclasses import dataclass
+from datetime import timedelta
 
-from konik.api.pb.run_requests_pb2 import RunWfRequest
-from konik.sdk import Masked, Workflow, reveal, task, task_context, workflow
+import pytest
+
+from konik.api.pb.run_requests_pb2 import RunWfRequest, ScheduleWfRequest
+from konik.sdk import Masked, Workflow, reveal, stage, started_by, task, task_context, workflow
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
 
@@ -53,3 +56,55 @@ def test_only_the_masked_fields_of_a_record_must_be_entered_again(monkeypatch):
     given = shlex.split(advice)[0]
     assert "not its mask" in konik("rerun", "first", given, code=1).stderr
     assert konik("rerun", "first", given.replace("*****", "DE03"), "--wait").stdout == "DE03 500\n"
+
+
+@workflow
+def approve() -> None:
+    stage(f"Not for {started_by()}")
+
+
+@workflow
+def route() -> None:
+    approve()
+
+
+@workflow
+def purchase() -> None:
+    route()
+
+
+@workflow
+def order() -> None:
+    """It does not call started_by()."""
+
+
+@pytest.mark.parametrize("flow", [approve, purchase])
+def test_only_its_starter_reruns_a_run_whose_code_reads_the_starter(monkeypatch, flow):
+    cluster = connect(monkeypatch, Cluster(flow))
+    with cluster.called_by("ada"):
+        cluster.start(flow.options(id="first"))
+        assert konik("rerun", "first").stdout
+    with cluster.called_by("operator"):
+        refusal = konik("rerun", "first", "--id", "second", code=2).stderr
+        assert "only ada can rerun it" in refusal and f"konik start {flow.name}" in refusal
+        konik("start", flow.name, "--id", "second")
+
+
+def test_the_code_that_the_new_run_would_have_decides(monkeypatch):
+    @workflow(name="order")
+    def changed() -> None:
+        approve()
+
+    cluster = connect(monkeypatch, Cluster(order))
+    with cluster.called_by("ada"):
+        cluster.start(order.options(id="first"))
+    konik("rerun", "first")
+    cluster.deploy(changed)
+    konik("rerun", "first", code=2)
+
+
+def test_anybody_reruns_the_run_of_a_schedule(monkeypatch):
+    cluster = connect(monkeypatch, Cluster(approve))
+    cluster.engine.call("ScheduleWf", ScheduleWfRequest(wf_spec_name="approve", cron_expression="0 0 * * *"))
+    cluster.skip(timedelta(days=1))
+    assert konik("rerun", cluster.runs(approve)[0].id.id).stdout
