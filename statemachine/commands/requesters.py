@@ -19,8 +19,8 @@ from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import already_exists, not_found
 from konik.statemachine.runs import final_values, form_successors, ownership, people, requesters, wf_runs
 from konik.statemachine.runs.requesters import PERMISSION
-from konik.statemachine.runs.user_tasks import OPEN, drop_draft
-from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key, wf_run_key
+from konik.statemachine.runs.user_tasks import OPEN, drop_draft, find
+from konik.statemachine.storage.tables import wf_run_key
 
 
 @command("StartOwnRun", StartOwnRunRequest, PERMISSION, "wf_spec_name", version.REQUESTERS, Traits(adds_work=True))
@@ -60,7 +60,7 @@ def send_own_request(context: Context, request: SendOwnRequestRequest) -> Empty:
 def answer_own_form(context: Context, request: AnswerOwnFormRequest) -> Empty:
     """Raises NOT_FOUND unless the form is assigned to the caller by name, and otherwise like CompleteUserTaskRun."""
     wf_run = requesters.require_own(context, requesters.root_of(request.id.wf_run_id), request.wf_spec_name)
-    seen = context.load(USER_TASK_RUNS, user_task_run_key(context.tenant, request.id))
+    seen = find(context, request.id)
     form = None if seen is None else form_successors.latest(context, seen)
     if form is None or not requesters.is_own_form(context, wf_run, form):
         raise not_found(f"this run has no such form for {context.principal}. It may have passed to somebody else")

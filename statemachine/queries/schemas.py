@@ -116,9 +116,8 @@ def of_form(reader: Reader, form: UserTaskRun, definition: UserTaskDef | None) -
 
 def described(reader: Reader, task: UserTaskRun) -> Form:
     """Returns a `Form` with the task's fields and schemas, and without the task."""
-    definition = reader.definition(
-        tables.USER_TASK_DEFS, tables.user_task_def_key(reader.tenant, task.user_task_def_id)
-    )
+    key = tables.user_task_def_key(reader.tenant, task.user_task_def_id)
+    definition = reader.definition(tables.USER_TASK_DEFS, key)
     schema, shown_schema = of_form(reader, task, definition)
     return Form(fields=definition.fields if definition else (), schema=schema, shown_schema=shown_schema)
 

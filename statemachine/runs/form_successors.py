@@ -37,10 +37,9 @@ from konik.statemachine.runs import four_eyes, siblings, step_places, user_tasks
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.step_places import Placement, Step
-from konik.statemachine.runs.user_tasks import first_guest
+from konik.statemachine.runs.user_tasks import find, first_guest
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
 from konik.statemachine.values.value import MASK
 
 _WORK: Final = ("saved", "comment_added", "comment_edited", "comment_deleted")
@@ -169,7 +168,7 @@ def _search(path: list[Step], at: At, form: UserTaskRun) -> Predecessor | None:
     prefix = _prefix(path, form)
     for key, raw in reversed(list(islice(context.txn.scan(prefix, keys.after(prefix)), _ROWS_MAX))):
         row = ClosedForm.FromString(raw)
-        earlier = _load(context, row.id)
+        earlier = find(context, row.id)
         if earlier is None or (place := _place(context, earlier, path)) is Placement.LATER_ROUND:
             remove_row(context, key)
         elif place is Placement.OTHER:
@@ -223,14 +222,10 @@ def latest(reader: Reader, form: UserTaskRun) -> UserTaskRun:
     """Returns the form, or the last of its successors."""
     while form.successor:
         run_id = form.successor_run_id if form.HasField("successor_run_id") else form.id.wf_run_id
-        if (successor := _load(reader, UserTaskRunId(wf_run_id=run_id, user_task_guid=form.successor))) is None:
+        if (successor := find(reader, UserTaskRunId(wf_run_id=run_id, user_task_guid=form.successor))) is None:
             break
         form = successor
     return form
-
-
-def _load(reader: Reader, id: UserTaskRunId) -> UserTaskRun | None:
-    return reader.load(USER_TASK_RUNS, user_task_run_key(reader.tenant, id))
 
 
 def _key(path: list[Step], form: UserTaskRun) -> bytes:
@@ -273,7 +268,7 @@ def _legacy_take_predecessor(at: At, form: UserTaskRun) -> UserTaskRun | None:
         context.txn.delete(key)
         row = ClosedForm.FromString(rows[key])
         if (row.repairs_made, row.wf_spec_id) != (at.run.wf_run.repairs_made, at.run.wf_run.wf_spec_id):
-            return _load(context, UserTaskRunId(wf_run_id=form.id.wf_run_id, user_task_guid=row.guid))
+            return find(context, UserTaskRunId(wf_run_id=form.id.wf_run_id, user_task_guid=row.guid))
     return None
 
 

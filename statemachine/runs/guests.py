@@ -14,7 +14,6 @@ from konik.statemachine.registry import Traits
 from konik.statemachine.rejection import Code, RefusalTag, Rejection, failed_precondition
 from konik.statemachine.runs import form_successors, user_tasks
 from konik.statemachine.security.identity import CallerIdentity
-from konik.statemachine.storage.tables import USER_TASK_RUNS, user_task_run_key
 
 CALLER: Final = CallerIdentity(GUEST, is_guest=True)
 
@@ -29,7 +28,7 @@ def form_of(reader: Reader, grant: GuestGrant) -> UserTaskRun:
     After a repair, the link leads to the form's successor if that has the same assignment, title and notes.
     """
     require_unexpired(grant, reader.now_ms + reader.lag_ms)
-    named = reader.load(USER_TASK_RUNS, user_task_run_key(reader.tenant, grant.user_task_run_id))
+    named = user_tasks.find(reader, grant.user_task_run_id)
     if named is None or not named.guest or grant != user_tasks.guest_grant(reader, named, grant.expiry_ms):
         raise closed()
     form = form_successors.latest(reader, named)

@@ -45,9 +45,13 @@ FIRST_EPOCH = 1
 OPEN: frozenset[UserTaskRunStatus] = frozenset((UNASSIGNED, ASSIGNED))
 
 
+def find(reader: Reader, id: UserTaskRunId) -> UserTaskRun | None:
+    return reader.load(USER_TASK_RUNS, user_task_run_key(reader.tenant, id))
+
+
 def require(context: Context, id: UserTaskRunId) -> UserTaskRun:
     """Loads a UserTaskRun for a command. Raises NOT_FOUND, or FAILED_PRECONDITION if it was erased."""
-    found = context.load(USER_TASK_RUNS, user_task_run_key(context.tenant, id))
+    found = find(context, id)
     if found is None:
         raise not_found(f"Couldn't find UserTaskRun {id.user_task_guid}")
     if found.is_erased:
@@ -282,8 +286,7 @@ def _on_action_due(context: Context, subject: UserTaskAction, created_ms: int) -
     at = at_node(context, subject.node_run_id)
     if at is None or not at.node_run.user_task.HasField("user_task_run_id") or at.node_run.status != RUNNING:
         return
-    key = user_task_run_key(context.tenant, at.node_run.user_task.user_task_run_id)
-    task = context.load(USER_TASK_RUNS, key)
+    task = find(context, at.node_run.user_task.user_task_run_id)
     # The scheduled time tells this form from that of a later run with the same id.
     if task is None or task.status not in OPEN or milliseconds(task.scheduled_time) != created_ms:
         return

@@ -4,8 +4,8 @@ Values are `VariableValue`s in protobuf's JSON, as in the console, whose fields 
 """
 
 import json
-from collections.abc import AsyncIterator
-from functools import cache
+from collections.abc import AsyncIterator, Awaitable, Callable
+from functools import cache, partial
 from importlib.resources import files as package_files
 from typing import Final
 from weakref import WeakKeyDictionary
@@ -56,15 +56,7 @@ async def _get_form(request: PublicRequest) -> Response:
     return Response(json_messages.to_json(found, GuestForm), headers=calls.HEADERS, media_type=JSON)
 
 
-async def _save(request: PublicRequest) -> Response:
-    return await _send_results(request, "SaveGuestForm")
-
-
-async def _answer(request: PublicRequest) -> Response:
-    return await _send_results(request, "AnswerGuestForm")
-
-
-async def _send_results(request: PublicRequest, method: str) -> Response:
+async def _send_results(method: str, request: PublicRequest) -> Response:
     """Only the `results` of the body count. The grant is always the link's."""
     exchange, grant = await _verified(request)
     body = await dispatch.json_body(request.request, BODY_BYTES_MAX)
@@ -121,11 +113,11 @@ async def _verified(request: PublicRequest) -> tuple[HttpExchange, GuestGrant]:
     return await request.verified(grant.tenant, guests.CALLER, form), grant
 
 
-ROUTES: Final = (
+ROUTES: Final[tuple[tuple[JsonRoute, Callable[[PublicRequest], Awaitable[Response]]], ...]] = (
     *((JsonRoute("GET", PAGE_PATH + name.removesuffix("guest.html"), (200,)), _get_asset) for name in _ASSETS),
     (JsonRoute("GET", f"{PAGE_PATH}form", (200,)), _get_form),
-    (JsonRoute("POST", f"{PAGE_PATH}draft", (204,)), _save),
-    (JsonRoute("POST", f"{PAGE_PATH}answer", (204,)), _answer),
+    (JsonRoute("POST", f"{PAGE_PATH}draft", (204,)), partial(_send_results, "SaveGuestForm")),
+    (JsonRoute("POST", f"{PAGE_PATH}answer", (204,)), partial(_send_results, "AnswerGuestForm")),
     (http_routes.UPLOAD_FOR_FORM._replace(path=f"{PAGE_PATH}files"), _upload),
     (http_routes.GET_FORM_FILE._replace(path=f"{PAGE_PATH}files/{{file}}"), _download),
 )
