@@ -36,7 +36,7 @@ def put_webhook(context: Context, request: PutWebhookRequest) -> WebhookDef:
     if changed := {event for event in sorted(declared) if _is_change(context, webhook, request, event)}:
         kept = [route for route in webhook.routes if route.event not in changed]
         routes = kept + [route for route in request.routes if route.event in changed]
-        advice = f"To remove a deployed route, run `konik webhook delete {name} --event EVENT`"
+        advice = f"Once no run waits for it, remove a route with `konik webhook delete {name} --event EVENT`"
         if kept and request.signature != webhook.signature:
             raise already_exists(
                 f"the webhook {name} has signature={webhook.signature!r} for {kept[0].event}. {advice}"
