@@ -86,6 +86,7 @@ async def test_several_partitions_answer_like_one(
     tested = set(MERGES) - {"PreviewMigration"}  # It needs workflow functions, which test_bulk_migrations.py has.
     tested.remove("ListSubscriptions")  # Its ids and sizes depend on the partitions, so test_feed.py has it.
     tested.remove("ListOwnRuns")  # It needs a login, which tests/requesters/test_partitions.py has.
+    tested.remove("ListWebhookDeliveries")  # It needs workflow functions, which test_webhooks.py has.
     assert with_results == tested, "the workload must give every merged query something to find"
 
 

@@ -1,14 +1,16 @@
 """A delivery, its key and its run are in different partitions, which split and fail over."""
 
+import asyncio
 import json
 
 import pytest
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
-from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, WebhookDelivery
+from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, ListWebhooksRequest, WebhookDelivery, WebhookDeliveryList
 from konik.statemachine import limits
 from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.merged import Gateway
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting
 from tests.engine.partitions.test_bulk_migrations import deploy
@@ -47,6 +49,9 @@ def test_each_delivery_reaches_one_run_through_a_failover_and_a_split(parent):
     splitting.finish()
     assert deliver_all() == {True}
     assert states(splitting.child) and all_states() == ["FAILED"] * 8 + ["WAITING"] * 8
+    listed = asyncio.run(Gateway(cluster).query("ListWebhookDeliveries", ListWebhooksRequest(name="bank")))
+    ids = [delivery.id.id for delivery in WebhookDeliveryList.FromString(listed.body).results]
+    assert len(ids) == len(set(ids)) == 16
     found = [incident for partition in cluster.partitions for incident in incidents(partition).results]
     assert sum(incident.wf_runs for incident in found) == 8
 
