@@ -14,6 +14,7 @@ from konik.statemachine.meta import signatures
 from tests.console.clusters import working
 from tests.polling import SECONDS_MAX, eventually
 from tests.processes.fork_server import run_konik
+from tests.processes.test_large_copies import blocks_in
 from tests.workflows.guests.harness import ADDRESS, mail, onboard
 
 pytestmark = pytest.mark.slow
@@ -41,7 +42,7 @@ def test_a_link_outlasts_a_failover_and_is_in_no_log_history_export_or_change(tm
         assert ran.returncode == 0, ran.stderr
         return ran.stdout
 
-    options = {"has_public": True, "log_level": "debug"}
+    options = {"has_public": True, "log_level": "debug", "checkpoint_seconds": 0.2}
     with (
         working(tmp_path / "nodes", 3, [onboard], [keep_link], **options) as cluster,
         SyncClient(cluster.addresses) as client,
@@ -72,7 +73,9 @@ def test_a_link_outlasts_a_failover_and_is_in_no_log_history_export_or_change(tm
     assert all(ADDRESS in text for text in shown.values()) and ADDRESS not in audit
     files = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
     assert sum(NAME.encode() in content for path, content in files.items() if "nodes" in path.parts) >= 3, "Raft logs"
+    blocks = {f"{path}, opened": b"".join(blocks_in(content)) for path, content in files.items()}
+    assert any(NAME.encode() in content for content in blocks.values()), "the state"
     signature = b32decode(token[:32], casefold=True)[: signatures.BYTES]
     traces = (token[:24].encode(), signature, signature.hex().encode())
-    everything = files | {name: text.encode() for name, text in (*shown.items(), ("audit", audit))}
+    everything = files | blocks | {name: text.encode() for name, text in (*shown.items(), ("audit", audit))}
     assert [name for name, content in everything.items() if any(trace in content for trace in traces)] == []
