@@ -220,7 +220,7 @@ ACTIONS = {
 
 
 def prepare(page, served, role):
-    """Creates the objects of `ACTIONS`."""
+    """Creates the objects of `ACTIONS`. The loan reads `started_by()`, so only its starter can rerun it."""
     start = {"id": role, "wfSpecName": "loan", "variables": {"application": {"jsonObj": json.dumps(APPLICATION)}}}
     for method, request in (
         ("littlehorse.LittleHorse/RunWf", start),
@@ -228,7 +228,7 @@ def prepare(page, served, role):
         ("littlehorse.LittleHorse/PutExternalEventDef", {"name": "called"}),
         ("konik.v1.Limits/PutLimit", {"name": "bank", "settings": {"concurrent": 2}}),
     ):
-        headers = {"Authorization": f"Bearer {served[1]('dan', 'deployer')}"}
+        headers = {"Authorization": f"Bearer {served[1]('robin', 'deployer')}"}
         response = page.request.post(f"/{method}", data=request, headers=headers)
         assert response.ok, response.text()
 
