@@ -49,6 +49,7 @@ WRONG = {
 A_PROGRAM = "a_program.py"
 RIGHT = {
     "name": "loop",
+    "body": "body.json",
     "place": "backups",
     "nodes": "a",
     "hosts": "b",
@@ -82,7 +83,9 @@ ANY_TEXT = {
     "--at",
     "--client",
     "--cluster-id",
+    "--github-event",
     "--group",
+    "--guest",
     "--id",
     "--ignore",  # A newer node can report kinds of problems that this command does not know.
     "--name",
@@ -90,6 +93,8 @@ ANY_TEXT = {
     "--queue",
     "--reason",
     "--run",
+    "--started-by",
+    "--take-over",
     "--time-input",
     "--title",
     "--to",
@@ -130,6 +135,7 @@ def needed(command: Any) -> list[str]:
         *(("--config", A_FILE) if "--config" in options(command) else ()),
         *(("--group", "credit") if "role" in arguments else ()),
         *(("total=1",) if command is COMMANDS["form", "save"] else ()),
+        *(("--yes",) if command in (COMMANDS["erase",], COMMANDS["webhook", "delete"]) else ()),
         *(("--deployed",) if command is COMMANDS["schema",] else ()),
         *(word for option in required for word in (option, REQUIRED[option])),
     ]
@@ -180,6 +186,8 @@ def said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     Path(A_FILE).write_text(CONFIGURATION.format(directory=tmp_path))
     Path(A_PROGRAM).write_text("from konik.sdk import workflow\n\n\n@workflow\ndef rests() -> None: ...\n")
     Path(RIGHT["places"]).write_text("from konik.sdk import task\n\n\n@task\ndef one() -> int:\n    return 1\n")
+
+    (tmp_path / RIGHT["body"]).write_text("{}")
 
     def run(*arguments: str) -> tuple[int, str]:
         result = CliRunner().invoke(app, list(arguments))
@@ -232,7 +240,7 @@ def test_an_option_that_is_given_twice(said: Any, path: tuple[str, ...], option:
 @pytest.mark.parametrize(("path", "option"), with_options(*ANY_TEXT))
 @pytest.mark.slow
 def test_a_value_that_nobody_can_mean(said: Any, path: tuple[str, ...], option: str) -> None:
-    value = WRONG.get(option, "many")
+    value = " " if (path, option) == (("webhook", "delete"), "--event") else WRONG.get(option, "many")
     code, line = said(*path, *without(needed(COMMANDS[path]), option), option, value)
     assert code == (1 if option == "--json" else 2)
     assert value in line or option in line or option.strip("-").replace("-", "_") in line
