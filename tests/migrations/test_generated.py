@@ -38,7 +38,7 @@ RARE = {
     "condition that has waited since version 4": 754940109,
 }
 LATER_OPTIONS = "guest title show initial exclude distinct notify escalate due comments"
-LATER_EDITS = ("reassign(", "stage(", *(f"ask({each})" for each in LATER_OPTIONS.split()))
+LATER_EDITS = ("reassign(", "stage(", "Request(by_starter)", *(f"ask({each})" for each in LATER_OPTIONS.split()))
 """The seeds of `RARE` draw their cases only without these, and without sign-offs and votes."""
 
 
