@@ -759,7 +759,7 @@ SCHEDULE_ROLL_DAYS_MAX = 31
 """A schedule that rolls has a working day within this many days from each date that it skips."""
 
 SCHEDULE_DAYS_OFF_MAX = 2_000
-"""A schedule whose next so many days with a time are all off has no next time, like one for Sundays only."""
+"""The days off that a schedule skips in search of its next time. One that fires only on Sundays may find none."""
 
 SCHEDULE_NEXT_TIMES = 5
 """The coming times that the answer about one schedule lists."""
