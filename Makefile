@@ -6,26 +6,21 @@ V := .venv/bin
 SETUP := .venv/.ready
 # The version of every package in each environment. Those of the server are the image's.
 PINS := tests/requirements
-# LittleHorse's client needs an older Python and older libraries, so it has an environment of its own, with Konik
-# installed beside it. uv downloads that Python if the machine lacks it.
-LH := .venv/littlehorse
-LH_PYTHON ?= $(shell $(PYTHON) -c 'from tests.programs import *; print(find(f"python{PYTHONS[0]}") or PYTHONS[0])')
 
 # Also for the environments that tests create.
 export UV_CACHE_DIR ?= $(CURDIR)/.venv/cache
 
-# $(call install,ENVIRONMENT,PINS) installs those packages and this checkout.
 PIP := $(V)/pip --disable-pip-version-check --no-cache-dir
-UV := (test -x $(V)/uv || $(PIP) install -q -c $(PINS)/dev.txt uv) && $(V)/uv
-ifeq ($(INSTALLER),pip)
-install = $(PIP) --python $(1)/bin/python install -r $(PINS)/$(2).txt -e .
-else
-install = $(UV) pip install --python $(1)/bin/python --build-constraints $(PINS)/dev.txt -r $(PINS)/$(2).txt -e .
-endif
+UV := (test -x $(V)/uv || $(PIP) install -q -c $(PINS)/dev.txt uv) && $(V)/uv --system-certs
 
-# $(call link-littlehorse,ENVIRONMENT) makes the client importable without its pins. Many tests build WfSpecs with it.
-link-littlehorse = cd $(1)/lib/python3*/site-packages && rm -rf littlehorse littlehorse_client-* && \
-	ln -s "$(CURDIR)"/$(LH)/lib/python3*/site-packages/littlehorse .
+# $(call install,ENVIRONMENT,PINS) installs those packages, LittleHorse's client and this checkout. It resolves nothing,
+# because that client asks for older libraries and an older Python than it needs.
+packages = --no-deps -r $(PINS)/$(1).txt -r $(PINS)/littlehorse.txt -e .
+ifeq ($(INSTALLER),pip)
+install = $(PIP) --python $(1)/bin/python install --ignore-requires-python $(call packages,$(2))
+else
+install = $(UV) pip install --python $(1)/bin/python --build-constraints $(PINS)/dev.txt $(call packages,$(2))
+endif
 
 # The tests start hundreds of processes, which must not compile the same modules again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -45,18 +40,16 @@ help-all: ## List all targets
 $(V)/python:
 	$(PYTHON) -m venv .venv
 
-$(LH)/.ready: pyproject.toml $(PINS)/littlehorse.txt | $(V)/python
-	$(UV) venv -q --clear --no-project --python "$(LH_PYTHON)" $(LH)
-	$(call install,$(LH),littlehorse)
+.venv/.server: pyproject.toml deploy/requirements.txt | $(V)/python
+	$(PIP) install --no-compile --no-deps -r deploy/requirements.txt -e .
 	touch $@
 
 setup: $(SETUP) ## Create .venv with Konik and the development tools
-$(SETUP): pyproject.toml $(PINS)/dev.txt $(LH)/.ready
+$(SETUP): pyproject.toml $(PINS)/dev.txt $(PINS)/littlehorse.txt | $(V)/python
 	$(call install,.venv,dev)
-	$(call link-littlehorse,.venv)
 	mkdir -p .mypy/konik
 	for package in api httpclient objectstore statemachine cluster sdk server bench testing; do ln -sfn ../../$$package .mypy/konik/$$package; done
-	touch $@
+	touch .venv/.server $@
 
 pins: | $(V)/python ## Pin the newest versions of all packages, for the image and for development
 	$(UV) --version
@@ -81,10 +74,8 @@ layers: setup ## import-linter: the order of packages
 # Markers select the tests, and folders decide which run together. These only compute.
 SIMULATED := $(addprefix tests/,contract engine explorer hazards limits linearisability migrations mutants scenarios sim \
 	straight unit/statemachine unit/values workflows)
-# These run on the libraries that LittleHorse's client pins, against nodes on Konik's own.
-LH_TESTS := tests/processes/test_published_client.py tests/processes/test_published_client_with_programs.py
 # The others have real processes, sockets or timers.
-REAL := tests $(addprefix --ignore=,$(SIMULATED) $(LH_TESTS))
+REAL := tests $(addprefix --ignore=,$(SIMULATED))
 # Chromium drops its requests whenever another test adds a network interface.
 BROWSER := tests/console
 ALONE = $(shell grep -rl --include='test_*.py' mark.alone tests)
@@ -92,7 +83,6 @@ ALONE = $(shell grep -rl --include='test_*.py' mark.alone tests)
 # With FILE_TIMES=PATH, each test file's time is appended to that table.
 REPORT := -q -rfEs $(if $(FILE_TIMES),--times="$(FILE_TIMES)")
 PYTEST := $(V)/pytest $(REPORT) --timeout 900
-LH_PYTEST := env KONIK_TEST_PYTHON="$(CURDIR)/$(V)/python" $(LH)/bin/pytest $(REPORT)
 BY_FILE := --dist loadfile --no-loadscope-reorder
 
 # What only computes runs beside the real nodes, at a priority at which it cannot starve them.
@@ -125,7 +115,6 @@ test-slow-simulated: setup ## The slow tests that only compute
 	$(call simulated,-m "slow and not fuzz")
 
 test-slow-real: setup ## The other slow tests, except those that run alone
-	$(call real,$(LH_PYTEST),-m "not fuzz" $(LH_TESTS))
 	$(call real,$(PYTEST),-m "slow and not fuzz and not alone" -n 3 $(BY_FILE) $(BROWSER))
 	$(call real,$(PYTEST),-m "slow and not fuzz and not alone" -n 4 $(BY_FILE) $(REAL) --ignore=$(BROWSER))
 
@@ -163,8 +152,8 @@ console: setup ## Build the console and test it in a browser; needs Node
 	cd console && npm ci --no-audit --no-fund && npm run check && npm run build
 	KONIK_DOCUMENTS=1 $(V)/pytest -q -m "not fuzz" tests/console
 
-quickstart: $(LH)/.ready ## Run a workflow on three nodes and kill the leader meanwhile
-	$(LH)/bin/python examples/quickstart/run.py
+quickstart: .venv/.server ## Run a workflow on three nodes and kill the leader meanwhile
+	$(V)/python examples/quickstart/run.py
 
 reference: setup ## Record what LittleHorse does, for tests/compat: SERVER=127.0.0.1:3023 ONLY="threads tasks"
 	$(V)/python -m tests.compat.reference $(if $(SERVER),--server $(SERVER)) $(ONLY)
@@ -237,10 +226,9 @@ docs: setup ## Write docs/reference from the code, and build the site: build/sit
 	$(V)/python scripts/reference.py
 	$(V)/sphinx-build -q -W --keep-going -c docs . build/site
 
-comparison-setup: $(LH)/.ready ## Install the systems that Konik is compared with into .venv-comparison
+comparison-setup: $(V)/python ## Install the systems that Konik is compared with into .venv-comparison
 	test -x .venv-comparison/bin/python || $(PYTHON) -m venv .venv-comparison
 	$(call install,.venv-comparison,comparison)
-	$(call link-littlehorse,.venv-comparison)
 
 comparison: comparison-setup ## Write the table in docs/comparison.md; needs a server (LHC_API_PORT) and Temporal's program (TEMPORAL)
 	.venv-comparison/bin/python scripts/comparison.py

@@ -59,7 +59,7 @@ class Observations:
 class Held:
     """The cluster's final state of one run. `status` is None if the run does not exist."""
 
-    status: "LHStatus | None"
+    status: LHStatus | None
     task_runs: Sequence[TaskRun] = ()
     events: Sequence[ExternalEvent] = ()
     node_runs: Sequence[NodeRun] = ()

@@ -86,7 +86,7 @@ class PollingWorker:
         while True:
             try:
                 await self._poll_until_broken(address)
-            except (grpc.aio.AioRpcError, asyncio.InvalidStateError):
+            except grpc.aio.AioRpcError, asyncio.InvalidStateError:
                 pass  # The node is down, and will be restarted.
             await asyncio.sleep(REOPEN_S)
 

@@ -49,6 +49,6 @@ def retry_after_s(header: str | None, most_s: float) -> float | None:
         else:
             date = parsedate_to_datetime(header)
             delay_s = (date.replace(tzinfo=date.tzinfo or UTC) - datetime.now(UTC)).total_seconds()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return min(max(delay_s, 0.0), most_s)

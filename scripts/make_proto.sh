@@ -4,7 +4,7 @@ set -eu
 out=${1:-api/pb}
 t=$(mktemp -d)
 trap 'rm -rf "$t"' EXIT
-.venv/littlehorse/bin/python -m grpc_tools.protoc -Iapi/proto --python_out="$t" --pyi_out="$t" $(cd api/proto && ls konik/v1/*.proto)
+.venv/bin/python -m grpc_tools.protoc -Iapi/proto --python_out="$t" --pyi_out="$t" $(cd api/proto && ls konik/v1/*.proto)
 sed -i -E "s/^from konik\.v1 import /from konik.api.pb import /; s/'konik\.v1\.([a-z_]+_pb2)'/'konik.api.pb.\1'/" "$t"/konik/v1/*_pb2.py "$t"/konik/v1/*_pb2.pyi
 # In the stub of VariableValue, the field `bytes` hides the type from the fields after it.
 sed -i '1s/^/import builtins as _builtins\n/; s/^    unset: bytes$/    unset: _builtins.bytes/' "$t"/konik/v1/values_pb2.pyi

@@ -54,7 +54,7 @@ class AddressError(KonikError, ValueError):
 class TokenError(KonikError):
     """No access token could be obtained. `code` is UNAUTHENTICATED if a retry cannot help."""
 
-    def __init__(self, message: str, code: "grpc.StatusCode") -> None:
+    def __init__(self, message: str, code: grpc.StatusCode) -> None:
         super().__init__(message)
         self.code = code
 
@@ -109,7 +109,7 @@ class Cause:
     """Python's `str(error)`."""
     place: str = ""
     """Where it was first raised, such as `orders.py:32`."""
-    cause: "Cause | None" = None
+    cause: Cause | None = None
     """Python's `__cause__`."""
 
     def __str__(self) -> str:
@@ -186,7 +186,7 @@ class WorkflowSyntaxError(WorkflowError, SyntaxError):
     Those belong to the first refusal. `others` has an error for each further one, and the text has a line for each.
     """
 
-    others: "tuple[WorkflowSyntaxError, ...]" = ()
+    others: tuple[WorkflowSyntaxError, ...] = ()
 
     def __str__(self) -> str:
         return "\n".join(map(SyntaxError.__str__, (self, *self.others)))
@@ -201,7 +201,7 @@ class RequestError(KonikError):
 
     hint: str = "see the message"
 
-    def __init__(self, request: str, code: "grpc.StatusCode", message: str) -> None:
+    def __init__(self, request: str, code: grpc.StatusCode, message: str) -> None:
         is_explained = request in _REPAIRS and isinstance(self, InvalidArgument | NotFound | FailedPrecondition)
         is_explained |= request in _SENDS and isinstance(self, FailedPrecondition)
         is_explained |= isinstance(self, PermissionDenied) and not lacks_permission(message)

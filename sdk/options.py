@@ -6,6 +6,7 @@ Type checkers understand that form, but Python would accept any keyword and show
 import functools
 import inspect
 import typing
+from annotationlib import Format
 from collections.abc import Callable
 from typing import Any, cast
 
@@ -15,7 +16,7 @@ def takes_options[F: Callable[..., Any]](function: F) -> F:
 
     An unknown option raises TypeError, and `inspect.signature` lists the options, for `help` and for the compiler.
     """
-    signature = spelled_out(inspect.signature(function))
+    signature = spelled_out(inspect.signature(function, annotation_format=Format.FORWARDREF))
     keywords = {name for name, each in signature.parameters.items() if each.kind is not each.POSITIONAL_ONLY}
 
     @functools.wraps(function)

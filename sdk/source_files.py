@@ -165,7 +165,7 @@ def _read(function: FunctionType) -> _Text:
     lines = tuple(linecache.getlines(file, function.__globals__))
     try:
         is_old = os.stat(file).st_mtime_ns < _STARTED_NS
-    except (OSError, ValueError):  # A notebook has put the text into `linecache` itself.
+    except OSError, ValueError:  # A notebook has put the text into `linecache` itself.
         return _Text(lines, True)
     return _Text(lines, is_old or _is_being_imported(function))
 
@@ -196,7 +196,7 @@ def _compiled(lines: tuple[str, ...], flags: int) -> dict[tuple[int, str], list[
         with warnings.catch_warnings(action="ignore"):  # The import has shown them.
             flags |= ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
             pending = [compile("".join(lines), "<source>", "exec", flags, dont_inherit=True)]
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return {}
     while pending:
         code = pending.pop()

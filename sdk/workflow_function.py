@@ -125,7 +125,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
         return cast(R, rehearsal.perform(self.function, args, kwargs, lambda: timeout(self.deadline), id))
 
     @functools.cached_property
-    def compiled(self) -> "Compiled":
+    def compiled(self) -> Compiled:
         """The compiled workflow. Raises WorkflowSyntaxError for code that the cluster cannot run."""
         # Imported late, because most programs only start runs and never compile.
         from konik.sdk.compiler.compiled import compiled
@@ -151,7 +151,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
         """Returns the request that registers the workflow, like `Workflow.compile`."""
         return self.compiled.request
 
-    async def register(self, client: "MetadataClient") -> WfSpec:
+    async def register(self, client: MetadataClient) -> WfSpec:
         """Registers the workflow, after the tasks, events and child workflows that it needs. Returns the version that
         has this code.
 
@@ -184,7 +184,7 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
         }
         return RunWfRequest(wf_spec_name=self.name, variables=variables)
 
-    async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:
+    async def start(self, client: ApiClient, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Starts a run with these arguments, like `client.start`."""
         return await start_one(client, self, *args, **kwargs)
 

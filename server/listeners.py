@@ -112,7 +112,7 @@ class Server:
         connect = Connect(self._handlers(listener), follows, listener.identify, origins, capacity)
         return origins.shared([PlainRoutes(self._serving, listener, origins, files, capacity), connect.route])
 
-    def _port(self, settings: ListenerConfig, listener: Listener) -> "Port | Http":
+    def _port(self, settings: ListenerConfig, listener: Listener) -> Port | Http:
         certificates = Certificates(settings)
         if (problem := key_problem(settings)) is not None:
             log.error("some clients cannot connect", listen=str(settings.listen), reason=f"{problem}; {KEY_ADVICE}")

@@ -143,7 +143,7 @@ def raise_descriptor_limit() -> None:
     current, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
-    except (ValueError, OSError):  # macOS reports no hard limit, but refuses an unlimited soft limit.
+    except ValueError, OSError:  # macOS reports no hard limit, but refuses an unlimited soft limit.
         resource.setrlimit(resource.RLIMIT_NOFILE, (max(current, MACOS_OPEN_MAX), hard_limit))
 
 

@@ -233,7 +233,7 @@ class Reader:
         return access.only_views(self.txn, self.tenant, self._caller, resource, name)
 
     @contextmanager
-    def as_context(self) -> Iterator["Context"]:
+    def as_context(self) -> Iterator[Context]:
         """Provides a context over the same state for code that needs one. It must not be committed."""
         context = Context(self.txn, self.plans, self.tenant, self._caller, self.now_ms, 0, 0, self.release)
         context.analyse = self.analyse
@@ -392,7 +392,7 @@ class Context(Reader):
         """Sends a message to another object. It is delivered after this transaction has committed."""
         self.sent.append(Sent(self.tenant, kind.name, request))
 
-    def deliver_now[M: Message](self, receive: Callable[["Context", M], None], request: M) -> None:
+    def deliver_now[M: Message](self, receive: Callable[[Context, M], None], request: M) -> None:
         """Runs a message's transaction before this one has committed. It reaches the state only if this one does.
 
         Neither sees the other's writes, so its home must be another one. It may only write, and send messages.
@@ -575,7 +575,7 @@ class Context(Reader):
         self.derived.clear()
         self.redefined.clear()
 
-    def reuse(self, tenant: str) -> "Context":
+    def reuse(self, tenant: str) -> Context:
         """Resets this committed context for the next transaction, which usually needs the same loaded objects."""
         self.tenant, self.work, self._documents = tenant, 0, None
         self.step = self.failing_step = self._steps = 0

@@ -153,7 +153,7 @@ class IdempotencyKey(NamedTuple):
     """The command never runs, and only asks for the result of an earlier one."""
 
     @classmethod
-    def of(cls, id: ClientId) -> "IdempotencyKey | None":
+    def of(cls, id: ClientId) -> IdempotencyKey | None:
         if id.created_ms or len(parts := id.text.split("\0")) != len(cls._fields):
             return None
         return cls(parts[0], parts[1], bool(parts[2]))

@@ -31,7 +31,7 @@ def _no_handler(context: Context, request: Message) -> None:
     raise AssertionError(f"no handler is registered for {request.DESCRIPTOR.name}")
 
 
-KINDS: "dict[str, MessageKind[Any]]" = {}
+KINDS: dict[str, MessageKind[Any]] = {}
 
 
 @dataclass(slots=True, eq=False)
@@ -58,7 +58,7 @@ class MessageKind[R: Message]:
 
     def on_receipt(
         self, otherwise: Callable[[Context, R, str], None] | None = None
-    ) -> "Callable[[Callable[[Context, R], None]], MessageKind[R]]":
+    ) -> Callable[[Callable[[Context, R], None]], MessageKind[R]]:
         """Returns a decorator that registers the handler for this kind of message."""
 
         def register(receive: Callable[[Context, R], None]) -> MessageKind[R]:

@@ -81,7 +81,7 @@ class Method:
     request: type[Message]
     permission: Permission
     about: Callable[[Any], Any]
-    run: "Callable[[Any, Any], Message | StoredAnswer]"
+    run: Callable[[Any, Any], Message | StoredAnswer]
     since: Change | None = None
     traits: Traits = _PLAIN
 

@@ -32,7 +32,7 @@ LOOP_TURNS = 20
 class Attempt(Blocks):
     """A delivered attempt with its blocks. `on_wait` is called when a block does not get its permit at once."""
 
-    def __init__(self, engine: Engine, scheduled: ScheduledTask, on_wait: Callable[["Attempt"], None]) -> None:
+    def __init__(self, engine: Engine, scheduled: ScheduledTask, on_wait: Callable[[Attempt], None]) -> None:
         super().__init__(scheduled, Cancellation(), task_loop.is_current)
         self.report = Future[ReportTaskRun]()
         self.blocks_test = False

@@ -262,9 +262,9 @@ class Cluster:
     @overload
     def start[**P, R](
         self, workflow: Repeated[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "Schedule[R]": ...
+    ) -> Schedule[R]: ...
     @overload
-    def start[**P, R](self, workflow: Repeated[P, R], /, *args: P.args, **kwargs: P.kwargs) -> "Schedule[R]": ...
+    def start[**P, R](self, workflow: Repeated[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Schedule[R]: ...
     @overload
     def start[**P, R](
         self,
@@ -272,19 +272,19 @@ class Cluster:
         /,
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> "Run[R]": ...
+    ) -> Run[R]: ...
     @overload
     def start[**P, R](
         self, workflow: WorkflowFunction[P, R] | WithOptions[P, R], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "Run[R]": ...
+    ) -> Run[R]: ...
     @overload
     def start[**P, R](
         self, task: RepeatedTask[Callable[P, Coroutine[Any, Any, R]]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "Schedule[R]": ...
+    ) -> Schedule[R]: ...
     @overload
     def start[**P, R](
         self, task: RepeatedTask[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "Schedule[R]": ...
+    ) -> Schedule[R]: ...
     @overload
     def start[**P, R](
         self,
@@ -292,12 +292,12 @@ class Cluster:
         /,
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> "Run[R]": ...
+    ) -> Run[R]: ...
     @overload
     def start[**P, R](
         self, task: Task[Callable[P, R]] | TaskStart[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "Run[R]": ...
-    def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> "Run[Any] | Schedule[Any]":
+    ) -> Run[R]: ...
+    def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> Run[Any] | Schedule[Any]:
         """Starts a run, and advances it until it finishes or waits. With `buy.every(…)`, it creates a schedule."""
         self._prepare(workflow)
         started: WorkflowFunction[..., Any] | WithOptions[..., Any] | Repeated[..., Any]
@@ -312,12 +312,12 @@ class Cluster:
     @overload
     def start_many[R](
         self, workflow: async_client.Startable[Coroutine[Any, Any, R]], items: Iterable[tuple[Any, ...]], /
-    ) -> "list[Run[R]]": ...
+    ) -> list[Run[R]]: ...
     @overload
     def start_many[R](
         self, workflow: async_client.Startable[R], items: Iterable[tuple[Any, ...]], /
-    ) -> "list[Run[R]]": ...
-    def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> "list[Run[Any]]":
+    ) -> list[Run[R]]: ...
+    def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> list[Run[Any]]:
         """Starts one run for each tuple of arguments, like `Client.start_many`, and advances them."""
         self._prepare(workflow)
         try:
@@ -336,10 +336,10 @@ class Cluster:
             self._worker.withdraw()
 
     @overload
-    def run[R](self, workflow: async_client.Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
+    def run[R](self, workflow: async_client.Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> Run[R]: ...
     @overload
-    def run[R](self, workflow: async_client.Runnable[R], id: str | UUID) -> "Run[R]": ...
-    def run(self, workflow: async_client.Runnable[Any], id: str | UUID) -> "Run[Any]":
+    def run[R](self, workflow: async_client.Runnable[R], id: str | UUID) -> Run[R]: ...
+    def run(self, workflow: async_client.Runnable[Any], id: str | UUID) -> Run[Any]:
         """Returns the handle of a workflow's run. Raises NotFound if none has the id, or WorkflowError."""
         require_workflow(typed := standalone.typed(workflow))
         return self._handle(typed, require_run_of(typed, run_blocking(self._client.get_wf_run(id))).id)
@@ -358,7 +358,7 @@ class Cluster:
     def _schedule(self, workflow: TypedWorkflow | None, name: str, id: str) -> Schedule[Any]:
         return Schedule(self.engine, id, name, lambda run: self._handle(workflow, run), self._work)
 
-    def _handle(self, workflow: TypedWorkflow | None, id: WfRunId) -> "Run[Any]":
+    def _handle(self, workflow: TypedWorkflow | None, id: WfRunId) -> Run[Any]:
         if workflow is None:
             return Run(self.engine, id, work=self._work, clock=self._clock)
         is_task = isinstance(workflow, standalone.TaskWorkflow)
@@ -366,8 +366,8 @@ class Cluster:
         return Run(self.engine, id, workflow.returns, places, workflow, work=self._work, clock=self._clock)
 
     def run_wf(
-        self, name: str, variables: Mapping[str, object] | None = None, *, parent: "Run[Any] | None" = None
-    ) -> "Run[Any]":
+        self, name: str, variables: Mapping[str, object] | None = None, *, parent: Run[Any] | None = None
+    ) -> Run[Any]:
         """Starts a run of a workflow made with the builder, with values for its variables."""
         run = self._do(self._client.run_wf(name, variables, parent=None if parent is None else parent.id))
         return Run(self.engine, run.id, work=self._work, clock=self._clock)
@@ -375,11 +375,11 @@ class Cluster:
     @overload
     def runs[R](
         self, workflow: async_client.Runnable[Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
-    ) -> "list[Run[R]]": ...
+    ) -> list[Run[R]]: ...
     @overload
-    def runs[R](self, workflow: async_client.Runnable[R], **filters: Unpack[RunFilters]) -> "list[Run[R]]": ...
+    def runs[R](self, workflow: async_client.Runnable[R], **filters: Unpack[RunFilters]) -> list[Run[R]]: ...
     @takes_options
-    def runs(self, workflow: async_client.Runnable[Any], **filters: Unpack[RunFilters]) -> "list[Run[Any]]":
+    def runs(self, workflow: async_client.Runnable[Any], **filters: Unpack[RunFilters]) -> list[Run[Any]]:
         """Returns the runs of a workflow, the latest first. See `Client.runs` for the filters.
 
         Runs that started without a `skip` between them have the same start time, and no defined order.
@@ -432,13 +432,13 @@ class Cluster:
         self._do(self._client.interrupt(self._remote(run), event, content, needs_receiver=needs_receiver))
 
     @overload
-    def request[R](self, run: "Run[Any]", request: Request[None, R], *, id: str | UUID | None = None) -> R: ...
+    def request[R](self, run: Run[Any], request: Request[None, R], *, id: str | UUID | None = None) -> R: ...
     @overload
     def request[T, R](
-        self, run: "Run[Any]", request: Request[T, R], content: T, *, id: str | UUID | None = None
+        self, run: Run[Any], request: Request[T, R], content: T, *, id: str | UUID | None = None
     ) -> R: ...
     def request[R](
-        self, run: "Run[Any]", request: Request[Any, R], content: Any = NO_CONTENT, *, id: str | UUID | None = None
+        self, run: Run[Any], request: Request[Any, R], content: Any = NO_CONTENT, *, id: str | UUID | None = None
     ) -> R:
         """Sends a request to the run's handler for it, and returns the reply or raises the handler's exception.
 

@@ -293,7 +293,7 @@ class Engine:
                 setattr(report, field, value)
         self.call("ReportTask", report)
 
-    def refusal(self, method: str, request: Message) -> "Refused":
+    def refusal(self, method: str, request: Message) -> Refused:
         """Returns the command's rejection. Raises AssertionError if the command is accepted."""
         try:
             self.call(method, request)

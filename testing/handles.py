@@ -53,7 +53,7 @@ class Variables(dict[str, Any]):
         super().__init__(run_blocking(run.variables()))
         self._run = run
 
-    def __call__(self, *, at: "Step | None" = None) -> dict[str, Any]:
+    def __call__(self, *, at: Step | None = None) -> dict[str, Any]:
         return run_blocking(self._run.variables(at=at))
 
     def __reduce__(self) -> tuple[Any, ...]:

@@ -17,10 +17,10 @@ TRIES = 5
 
 
 @pytest.fixture
-def konik_cluster() -> "Callable[..., Cluster]":
+def konik_cluster() -> Callable[..., Cluster]:
     """A factory for an in-process `Cluster`: `konik_cluster(buy).start(buy, ORDER)`."""
 
-    def make(*workflows: "WorkflowFunction[..., object]", retries: bool = True) -> "Cluster":
+    def make(*workflows: WorkflowFunction[..., object], retries: bool = True) -> Cluster:
         from konik.testing import Cluster  # Imported late, because it needs the `testing` extra.
 
         return Cluster(*workflows, retries=retries)

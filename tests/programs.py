@@ -18,10 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "konik-tests"
-PYENV = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
 CONDA_CLIENTS = ("micromamba", "mamba", "conda")
-PYTHONS = ("3.13", "3.14", "3.15")
-"""The released versions that `requires-python` allows, oldest first."""
 KEYCLOAK_VERSION = "26.7.3"
 KEYCLOAK = CACHE / f"keycloak-{KEYCLOAK_VERSION}"
 KEYCLOAK_ADMIN = {"username": "admin", "password": "test"}
@@ -58,10 +55,6 @@ SOURCES = {
     "redis-server": Source(conda="redis-server"),
     "valgrind": Source("valgrind"),
     "weed": Source(conda="seaweedfs"),
-    **{
-        f"python{each}": Source(conda=f"python={each}", elsewhere=(f"{PYENV}/versions/{each}.*/bin/python{each}",))
-        for each in PYTHONS
-    },
 }
 
 
@@ -71,7 +64,7 @@ class MissingProgram(Exception):
 
 def find(name: str) -> str | None:
     source = SOURCES[name]
-    folders = [each for each in os.get_exec_path() if Path(each) != PYENV / "shims"]  # A shim may refuse to run.
+    folders = os.get_exec_path()
     if source.conda:
         folders.append(str(_prefix(source.conda) / "bin"))
     elsewhere = (path for pattern in source.elsewhere for path in glob(pattern))

@@ -1,5 +1,5 @@
-"""The protobuf compiler. Its package needs the older gRPC and Python of LittleHorse's client."""
+"""The command that runs the protobuf compiler."""
 
-from pathlib import Path
+import sys
 
-PROTOC = (str(Path(__file__).parents[1] / ".venv" / "littlehorse" / "bin" / "python"), "-m", "grpc_tools.protoc")
+PROTOC = (sys.executable, "-m", "grpc_tools.protoc")

@@ -34,7 +34,7 @@ class UnknownInput(ValueError):
 
 
 @contextmanager
-def opened(request: ExportRequest, directory: Path | None = None) -> Generator["SpooledExport"]:
+def opened(request: ExportRequest, directory: Path | None = None) -> Generator[SpooledExport]:
     """Keeps the export's temporary files in `directory`, and deletes them afterwards."""
     with TemporaryDirectory(dir=directory) as scratch, TemporaryFile(dir=scratch) as spool:
         yield SpooledExport(request, Path(scratch), spool)

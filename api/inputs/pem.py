@@ -36,7 +36,7 @@ def read_key(file: Path) -> bytes:
     return pem
 
 
-def parse_certificates(pem: bytes, source: object) -> list["Certificate"]:
+def parse_certificates(pem: bytes, source: object) -> list[Certificate]:
     """Returns at least one certificate. Raises PemError, which names the source.
 
     This parser is stricter than TLS libraries, so its failure must not keep a client or a node from starting.
@@ -49,12 +49,12 @@ def parse_certificates(pem: bytes, source: object) -> list["Certificate"]:
         raise PemError(f"{source} holds a certificate that cannot be parsed: {error}") from None
 
 
-def certificates_in(file: Path) -> list["Certificate"]:
+def certificates_in(file: Path) -> list[Certificate]:
     """Like `parse_certificates`, for a file. Raises OSError."""
     return parse_certificates(read_certificates(file), file)
 
 
-def parse_key(pem: bytes, file: Path) -> "PrivateKeyTypes":
+def parse_key(pem: bytes, file: Path) -> PrivateKeyTypes:
     """Raises PemError, which names the file."""
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
@@ -70,7 +70,7 @@ def parse_key(pem: bytes, file: Path) -> "PrivateKeyTypes":
         raise PemError(f"{file} holds a private key that cannot be read: {error}") from None
 
 
-def key_type(key: "PublicKeyTypes") -> str:
+def key_type(key: PublicKeyTypes) -> str:
     """Returns a name such as RSA, P-256 or Ed25519."""
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
 

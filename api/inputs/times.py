@@ -43,7 +43,7 @@ def parse_time(
         found = _absolute(given, zone, is_end) or _relative(given, durations_are_past)
         if found is not None:
             return found.astimezone(UTC)
-    except (OverflowError, OSError):
+    except OverflowError, OSError:
         raise ValueError(f"{text!r} is outside the supported years, 1 to 9999") from None
     except ValueError as error:
         raise ValueError(f"{text!r} is not a time: {error}") from None
@@ -62,7 +62,7 @@ def parse_duration_or_time(text: str) -> timedelta | datetime:
         return parse_time(text)
     try:
         duration = timedelta(seconds=parse_seconds(text))
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return parse_time(text)
     try:
         day = parse_date(text)

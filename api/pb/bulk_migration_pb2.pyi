@@ -59,7 +59,7 @@ class PreviewMigrationRequest(_message.Message):
     wf_run_id: _ids_pb2.WfRunId
     child_candidates: _containers.RepeatedCompositeFieldContainer[_metadata_requests_pb2.PutWfSpecRequest]
     verdicts_only: bool
-    def __init__(self, bookmark: _Optional[bytes] = ..., migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., candidate: _Optional[_Union[_metadata_requests_pb2.PutWfSpecRequest, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., child_candidates: _Optional[_Iterable[_Union[_metadata_requests_pb2.PutWfSpecRequest, _Mapping]]] = ..., verdicts_only: bool = ...) -> None: ...
+    def __init__(self, bookmark: _Optional[bytes] = ..., migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., candidate: _Optional[_Union[_metadata_requests_pb2.PutWfSpecRequest, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., child_candidates: _Optional[_Iterable[_Union[_metadata_requests_pb2.PutWfSpecRequest, _Mapping]]] = ..., verdicts_only: _Optional[bool] = ...) -> None: ...
 
 class MigrationPreview(_message.Message):
     __slots__ = ("report", "bookmark", "switches", "rule", "repeats_rule")
@@ -73,7 +73,7 @@ class MigrationPreview(_message.Message):
     switches: _containers.RepeatedCompositeFieldContainer[VersionSwitch]
     rule: SwitchRule
     repeats_rule: bool
-    def __init__(self, report: _Optional[_Union[MigrationReport, _Mapping]] = ..., bookmark: _Optional[bytes] = ..., switches: _Optional[_Iterable[_Union[VersionSwitch, _Mapping]]] = ..., rule: _Optional[_Union[SwitchRule, _Mapping]] = ..., repeats_rule: bool = ...) -> None: ...
+    def __init__(self, report: _Optional[_Union[MigrationReport, _Mapping]] = ..., bookmark: _Optional[bytes] = ..., switches: _Optional[_Iterable[_Union[VersionSwitch, _Mapping]]] = ..., rule: _Optional[_Union[SwitchRule, _Mapping]] = ..., repeats_rule: _Optional[bool] = ...) -> None: ...
 
 class SwitchRule(_message.Message):
     __slots__ = ("wf_spec_id", "accept", "has_plans", "reason", "caller")
@@ -87,7 +87,7 @@ class SwitchRule(_message.Message):
     has_plans: bool
     reason: str
     caller: str
-    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., has_plans: bool = ..., reason: _Optional[str] = ..., caller: _Optional[str] = ...) -> None: ...
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., has_plans: _Optional[bool] = ..., reason: _Optional[str] = ..., caller: _Optional[str] = ...) -> None: ...
 
 class VersionSwitch(_message.Message):
     __slots__ = ("wf_spec_id", "wf_runs", "has_more", "loops", "verdict", "short_children", "refusals")
@@ -124,7 +124,7 @@ class VersionSwitch(_message.Message):
         variables: _containers.RepeatedCompositeFieldContainer[VersionSwitch.Variable]
         verdict: _repairs_pb2.Verdict
         switches_at_wait: bool
-        def __init__(self, source: _Optional[str] = ..., place: _Optional[str] = ..., variables: _Optional[_Iterable[_Union[VersionSwitch.Variable, _Mapping]]] = ..., verdict: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., switches_at_wait: bool = ...) -> None: ...
+        def __init__(self, source: _Optional[str] = ..., place: _Optional[str] = ..., variables: _Optional[_Iterable[_Union[VersionSwitch.Variable, _Mapping]]] = ..., verdict: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., switches_at_wait: _Optional[bool] = ...) -> None: ...
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     WF_RUNS_FIELD_NUMBER: _ClassVar[int]
     HAS_MORE_FIELD_NUMBER: _ClassVar[int]
@@ -139,4 +139,4 @@ class VersionSwitch(_message.Message):
     verdict: _repairs_pb2.Verdict
     short_children: _containers.RepeatedScalarFieldContainer[str]
     refusals: _containers.RepeatedCompositeFieldContainer[_repairs_pb2.Finding]
-    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., wf_runs: _Optional[int] = ..., has_more: bool = ..., loops: _Optional[_Iterable[_Union[VersionSwitch.Loop, _Mapping]]] = ..., verdict: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., short_children: _Optional[_Iterable[str]] = ..., refusals: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ...) -> None: ...
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., wf_runs: _Optional[int] = ..., has_more: _Optional[bool] = ..., loops: _Optional[_Iterable[_Union[VersionSwitch.Loop, _Mapping]]] = ..., verdict: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., short_children: _Optional[_Iterable[str]] = ..., refusals: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ...) -> None: ...

@@ -103,7 +103,7 @@ class QueueSummary(_message.Message):
     is_paused: bool
     growth_per_minute: float
     empty_in_seconds: int
-    def __init__(self, name: _Optional[str] = ..., delayed: _Optional[int] = ..., retrying: _Optional[int] = ..., paused: _Optional[int] = ..., limited: _Optional[int] = ..., queued: _Optional[int] = ..., running: _Optional[int] = ..., waiting_jobs: _Optional[int] = ..., waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[_Iterable[str]] = ..., is_paused: bool = ..., growth_per_minute: _Optional[float] = ..., empty_in_seconds: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., delayed: _Optional[int] = ..., retrying: _Optional[int] = ..., paused: _Optional[int] = ..., limited: _Optional[int] = ..., queued: _Optional[int] = ..., running: _Optional[int] = ..., waiting_jobs: _Optional[int] = ..., waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[_Iterable[str]] = ..., is_paused: _Optional[bool] = ..., growth_per_minute: _Optional[float] = ..., empty_in_seconds: _Optional[int] = ...) -> None: ...
 
 class PauseQueuesRequest(_message.Message):
     __slots__ = ("queues", "resume")
@@ -111,7 +111,7 @@ class PauseQueuesRequest(_message.Message):
     RESUME_FIELD_NUMBER: _ClassVar[int]
     queues: QueueSelection
     resume: bool
-    def __init__(self, queues: _Optional[_Union[QueueSelection, _Mapping]] = ..., resume: bool = ...) -> None: ...
+    def __init__(self, queues: _Optional[_Union[QueueSelection, _Mapping]] = ..., resume: _Optional[bool] = ...) -> None: ...
 
 class QueuePauses(_message.Message):
     __slots__ = ("paused",)

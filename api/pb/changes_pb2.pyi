@@ -75,7 +75,7 @@ class PutSubscriptionRequest(_message.Message):
     unless_known: bool
     workflows: _containers.RepeatedScalarFieldContainer[str]
     statuses: _containers.RepeatedScalarFieldContainer[_enums_pb2.LHStatus]
-    def __init__(self, name: _Optional[str] = ..., kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ..., max_bytes: _Optional[int] = ..., unless_known: bool = ..., workflows: _Optional[_Iterable[str]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ..., max_bytes: _Optional[int] = ..., unless_known: _Optional[bool] = ..., workflows: _Optional[_Iterable[str]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ...) -> None: ...
 
 class DeleteSubscriptionRequest(_message.Message):
     __slots__ = ("name",)
@@ -97,7 +97,7 @@ class SubscriptionSummary(_message.Message):
     size_bytes: int
     has_gap: bool
     added_kinds: _containers.RepeatedScalarFieldContainer[ChangeKind]
-    def __init__(self, subscription: _Optional[_Union[Subscription, _Mapping]] = ..., waiting: _Optional[int] = ..., waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., size_bytes: _Optional[int] = ..., has_gap: bool = ..., added_kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ...) -> None: ...
+    def __init__(self, subscription: _Optional[_Union[Subscription, _Mapping]] = ..., waiting: _Optional[int] = ..., waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., size_bytes: _Optional[int] = ..., has_gap: _Optional[bool] = ..., added_kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ...) -> None: ...
 
 class SubscriptionList(_message.Message):
     __slots__ = ("results", "founding", "restores")
@@ -129,7 +129,7 @@ class AwaitChangesRequest(_message.Message):
     id: str
     after: FeedCursor
     no_wait: bool
-    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., after: _Optional[_Union[FeedCursor, _Mapping]] = ..., no_wait: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., after: _Optional[_Union[FeedCursor, _Mapping]] = ..., no_wait: _Optional[bool] = ...) -> None: ...
 
 class Change(_message.Message):
     __slots__ = ("id", "position", "kind", "time_ms", "record", "definition", "deleted", "action", "workflow")
@@ -165,7 +165,7 @@ class ChangeBatch(_message.Message):
     cursor: FeedCursor
     acknowledged: int
     has_more: bool
-    def __init__(self, id: _Optional[str] = ..., changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., cursor: _Optional[_Union[FeedCursor, _Mapping]] = ..., acknowledged: _Optional[int] = ..., has_more: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., cursor: _Optional[_Union[FeedCursor, _Mapping]] = ..., acknowledged: _Optional[int] = ..., has_more: _Optional[bool] = ...) -> None: ...
 
 class AcknowledgeChangesRequest(_message.Message):
     __slots__ = ("name", "id", "cursor")

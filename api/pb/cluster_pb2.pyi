@@ -102,7 +102,7 @@ class CompactRequest(_message.Message):
     partition: int
     start: bool
     cancel: bool
-    def __init__(self, partition: _Optional[int] = ..., start: bool = ..., cancel: bool = ...) -> None: ...
+    def __init__(self, partition: _Optional[int] = ..., start: _Optional[bool] = ..., cancel: _Optional[bool] = ...) -> None: ...
 
 class Compaction(_message.Message):
     __slots__ = ("phase", "keys_read", "keys", "bytes_before", "bytes_after", "reason")
@@ -164,7 +164,7 @@ class RebalancePlan(_message.Message):
     nodes: _containers.RepeatedCompositeFieldContainer[NodeLoad]
     replicas: int
     required_moves: int
-    def __init__(self, table_version: _Optional[int] = ..., rebalancing: bool = ..., moves: _Optional[_Iterable[_Union[ReplicaMove, _Mapping]]] = ..., nodes: _Optional[_Iterable[_Union[NodeLoad, _Mapping]]] = ..., replicas: _Optional[int] = ..., required_moves: _Optional[int] = ...) -> None: ...
+    def __init__(self, table_version: _Optional[int] = ..., rebalancing: _Optional[bool] = ..., moves: _Optional[_Iterable[_Union[ReplicaMove, _Mapping]]] = ..., nodes: _Optional[_Iterable[_Union[NodeLoad, _Mapping]]] = ..., replicas: _Optional[int] = ..., required_moves: _Optional[int] = ...) -> None: ...
 
 class ReplicaMove(_message.Message):
     __slots__ = ("partition", "leaving", "joining", "phase")
@@ -198,13 +198,13 @@ class NodeLoad(_message.Message):
     replicas: int
     draining: bool
     dead: bool
-    def __init__(self, node: _Optional[str] = ..., zone: _Optional[str] = ..., replicas: _Optional[int] = ..., draining: bool = ..., dead: bool = ...) -> None: ...
+    def __init__(self, node: _Optional[str] = ..., zone: _Optional[str] = ..., replicas: _Optional[int] = ..., draining: _Optional[bool] = ..., dead: _Optional[bool] = ...) -> None: ...
 
 class ChangeOfMembers(_message.Message):
     __slots__ = ("done",)
     DONE_FIELD_NUMBER: _ClassVar[int]
     done: bool
-    def __init__(self, done: bool = ...) -> None: ...
+    def __init__(self, done: _Optional[bool] = ...) -> None: ...
 
 class StateTransfer(_message.Message):
     __slots__ = ("purpose", "phase", "peer", "done_bytes", "total_bytes")
@@ -236,7 +236,7 @@ class BackupRequest(_message.Message):
     release: bool
     will_report: bool
     report: _continuous_backup_pb2.BackupReport
-    def __init__(self, accepts_partitions: bool = ..., accepts_compression: bool = ..., resume_id: _Optional[bytes] = ..., offset: _Optional[int] = ..., release: bool = ..., will_report: bool = ..., report: _Optional[_Union[_continuous_backup_pb2.BackupReport, _Mapping]] = ...) -> None: ...
+    def __init__(self, accepts_partitions: _Optional[bool] = ..., accepts_compression: _Optional[bool] = ..., resume_id: _Optional[bytes] = ..., offset: _Optional[int] = ..., release: _Optional[bool] = ..., will_report: _Optional[bool] = ..., report: _Optional[_Union[_continuous_backup_pb2.BackupReport, _Mapping]] = ...) -> None: ...
 
 class BeginBackup(_message.Message):
     __slots__ = ("number",)
@@ -274,7 +274,7 @@ class BackupDescription(_message.Message):
     routing_version: int
     is_compressed: bool
     founding: _founding_pb2.Founding
-    def __init__(self, cluster_id: _Optional[str] = ..., node: _Optional[str] = ..., index: _Optional[int] = ..., term: _Optional[int] = ..., time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., version: _Optional[str] = ..., size: _Optional[int] = ..., checksum: _Optional[bytes] = ..., partitions: _Optional[_Iterable[_Union[BackupDescription, _Mapping]]] = ..., backup_number: _Optional[int] = ..., routing_version: _Optional[int] = ..., is_compressed: bool = ..., founding: _Optional[_Union[_founding_pb2.Founding, _Mapping]] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[str] = ..., node: _Optional[str] = ..., index: _Optional[int] = ..., term: _Optional[int] = ..., time_ms: _Optional[int] = ..., machine_version: _Optional[int] = ..., version: _Optional[str] = ..., size: _Optional[int] = ..., checksum: _Optional[bytes] = ..., partitions: _Optional[_Iterable[_Union[BackupDescription, _Mapping]]] = ..., backup_number: _Optional[int] = ..., routing_version: _Optional[int] = ..., is_compressed: _Optional[bool] = ..., founding: _Optional[_Union[_founding_pb2.Founding, _Mapping]] = ...) -> None: ...
 
 class BackupPart(_message.Message):
     __slots__ = ("description", "data", "progress", "resume_id")
@@ -354,7 +354,7 @@ class Member(_message.Message):
     asks_to_rejoin: bool
     saturated_bits_per_s: float
     is_too_old: bool
-    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: bool = ..., behind: _Optional[int] = ..., connected: bool = ..., directory: _Optional[str] = ..., silent: bool = ..., round_trip_ms: _Optional[float] = ..., asks_to_rejoin: bool = ..., saturated_bits_per_s: _Optional[float] = ..., is_too_old: bool = ...) -> None: ...
+    def __init__(self, node: _Optional[str] = ..., address: _Optional[str] = ..., votes: _Optional[bool] = ..., behind: _Optional[int] = ..., connected: _Optional[bool] = ..., directory: _Optional[str] = ..., silent: _Optional[bool] = ..., round_trip_ms: _Optional[float] = ..., asks_to_rejoin: _Optional[bool] = ..., saturated_bits_per_s: _Optional[float] = ..., is_too_old: _Optional[bool] = ...) -> None: ...
 
 class PartitionStatus(_message.Message):
     __slots__ = ("partition", "slots", "nodes", "replica", "first_slot")
@@ -464,7 +464,7 @@ class NodeStatus(_message.Message):
     credentials: _containers.RepeatedScalarFieldContainer[_credentials_pb2.CredentialKind]
     is_open_by_mistake: bool
     unbound_admins: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: bool = ..., restorable_ms: _Optional[int] = ..., is_paused: bool = ..., transfers: _Optional[_Iterable[_Union[StateTransfer, _Mapping]]] = ..., growth: _Optional[_Union[StateGrowth, _Mapping]] = ..., disk_reserve_bytes: _Optional[int] = ..., write_stall: _Optional[str] = ..., max_machine_version: _Optional[int] = ..., backups: _Optional[_Union[_continuous_backup_pb2.BackupRecords, _Mapping]] = ..., is_restored: bool = ..., founding_id: _Optional[str] = ..., state_keys: _Optional[int] = ..., credentials: _Optional[_Iterable[_Union[_credentials_pb2.CredentialKind, str]]] = ..., is_open_by_mistake: bool = ..., unbound_admins: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, node: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., pid: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., version: _Optional[str] = ..., entries_applied: _Optional[int] = ..., commands_applied: _Optional[int] = ..., syncs: _Optional[int] = ..., checkpoints: _Optional[int] = ..., log_cuts: _Optional[int] = ..., sync_p50_ms: _Optional[float] = ..., mark_index: _Optional[int] = ..., mark_hash: _Optional[bytes] = ..., machine_version: _Optional[int] = ..., machine_version_known: _Optional[int] = ..., log_bytes: _Optional[int] = ..., state_bytes: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., disk_bytes: _Optional[int] = ..., partitions: _Optional[_Iterable[_Union[PartitionStatus, _Mapping]]] = ..., split: _Optional[_Union[_splits_pb2.Split, _Mapping]] = ..., cluster_id: _Optional[str] = ..., directory: _Optional[str] = ..., uptime_s: _Optional[float] = ..., last_backup_ms: _Optional[int] = ..., recent_sync_ms: _Optional[float] = ..., time_offset_ms: _Optional[int] = ..., has_suspended_keys: _Optional[bool] = ..., restorable_ms: _Optional[int] = ..., is_paused: _Optional[bool] = ..., transfers: _Optional[_Iterable[_Union[StateTransfer, _Mapping]]] = ..., growth: _Optional[_Union[StateGrowth, _Mapping]] = ..., disk_reserve_bytes: _Optional[int] = ..., write_stall: _Optional[str] = ..., max_machine_version: _Optional[int] = ..., backups: _Optional[_Union[_continuous_backup_pb2.BackupRecords, _Mapping]] = ..., is_restored: _Optional[bool] = ..., founding_id: _Optional[str] = ..., state_keys: _Optional[int] = ..., credentials: _Optional[_Iterable[_Union[_credentials_pb2.CredentialKind, str]]] = ..., is_open_by_mistake: _Optional[bool] = ..., unbound_admins: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class StateGrowth(_message.Message):
     __slots__ = ("occupied_bytes", "reusable_bytes", "bytes_per_day", "observed_s", "days_until_full")

@@ -78,7 +78,7 @@ class ReadSegmentRequest(_message.Message):
     even_if_idle: bool
     report: BackupReport
     checks_founding: bool
-    def __init__(self, after: _Optional[_Union[Cut, _Mapping]] = ..., restorable_ms: _Optional[int] = ..., even_if_idle: bool = ..., report: _Optional[_Union[BackupReport, _Mapping]] = ..., checks_founding: bool = ...) -> None: ...
+    def __init__(self, after: _Optional[_Union[Cut, _Mapping]] = ..., restorable_ms: _Optional[int] = ..., even_if_idle: _Optional[bool] = ..., report: _Optional[_Union[BackupReport, _Mapping]] = ..., checks_founding: _Optional[bool] = ...) -> None: ...
 
 class SegmentPart(_message.Message):
     __slots__ = ("cut", "entries")
@@ -124,7 +124,7 @@ class BackupReport(_message.Message):
     restorable_ms: int
     problem: str
     is_encrypted: bool
-    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ..., is_encrypted: bool = ...) -> None: ...
+    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ..., is_encrypted: _Optional[bool] = ...) -> None: ...
 
 class BackupRecord(_message.Message):
     __slots__ = ("destination", "kind", "restorable_ms", "problem", "first_ms", "reported_ms", "interval_ms", "was_encrypted", "has_lost_encryption")
@@ -146,7 +146,7 @@ class BackupRecord(_message.Message):
     interval_ms: int
     was_encrypted: bool
     has_lost_encryption: bool
-    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ..., first_ms: _Optional[int] = ..., reported_ms: _Optional[int] = ..., interval_ms: _Optional[int] = ..., was_encrypted: bool = ..., has_lost_encryption: bool = ...) -> None: ...
+    def __init__(self, destination: _Optional[str] = ..., kind: _Optional[_Union[BackupReport.Kind, str]] = ..., restorable_ms: _Optional[int] = ..., problem: _Optional[str] = ..., first_ms: _Optional[int] = ..., reported_ms: _Optional[int] = ..., interval_ms: _Optional[int] = ..., was_encrypted: _Optional[bool] = ..., has_lost_encryption: _Optional[bool] = ...) -> None: ...
 
 class BackupRecords(_message.Message):
     __slots__ = ("records",)
@@ -168,4 +168,4 @@ class ResumeClusterResponse(_message.Message):
     __slots__ = ("was_paused",)
     WAS_PAUSED_FIELD_NUMBER: _ClassVar[int]
     was_paused: bool
-    def __init__(self, was_paused: bool = ...) -> None: ...
+    def __init__(self, was_paused: _Optional[bool] = ...) -> None: ...

@@ -88,7 +88,7 @@ class BatchReceipt(_message.Message):
     RECEIVER_FIELD_NUMBER: _ClassVar[int]
     taken: bool
     receiver: PartitionProgress
-    def __init__(self, taken: bool = ..., receiver: _Optional[_Union[PartitionProgress, _Mapping]] = ...) -> None: ...
+    def __init__(self, taken: _Optional[bool] = ..., receiver: _Optional[_Union[PartitionProgress, _Mapping]] = ...) -> None: ...
 
 class Acknowledgement(_message.Message):
     __slots__ = ("backup", "messages", "definitions")

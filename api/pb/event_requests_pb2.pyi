@@ -29,7 +29,7 @@ class PutExternalEventDefRequest(_message.Message):
     content_type: _values_pb2.ReturnType
     correlated_event_config: _external_event_pb2.CorrelatedEventConfig
     hides_content: bool
-    def __init__(self, name: _Optional[str] = ..., retention_policy: _Optional[_Union[_external_event_pb2.ExternalEventRetentionPolicy, _Mapping]] = ..., content_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[_external_event_pb2.CorrelatedEventConfig, _Mapping]] = ..., hides_content: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., retention_policy: _Optional[_Union[_external_event_pb2.ExternalEventRetentionPolicy, _Mapping]] = ..., content_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[_external_event_pb2.CorrelatedEventConfig, _Mapping]] = ..., hides_content: _Optional[bool] = ...) -> None: ...
 
 class PutExternalEventRequest(_message.Message):
     __slots__ = ("wf_run_id", "external_event_def_id", "guid", "content", "thread_run_number", "node_run_position", "needs_receiver")
@@ -47,7 +47,7 @@ class PutExternalEventRequest(_message.Message):
     thread_run_number: int
     node_run_position: int
     needs_receiver: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., guid: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., needs_receiver: bool = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., guid: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., needs_receiver: _Optional[bool] = ...) -> None: ...
 
 class PutCorrelatedEventRequest(_message.Message):
     __slots__ = ("key", "external_event_def_id", "content", "guid", "needs_receiver")
@@ -61,7 +61,7 @@ class PutCorrelatedEventRequest(_message.Message):
     content: _values_pb2.VariableValue
     guid: str
     needs_receiver: bool
-    def __init__(self, key: _Optional[str] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., guid: _Optional[str] = ..., needs_receiver: bool = ...) -> None: ...
+    def __init__(self, key: _Optional[str] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., guid: _Optional[str] = ..., needs_receiver: _Optional[bool] = ...) -> None: ...
 
 class DeleteExternalEventRequest(_message.Message):
     __slots__ = ("id",)
@@ -81,7 +81,7 @@ class DeleteExternalEventDefRequest(_message.Message):
     FORCE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.ExternalEventDefId
     force: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., force: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class DeleteWorkflowEventDefRequest(_message.Message):
     __slots__ = ("id", "force")
@@ -89,7 +89,7 @@ class DeleteWorkflowEventDefRequest(_message.Message):
     FORCE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WorkflowEventDefId
     force: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WorkflowEventDefId, _Mapping]] = ..., force: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WorkflowEventDefId, _Mapping]] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class AwaitWorkflowEventRequest(_message.Message):
     __slots__ = ("wf_run_id", "event_def_ids", "workflow_events_to_ignore")

@@ -56,7 +56,7 @@ class ListRunRowsRequest(_message.Message):
     search: _queries_pb2.SearchWfRunRequest
     inputs: _containers.RepeatedScalarFieldContainer[str]
     as_cells: bool
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., search: _Optional[_Union[_queries_pb2.SearchWfRunRequest, _Mapping]] = ..., inputs: _Optional[_Iterable[str]] = ..., as_cells: bool = ...) -> None: ...
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., search: _Optional[_Union[_queries_pb2.SearchWfRunRequest, _Mapping]] = ..., inputs: _Optional[_Iterable[str]] = ..., as_cells: _Optional[bool] = ...) -> None: ...
 
 class RunRowList(_message.Message):
     __slots__ = ("results", "bookmark")

@@ -93,7 +93,7 @@ class VariableAssignment(_message.Message):
     program: str
     target_type: _values_pb2.TypeDefinition
     masked: bool
-    def __init__(self, json_path: _Optional[str] = ..., lh_path: _Optional[_Union[LHPath, _Mapping]] = ..., variable_name: _Optional[str] = ..., literal_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., format_string: _Optional[_Union[VariableAssignment.FormatString, _Mapping]] = ..., node_output: _Optional[_Union[VariableAssignment.NodeOutputReference, _Mapping]] = ..., expression: _Optional[_Union[VariableAssignment.Expression, _Mapping]] = ..., struct_builder: _Optional[_Union[StructBuilder, _Mapping]] = ..., size_of: _Optional[_Union[VariableAssignment.SizeOf, _Mapping]] = ..., map_builder: _Optional[_Union[MapBuilder, _Mapping]] = ..., program: _Optional[str] = ..., target_type: _Optional[_Union[_values_pb2.TypeDefinition, _Mapping]] = ..., masked: bool = ...) -> None: ...
+    def __init__(self, json_path: _Optional[str] = ..., lh_path: _Optional[_Union[LHPath, _Mapping]] = ..., variable_name: _Optional[str] = ..., literal_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., format_string: _Optional[_Union[VariableAssignment.FormatString, _Mapping]] = ..., node_output: _Optional[_Union[VariableAssignment.NodeOutputReference, _Mapping]] = ..., expression: _Optional[_Union[VariableAssignment.Expression, _Mapping]] = ..., struct_builder: _Optional[_Union[StructBuilder, _Mapping]] = ..., size_of: _Optional[_Union[VariableAssignment.SizeOf, _Mapping]] = ..., map_builder: _Optional[_Union[MapBuilder, _Mapping]] = ..., program: _Optional[str] = ..., target_type: _Optional[_Union[_values_pb2.TypeDefinition, _Mapping]] = ..., masked: _Optional[bool] = ...) -> None: ...
 
 class StructBuilder(_message.Message):
     __slots__ = ("struct_def_id", "value")
@@ -176,7 +176,7 @@ class VariableDef(_message.Message):
     default_value: _values_pb2.VariableValue
     masked_value: bool
     type_def: _values_pb2.TypeDefinition
-    def __init__(self, type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., name: _Optional[str] = ..., default_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked_value: bool = ..., type_def: _Optional[_Union[_values_pb2.TypeDefinition, _Mapping]] = ...) -> None: ...
+    def __init__(self, type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., name: _Optional[str] = ..., default_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked_value: _Optional[bool] = ..., type_def: _Optional[_Union[_values_pb2.TypeDefinition, _Mapping]] = ...) -> None: ...
 
 class UTActionTrigger(_message.Message):
     __slots__ = ("task", "cancel", "reassign", "delay_seconds", "hook", "is_notification", "takes_assignment")
@@ -217,7 +217,7 @@ class UTActionTrigger(_message.Message):
     hook: UTActionTrigger.UTHook
     is_notification: bool
     takes_assignment: bool
-    def __init__(self, task: _Optional[_Union[UTActionTrigger.UTATask, _Mapping]] = ..., cancel: _Optional[_Union[UTActionTrigger.UTACancel, _Mapping]] = ..., reassign: _Optional[_Union[UTActionTrigger.UTAReassign, _Mapping]] = ..., delay_seconds: _Optional[_Union[VariableAssignment, _Mapping]] = ..., hook: _Optional[_Union[UTActionTrigger.UTHook, str]] = ..., is_notification: bool = ..., takes_assignment: bool = ...) -> None: ...
+    def __init__(self, task: _Optional[_Union[UTActionTrigger.UTATask, _Mapping]] = ..., cancel: _Optional[_Union[UTActionTrigger.UTACancel, _Mapping]] = ..., reassign: _Optional[_Union[UTActionTrigger.UTAReassign, _Mapping]] = ..., delay_seconds: _Optional[_Union[VariableAssignment, _Mapping]] = ..., hook: _Optional[_Union[UTActionTrigger.UTHook, str]] = ..., is_notification: _Optional[bool] = ..., takes_assignment: _Optional[bool] = ...) -> None: ...
 
 class ExponentialBackoffRetryPolicy(_message.Message):
     __slots__ = ("base_interval_ms", "max_delay_ms", "multiplier", "jitter")
@@ -261,7 +261,7 @@ class TaskNode(_message.Message):
     task_def_revision: int
     permits: _containers.RepeatedCompositeFieldContainer[PermitRequest]
     queue: VariableAssignment
-    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., dynamic_task: _Optional[_Union[VariableAssignment, _Mapping]] = ..., timeout_seconds: _Optional[int] = ..., retries: _Optional[int] = ..., exponential_backoff: _Optional[_Union[ExponentialBackoffRetryPolicy, _Mapping]] = ..., variables: _Optional[_Iterable[_Union[VariableAssignment, _Mapping]]] = ..., retries_from: _Optional[_Union[VariableAssignment, _Mapping]] = ..., timeout_from: _Optional[_Union[VariableAssignment, _Mapping]] = ..., unlimited_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., task_def_revision: _Optional[int] = ..., permits: _Optional[_Iterable[_Union[PermitRequest, _Mapping]]] = ..., queue: _Optional[_Union[VariableAssignment, _Mapping]] = ...) -> None: ...
+    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., dynamic_task: _Optional[_Union[VariableAssignment, _Mapping]] = ..., timeout_seconds: _Optional[int] = ..., retries: _Optional[int] = ..., exponential_backoff: _Optional[_Union[ExponentialBackoffRetryPolicy, _Mapping]] = ..., variables: _Optional[_Iterable[_Union[VariableAssignment, _Mapping]]] = ..., retries_from: _Optional[_Union[VariableAssignment, _Mapping]] = ..., timeout_from: _Optional[_Union[VariableAssignment, _Mapping]] = ..., unlimited_retries: _Optional[bool] = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., task_def_revision: _Optional[int] = ..., permits: _Optional[_Iterable[_Union[PermitRequest, _Mapping]]] = ..., queue: _Optional[_Union[VariableAssignment, _Mapping]] = ...) -> None: ...
 
 class PermitRequest(_message.Message):
     __slots__ = ("limit", "key", "cost", "priority", "share", "weight")

@@ -35,7 +35,7 @@ class ExternalEvent(_message.Message):
     outlives_run: bool
     caller: str
     sending_run: str
-    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., claimed: bool = ..., handler_thread_number: _Optional[int] = ..., dropped_reason: _Optional[str] = ..., outlives_run: bool = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., node_run_position: _Optional[int] = ..., claimed: _Optional[bool] = ..., handler_thread_number: _Optional[int] = ..., dropped_reason: _Optional[str] = ..., outlives_run: _Optional[bool] = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ...) -> None: ...
 
 class ExternalEventDef(_message.Message):
     __slots__ = ("id", "created_at", "retention_policy", "type_information", "correlated_event_config", "hides_content", "strict_readers", "declared")
@@ -55,7 +55,7 @@ class ExternalEventDef(_message.Message):
     hides_content: bool
     strict_readers: _containers.RepeatedScalarFieldContainer[str]
     declared: DeclaredEvent
-    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., retention_policy: _Optional[_Union[ExternalEventRetentionPolicy, _Mapping]] = ..., type_information: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[CorrelatedEventConfig, _Mapping]] = ..., hides_content: bool = ..., strict_readers: _Optional[_Iterable[str]] = ..., declared: _Optional[_Union[DeclaredEvent, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., retention_policy: _Optional[_Union[ExternalEventRetentionPolicy, _Mapping]] = ..., type_information: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., correlated_event_config: _Optional[_Union[CorrelatedEventConfig, _Mapping]] = ..., hides_content: _Optional[bool] = ..., strict_readers: _Optional[_Iterable[str]] = ..., declared: _Optional[_Union[DeclaredEvent, _Mapping]] = ...) -> None: ...
 
 class DeclaredEvent(_message.Message):
     __slots__ = ("has_handler", "waiting_workflows")
@@ -63,7 +63,7 @@ class DeclaredEvent(_message.Message):
     WAITING_WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
     has_handler: bool
     waiting_workflows: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, has_handler: bool = ..., waiting_workflows: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, has_handler: _Optional[bool] = ..., waiting_workflows: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CorrelatedEventConfig(_message.Message):
     __slots__ = ("ttl_seconds", "delete_after_first_correlation", "queue_limit")
@@ -73,7 +73,7 @@ class CorrelatedEventConfig(_message.Message):
     ttl_seconds: int
     delete_after_first_correlation: bool
     queue_limit: int
-    def __init__(self, ttl_seconds: _Optional[int] = ..., delete_after_first_correlation: bool = ..., queue_limit: _Optional[int] = ...) -> None: ...
+    def __init__(self, ttl_seconds: _Optional[int] = ..., delete_after_first_correlation: _Optional[bool] = ..., queue_limit: _Optional[int] = ...) -> None: ...
 
 class CorrelatedEvent(_message.Message):
     __slots__ = ("id", "created_at", "content", "external_events", "events_ahead", "arrival", "guid", "repeated", "content_differs", "may_be_doubled", "caller", "sending_run", "delivery")
@@ -103,7 +103,7 @@ class CorrelatedEvent(_message.Message):
     caller: str
     sending_run: str
     delivery: _ids_pb2.WfRunId
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: bool = ..., content_differs: bool = ..., may_be_doubled: bool = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ..., delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., external_events: _Optional[_Iterable[_Union[_ids_pb2.ExternalEventId, _Mapping]]] = ..., events_ahead: _Optional[int] = ..., arrival: _Optional[bytes] = ..., guid: _Optional[str] = ..., repeated: _Optional[bool] = ..., content_differs: _Optional[bool] = ..., may_be_doubled: _Optional[bool] = ..., caller: _Optional[str] = ..., sending_run: _Optional[str] = ..., delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ...) -> None: ...
 
 class ExternalEventRetentionPolicy(_message.Message):
     __slots__ = ("seconds_after_put",)

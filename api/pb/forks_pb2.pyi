@@ -46,7 +46,7 @@ class AdvanceSplit(_message.Message):
     CHILD_SERVES_FIELD_NUMBER: _ClassVar[int]
     plan: SplitPlan
     child_serves: bool
-    def __init__(self, plan: _Optional[_Union[SplitPlan, _Mapping]] = ..., child_serves: bool = ...) -> None: ...
+    def __init__(self, plan: _Optional[_Union[SplitPlan, _Mapping]] = ..., child_serves: _Optional[bool] = ...) -> None: ...
 
 class ReportCopy(_message.Message):
     __slots__ = ("split", "node", "directory", "error", "term")
@@ -102,4 +102,4 @@ class SplitState(_message.Message):
     reason: str
     is_child: bool
     first_window_ms: int
-    def __init__(self, plan: _Optional[_Union[SplitPlan, _Mapping]] = ..., phase: _Optional[_Union[_splits_pb2.Split.Phase, str]] = ..., founders: _Optional[_Iterable[_Union[Founder, _Mapping]]] = ..., cursor: _Optional[bytes] = ..., due_ms: _Optional[int] = ..., keys_read: _Optional[int] = ..., reason: _Optional[str] = ..., is_child: bool = ..., first_window_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, plan: _Optional[_Union[SplitPlan, _Mapping]] = ..., phase: _Optional[_Union[_splits_pb2.Split.Phase, str]] = ..., founders: _Optional[_Iterable[_Union[Founder, _Mapping]]] = ..., cursor: _Optional[bytes] = ..., due_ms: _Optional[int] = ..., keys_read: _Optional[int] = ..., reason: _Optional[str] = ..., is_child: _Optional[bool] = ..., first_window_ms: _Optional[int] = ...) -> None: ...

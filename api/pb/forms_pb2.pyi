@@ -84,7 +84,7 @@ class ListFormsRequest(_message.Message):
     bookmark: bytes
     assignee: str
     with_seats: bool
-    def __init__(self, box: _Optional[_Union[ListFormsRequest.Box, str]] = ..., user_id: _Optional[str] = ..., user_groups: _Optional[_Iterable[str]] = ..., name: _Optional[str] = ..., title: _Optional[str] = ..., due_before: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., limit: _Optional[int] = ..., bookmark: _Optional[bytes] = ..., assignee: _Optional[str] = ..., with_seats: bool = ...) -> None: ...
+    def __init__(self, box: _Optional[_Union[ListFormsRequest.Box, str]] = ..., user_id: _Optional[str] = ..., user_groups: _Optional[_Iterable[str]] = ..., name: _Optional[str] = ..., title: _Optional[str] = ..., due_before: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., limit: _Optional[int] = ..., bookmark: _Optional[bytes] = ..., assignee: _Optional[str] = ..., with_seats: _Optional[bool] = ...) -> None: ...
 
 class FormList(_message.Message):
     __slots__ = ("results", "bookmark", "count", "is_count_capped")
@@ -96,7 +96,7 @@ class FormList(_message.Message):
     bookmark: bytes
     count: int
     is_count_capped: bool
-    def __init__(self, results: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskRun, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., count: _Optional[int] = ..., is_count_capped: bool = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskRun, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., count: _Optional[int] = ..., is_count_capped: _Optional[bool] = ...) -> None: ...
 
 class GetFormRequest(_message.Message):
     __slots__ = ("user_task_run_id", "scheduled_time", "user_id", "with_json", "as_voter")
@@ -110,7 +110,7 @@ class GetFormRequest(_message.Message):
     user_id: str
     with_json: bool
     as_voter: bool
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., with_json: bool = ..., as_voter: bool = ...) -> None: ...
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., with_json: _Optional[bool] = ..., as_voter: _Optional[bool] = ...) -> None: ...
 
 class Form(_message.Message):
     __slots__ = ("user_task_run", "fields", "schema", "shown_schema", "refusal", "json", "is_seat", "failed_events", "is_being_validated", "asked_again", "vote")
@@ -136,7 +136,7 @@ class Form(_message.Message):
     is_being_validated: bool
     asked_again: _user_task_pb2.UserTaskRun
     vote: FormVote
-    def __init__(self, user_task_run: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., fields: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskField, _Mapping]]] = ..., schema: _Optional[str] = ..., shown_schema: _Optional[str] = ..., refusal: _Optional[str] = ..., json: _Optional[str] = ..., is_seat: bool = ..., failed_events: _Optional[_Iterable[int]] = ..., is_being_validated: bool = ..., asked_again: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., vote: _Optional[_Union[FormVote, _Mapping]] = ...) -> None: ...
+    def __init__(self, user_task_run: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., fields: _Optional[_Iterable[_Union[_user_task_pb2.UserTaskField, _Mapping]]] = ..., schema: _Optional[str] = ..., shown_schema: _Optional[str] = ..., refusal: _Optional[str] = ..., json: _Optional[str] = ..., is_seat: _Optional[bool] = ..., failed_events: _Optional[_Iterable[int]] = ..., is_being_validated: _Optional[bool] = ..., asked_again: _Optional[_Union[_user_task_pb2.UserTaskRun, _Mapping]] = ..., vote: _Optional[_Union[FormVote, _Mapping]] = ...) -> None: ...
 
 class FormVote(_message.Message):
     __slots__ = ("id", "scheduled_time", "status", "answers", "claimants", "history")

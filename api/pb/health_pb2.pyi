@@ -36,7 +36,7 @@ class NodeFacts(_message.Message):
     presence: Presence
     crashes: _containers.RepeatedCompositeFieldContainer[CrashCount]
     webhook_problems: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, replicas: _Optional[_Mapping[int, ReplicaFacts]] = ..., is_complete: bool = ..., unserved: _Optional[_Iterable[int]] = ..., broken_links: _Optional[_Iterable[_Union[BrokenLink, _Mapping]]] = ..., certificate: _Optional[str] = ..., certificate_expires_ms: _Optional[int] = ..., time_ms: _Optional[int] = ..., presence: _Optional[_Union[Presence, _Mapping]] = ..., crashes: _Optional[_Iterable[_Union[CrashCount, _Mapping]]] = ..., webhook_problems: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, replicas: _Optional[_Mapping[int, ReplicaFacts]] = ..., is_complete: _Optional[bool] = ..., unserved: _Optional[_Iterable[int]] = ..., broken_links: _Optional[_Iterable[_Union[BrokenLink, _Mapping]]] = ..., certificate: _Optional[str] = ..., certificate_expires_ms: _Optional[int] = ..., time_ms: _Optional[int] = ..., presence: _Optional[_Union[Presence, _Mapping]] = ..., crashes: _Optional[_Iterable[_Union[CrashCount, _Mapping]]] = ..., webhook_problems: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CrashCount(_message.Message):
     __slots__ = ("partition", "count")
@@ -54,7 +54,7 @@ class ReplicaFacts(_message.Message):
     status: _cluster_pb2.NodeStatus
     is_current: bool
     disk_trouble: str
-    def __init__(self, status: _Optional[_Union[_cluster_pb2.NodeStatus, _Mapping]] = ..., is_current: bool = ..., disk_trouble: _Optional[str] = ...) -> None: ...
+    def __init__(self, status: _Optional[_Union[_cluster_pb2.NodeStatus, _Mapping]] = ..., is_current: _Optional[bool] = ..., disk_trouble: _Optional[str] = ...) -> None: ...
 
 class BrokenLink(_message.Message):
     __slots__ = ("partition", "node")
@@ -74,7 +74,7 @@ class Presence(_message.Message):
     gateway_is_silent: bool
     object_store: ObjectStoreFailures
     callers: _containers.RepeatedCompositeFieldContainer[CertificateUse]
-    def __init__(self, restarting: _Optional[_Iterable[str]] = ..., gateway_is_silent: bool = ..., object_store: _Optional[_Union[ObjectStoreFailures, _Mapping]] = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...
+    def __init__(self, restarting: _Optional[_Iterable[str]] = ..., gateway_is_silent: _Optional[bool] = ..., object_store: _Optional[_Union[ObjectStoreFailures, _Mapping]] = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...
 
 class ObjectStoreFailures(_message.Message):
     __slots__ = ("reads", "writes")
@@ -82,7 +82,7 @@ class ObjectStoreFailures(_message.Message):
     WRITES_FIELD_NUMBER: _ClassVar[int]
     reads: bool
     writes: bool
-    def __init__(self, reads: bool = ..., writes: bool = ...) -> None: ...
+    def __init__(self, reads: _Optional[bool] = ..., writes: _Optional[bool] = ...) -> None: ...
 
 class CertificateUse(_message.Message):
     __slots__ = ("principal", "expires_ms", "used_ms", "is_due", "is_untrusted")
@@ -96,7 +96,7 @@ class CertificateUse(_message.Message):
     used_ms: int
     is_due: bool
     is_untrusted: bool
-    def __init__(self, principal: _Optional[str] = ..., expires_ms: _Optional[int] = ..., used_ms: _Optional[int] = ..., is_due: bool = ..., is_untrusted: bool = ...) -> None: ...
+    def __init__(self, principal: _Optional[str] = ..., expires_ms: _Optional[int] = ..., used_ms: _Optional[int] = ..., is_due: _Optional[bool] = ..., is_untrusted: _Optional[bool] = ...) -> None: ...
 
 class Announcement(_message.Message):
     __slots__ = ("node", "is_stopping", "object_store", "callers")
@@ -108,4 +108,4 @@ class Announcement(_message.Message):
     is_stopping: bool
     object_store: ObjectStoreFailures
     callers: _containers.RepeatedCompositeFieldContainer[CertificateUse]
-    def __init__(self, node: _Optional[str] = ..., is_stopping: bool = ..., object_store: _Optional[_Union[ObjectStoreFailures, _Mapping]] = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...
+    def __init__(self, node: _Optional[str] = ..., is_stopping: _Optional[bool] = ..., object_store: _Optional[_Union[ObjectStoreFailures, _Mapping]] = ..., callers: _Optional[_Iterable[_Union[CertificateUse, _Mapping]]] = ...) -> None: ...

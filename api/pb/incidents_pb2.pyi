@@ -49,7 +49,7 @@ class Step(_message.Message):
     place: str
     label: str
     is_failed_compensation: bool
-    def __init__(self, kind: _Optional[_Union[Step.Kind, str]] = ..., name: _Optional[str] = ..., place: _Optional[str] = ..., label: _Optional[str] = ..., is_failed_compensation: bool = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[Step.Kind, str]] = ..., name: _Optional[str] = ..., place: _Optional[str] = ..., label: _Optional[str] = ..., is_failed_compensation: _Optional[bool] = ...) -> None: ...
 
 class CurrentStep(_message.Message):
     __slots__ = ("step", "retried_error", "failure", "held_until")
@@ -143,7 +143,7 @@ class Incident(_message.Message):
     is_business_error: bool
     held_until: _timestamp_pb2.Timestamp
     unserved: _calls_pb2.QueueSelection
-    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., state: _Optional[_Union[Incident.State, str]] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., pattern: _Optional[str] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest: _Optional[_Union[IncidentRun, _Mapping]] = ..., is_business_error: bool = ..., held_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unserved: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., state: _Optional[_Union[Incident.State, str]] = ..., step: _Optional[_Union[Step, _Mapping]] = ..., pattern: _Optional[str] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., first_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest: _Optional[_Union[IncidentRun, _Mapping]] = ..., is_business_error: _Optional[bool] = ..., held_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unserved: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ...) -> None: ...
 
 class IncidentRun(_message.Message):
     __slots__ = ("wf_run_id", "time", "error", "rescuable", "inputs", "held_until")
@@ -159,7 +159,7 @@ class IncidentRun(_message.Message):
     rescuable: bool
     inputs: _containers.RepeatedCompositeFieldContainer[IdentifyingInput]
     held_until: _timestamp_pb2.Timestamp
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., rescuable: bool = ..., inputs: _Optional[_Iterable[_Union[IdentifyingInput, _Mapping]]] = ..., held_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., rescuable: _Optional[bool] = ..., inputs: _Optional[_Iterable[_Union[IdentifyingInput, _Mapping]]] = ..., held_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class ListIncidentsRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "wf_spec_name")
@@ -179,7 +179,7 @@ class IncidentList(_message.Message):
     results: _containers.RepeatedCompositeFieldContainer[Incident]
     bookmark: bytes
     incomplete: bool
-    def __init__(self, results: _Optional[_Iterable[_Union[Incident, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., incomplete: bool = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[Incident, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., incomplete: _Optional[bool] = ...) -> None: ...
 
 class ListIncidentRunsRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "wf_spec_name", "id")
@@ -239,7 +239,7 @@ class ResolveIncidentRequest(_message.Message):
     to_queue: str
     include_waiting: bool
     confirmed: ConfirmedRuns
-    def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ..., repair: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., queues: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ..., to_queue: _Optional[str] = ..., include_waiting: bool = ..., confirmed: _Optional[_Union[ConfirmedRuns, _Mapping]] = ...) -> None: ...
+    def __init__(self, wf_spec_name: _Optional[str] = ..., id: _Optional[str] = ..., action: _Optional[_Union[ResolveIncidentRequest.Action, str]] = ..., reason: _Optional[str] = ..., totals: _Optional[_Union[IncidentTotals, _Mapping]] = ..., repair: _Optional[_Union[_repairs_pb2.RepairAction, _Mapping]] = ..., queues: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ..., to_queue: _Optional[str] = ..., include_waiting: _Optional[bool] = ..., confirmed: _Optional[_Union[ConfirmedRuns, _Mapping]] = ...) -> None: ...
 
 class ConfirmedRuns(_message.Message):
     __slots__ = ("wf_runs", "until")
@@ -263,7 +263,7 @@ class IncidentTotals(_message.Message):
     is_failed_compensation: bool
     last_joined_ms: int
     unserved: _calls_pb2.QueueSelection
-    def __init__(self, state: _Optional[_Union[Incident.State, str]] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., is_failed_compensation: bool = ..., last_joined_ms: _Optional[int] = ..., unserved: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ...) -> None: ...
+    def __init__(self, state: _Optional[_Union[Incident.State, str]] = ..., wf_runs: _Optional[int] = ..., rescuable: _Optional[int] = ..., is_failed_compensation: _Optional[bool] = ..., last_joined_ms: _Optional[int] = ..., unserved: _Optional[_Union[_calls_pb2.QueueSelection, _Mapping]] = ...) -> None: ...
 
 class IncidentResolution(_message.Message):
     __slots__ = ("request", "total", "reached", "succeeded", "refused", "skipped", "refusals", "state", "failed_again")

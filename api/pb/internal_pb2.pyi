@@ -52,7 +52,7 @@ class Ticket(_message.Message):
     shared: _task_requests_pb2.SharedPoll
     is_connection: bool
     is_leased: bool
-    def __init__(self, tenant: _Optional[str] = ..., task_def: _Optional[str] = ..., worker_id: _Optional[str] = ..., worker_version: _Optional[str] = ..., stream: _Optional[int] = ..., number: _Optional[int] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ..., shared: _Optional[_Union[_task_requests_pb2.SharedPoll, _Mapping]] = ..., is_connection: bool = ..., is_leased: bool = ...) -> None: ...
+    def __init__(self, tenant: _Optional[str] = ..., task_def: _Optional[str] = ..., worker_id: _Optional[str] = ..., worker_version: _Optional[str] = ..., stream: _Optional[int] = ..., number: _Optional[int] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ..., shared: _Optional[_Union[_task_requests_pb2.SharedPoll, _Mapping]] = ..., is_connection: _Optional[bool] = ..., is_leased: _Optional[bool] = ...) -> None: ...
 
 class WorkerRecord(_message.Message):
     __slots__ = ("tenant", "worker", "worker_id", "check_ms", "missed_checks", "has_left")
@@ -68,7 +68,7 @@ class WorkerRecord(_message.Message):
     check_ms: int
     missed_checks: int
     has_left: bool
-    def __init__(self, tenant: _Optional[str] = ..., worker: _Optional[bytes] = ..., worker_id: _Optional[str] = ..., check_ms: _Optional[int] = ..., missed_checks: _Optional[int] = ..., has_left: bool = ...) -> None: ...
+    def __init__(self, tenant: _Optional[str] = ..., worker: _Optional[bytes] = ..., worker_id: _Optional[str] = ..., check_ms: _Optional[int] = ..., missed_checks: _Optional[int] = ..., has_left: _Optional[bool] = ...) -> None: ...
 
 class TicketRef(_message.Message):
     __slots__ = ("stream", "number")
@@ -171,7 +171,7 @@ class ConfigureCluster(_message.Message):
     fail_at_thread_limit: bool
     random_run_ids: bool
     public_url: str
-    def __init__(self, members: _Optional[_Iterable[_Union[ConfigureCluster.Member, _Mapping]]] = ..., fail_at_thread_limit: bool = ..., random_run_ids: bool = ..., public_url: _Optional[str] = ...) -> None: ...
+    def __init__(self, members: _Optional[_Iterable[_Union[ConfigureCluster.Member, _Mapping]]] = ..., fail_at_thread_limit: _Optional[bool] = ..., random_run_ids: _Optional[bool] = ..., public_url: _Optional[str] = ...) -> None: ...
 
 class SetRandomSecret(_message.Message):
     __slots__ = ("secret",)
@@ -302,7 +302,7 @@ class EventQueue(_message.Message):
     expiry_ms: int
     broadcast: EventBroadcast
     is_held: bool
-    def __init__(self, first: _Optional[int] = ..., end: _Optional[int] = ..., offered_guid: _Optional[str] = ..., expiry_ms: _Optional[int] = ..., broadcast: _Optional[_Union[EventBroadcast, _Mapping]] = ..., is_held: bool = ...) -> None: ...
+    def __init__(self, first: _Optional[int] = ..., end: _Optional[int] = ..., offered_guid: _Optional[str] = ..., expiry_ms: _Optional[int] = ..., broadcast: _Optional[_Union[EventBroadcast, _Mapping]] = ..., is_held: _Optional[bool] = ...) -> None: ...
 
 class EventBroadcast(_message.Message):
     __slots__ = ("id", "unanswered", "taken", "next_waiter", "holders")
@@ -316,7 +316,7 @@ class EventBroadcast(_message.Message):
     taken: bool
     next_waiter: bytes
     holders: int
-    def __init__(self, id: _Optional[str] = ..., unanswered: _Optional[int] = ..., taken: bool = ..., next_waiter: _Optional[bytes] = ..., holders: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., unanswered: _Optional[int] = ..., taken: _Optional[bool] = ..., next_waiter: _Optional[bytes] = ..., holders: _Optional[int] = ...) -> None: ...
 
 class EventLoan(_message.Message):
     __slots__ = ("event", "holders")
@@ -364,7 +364,7 @@ class EventOfferAnswer(_message.Message):
     was_held: bool
     sent_guid: str
     details: OfferDetails
-    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taken: bool = ..., held: bool = ..., was_held: bool = ..., sent_guid: _Optional[str] = ..., details: _Optional[_Union[OfferDetails, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., guid: _Optional[str] = ..., taken: _Optional[bool] = ..., held: _Optional[bool] = ..., was_held: _Optional[bool] = ..., sent_guid: _Optional[str] = ..., details: _Optional[_Union[OfferDetails, _Mapping]] = ...) -> None: ...
 
 class OfferDetails(_message.Message):
     __slots__ = ("node_run_id", "copy", "arrival", "sent_guid", "final_ms", "is_repeated")
@@ -380,7 +380,7 @@ class OfferDetails(_message.Message):
     sent_guid: str
     final_ms: int
     is_repeated: bool
-    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., copy: _Optional[str] = ..., arrival: _Optional[bytes] = ..., sent_guid: _Optional[str] = ..., final_ms: _Optional[int] = ..., is_repeated: bool = ...) -> None: ...
+    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., copy: _Optional[str] = ..., arrival: _Optional[bytes] = ..., sent_guid: _Optional[str] = ..., final_ms: _Optional[int] = ..., is_repeated: _Optional[bool] = ...) -> None: ...
 
 class OfferInquiry(_message.Message):
     __slots__ = ("known",)
@@ -402,7 +402,7 @@ class KeptValue(_message.Message):
     MASKED_FIELD_NUMBER: _ClassVar[int]
     value: _values_pb2.VariableValue
     masked: bool
-    def __init__(self, value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: bool = ...) -> None: ...
+    def __init__(self, value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: _Optional[bool] = ...) -> None: ...
 
 class RunInputs(_message.Message):
     __slots__ = ("id", "wf_spec_name", "start_time", "inputs", "stage")
@@ -466,7 +466,7 @@ class WakeThreads(_message.Message):
     threads: bytes
     begin: bytes
     removes: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., threads: _Optional[bytes] = ..., begin: _Optional[bytes] = ..., removes: bool = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., threads: _Optional[bytes] = ..., begin: _Optional[bytes] = ..., removes: _Optional[bool] = ...) -> None: ...
 
 class DeferredMessage(_message.Message):
     __slots__ = ("tenant", "kind", "request")
@@ -490,7 +490,7 @@ class UserTaskAction(_message.Message):
     epoch: int
     user_task_guid: str
     is_escalation: bool
-    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., action: _Optional[int] = ..., epoch: _Optional[int] = ..., user_task_guid: _Optional[str] = ..., is_escalation: bool = ...) -> None: ...
+    def __init__(self, node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., action: _Optional[int] = ..., epoch: _Optional[int] = ..., user_task_guid: _Optional[str] = ..., is_escalation: _Optional[bool] = ...) -> None: ...
 
 class DistinctAnswer(_message.Message):
     __slots__ = ("thread", "position", "main_position", "restarts")
@@ -526,7 +526,7 @@ class ScheduledRunRequest(_message.Message):
     scheduled_by: _schedules_pb2.ScheduledBy
     has_options: bool
     error_message: str
-    def __init__(self, run: _Optional[_Union[_run_requests_pb2.RunWfRequest, _Mapping]] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., has_options: bool = ..., error_message: _Optional[str] = ...) -> None: ...
+    def __init__(self, run: _Optional[_Union[_run_requests_pb2.RunWfRequest, _Mapping]] = ..., scheduled_by: _Optional[_Union[_schedules_pb2.ScheduledBy, _Mapping]] = ..., has_options: _Optional[bool] = ..., error_message: _Optional[str] = ...) -> None: ...
 
 class ScheduledRunReport(_message.Message):
     __slots__ = ("schedule_id", "run", "status", "error_message")
@@ -568,7 +568,7 @@ class MigrationPass(_message.Message):
     until_ms: int
     failed_until_ms: int
     has_judged: bool
-    def __init__(self, until_ms: _Optional[int] = ..., failed_until_ms: _Optional[int] = ..., has_judged: bool = ...) -> None: ...
+    def __init__(self, until_ms: _Optional[int] = ..., failed_until_ms: _Optional[int] = ..., has_judged: _Optional[bool] = ...) -> None: ...
 
 class QueuedBulkJob(_message.Message):
     __slots__ = ("id", "incident", "waiting")
@@ -612,7 +612,7 @@ class BulkBatchResult(_message.Message):
     is_busy: bool
     failure: str
     time_ms: int
-    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ..., outcome: _Optional[_Union[IncidentOutcome, _Mapping]] = ..., is_busy: bool = ..., failure: _Optional[str] = ..., time_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, work: _Optional[_Union[BulkWork, _Mapping]] = ..., reached: _Optional[int] = ..., next: _Optional[bytes] = ..., last_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., judged: _Optional[_Union[_bulk_migration_pb2.MigrationReport, _Mapping]] = ..., fuel: _Optional[int] = ..., outcome: _Optional[_Union[IncidentOutcome, _Mapping]] = ..., is_busy: _Optional[bool] = ..., failure: _Optional[str] = ..., time_ms: _Optional[int] = ...) -> None: ...
 
 class BulkRepair(_message.Message):
     __slots__ = ("action", "latest", "latest_fingerprint")
@@ -660,7 +660,7 @@ class IncidentMembership(_message.Message):
     entry: bytes
     rescuable: bool
     causes: int
-    def __init__(self, incident: _Optional[bytes] = ..., entry: _Optional[bytes] = ..., rescuable: bool = ..., causes: _Optional[int] = ...) -> None: ...
+    def __init__(self, incident: _Optional[bytes] = ..., entry: _Optional[bytes] = ..., rescuable: _Optional[bool] = ..., causes: _Optional[int] = ...) -> None: ...
 
 class IncidentFilling(_message.Message):
     __slots__ = ("begin",)
@@ -720,7 +720,7 @@ class IncidentOutcome(_message.Message):
     skip_reason: str
     partition: int
     time_ms: int
-    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., skipped: bool = ..., refusal: _Optional[str] = ..., skip_reason: _Optional[str] = ..., partition: _Optional[int] = ..., time_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, job: _Optional[_Union[_ids_pb2.BulkJobId, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., skipped: _Optional[bool] = ..., refusal: _Optional[str] = ..., skip_reason: _Optional[str] = ..., partition: _Optional[int] = ..., time_ms: _Optional[int] = ...) -> None: ...
 
 class RunControl(_message.Message):
     __slots__ = ("job", "action", "wf_spec_name", "run", "origin")
@@ -914,7 +914,7 @@ class PermitUpdate(_message.Message):
     is_release: bool
     closes_until_ms: int
     is_abandoned: bool
-    def __init__(self, limit: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., id: _Optional[str] = ..., has_started: bool = ..., is_release: bool = ..., closes_until_ms: _Optional[int] = ..., is_abandoned: bool = ...) -> None: ...
+    def __init__(self, limit: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., id: _Optional[str] = ..., has_started: _Optional[bool] = ..., is_release: _Optional[bool] = ..., closes_until_ms: _Optional[int] = ..., is_abandoned: _Optional[bool] = ...) -> None: ...
 
 class LimitClosure(_message.Message):
     __slots__ = ("name", "until_ms")
@@ -932,7 +932,7 @@ class LimitSweep(_message.Message):
     start: bytes
     stop: bytes
     reviews: bool
-    def __init__(self, start: _Optional[bytes] = ..., stop: _Optional[bytes] = ..., reviews: bool = ...) -> None: ...
+    def __init__(self, start: _Optional[bytes] = ..., stop: _Optional[bytes] = ..., reviews: _Optional[bool] = ...) -> None: ...
 
 class RemainingKeys(_message.Message):
     __slots__ = ("start", "stop")
@@ -960,7 +960,7 @@ class SentEvent(_message.Message):
     to_key: _event_requests_pb2.PutCorrelatedEventRequest
     to_run: _event_requests_pb2.PutExternalEventRequest
     expects_refusal: bool
-    def __init__(self, receipt: _Optional[_Union[EventReceipt, _Mapping]] = ..., to_key: _Optional[_Union[_event_requests_pb2.PutCorrelatedEventRequest, _Mapping]] = ..., to_run: _Optional[_Union[_event_requests_pb2.PutExternalEventRequest, _Mapping]] = ..., expects_refusal: bool = ...) -> None: ...
+    def __init__(self, receipt: _Optional[_Union[EventReceipt, _Mapping]] = ..., to_key: _Optional[_Union[_event_requests_pb2.PutCorrelatedEventRequest, _Mapping]] = ..., to_run: _Optional[_Union[_event_requests_pb2.PutExternalEventRequest, _Mapping]] = ..., expects_refusal: _Optional[bool] = ...) -> None: ...
 
 class EventReceipt(_message.Message):
     __slots__ = ("sender", "incarnation", "refusal", "id", "time_ms", "event")
@@ -994,7 +994,7 @@ class SwitchOrigin(_message.Message):
     sequence: int
     has_heap: bool
     plan: SwitchPlan
-    def __init__(self, head: _Optional[str] = ..., pinned: _Optional[_Iterable[str]] = ..., inputs: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ..., sequence: _Optional[int] = ..., has_heap: bool = ..., plan: _Optional[_Union[SwitchPlan, _Mapping]] = ...) -> None: ...
+    def __init__(self, head: _Optional[str] = ..., pinned: _Optional[_Iterable[str]] = ..., inputs: _Optional[_Iterable[str]] = ..., time_ms: _Optional[int] = ..., sequence: _Optional[int] = ..., has_heap: _Optional[bool] = ..., plan: _Optional[_Union[SwitchPlan, _Mapping]] = ...) -> None: ...
 
 class SwitchPlan(_message.Message):
     __slots__ = ("old", "new", "fingerprints", "comparison")
@@ -1018,7 +1018,7 @@ class PutSwitchPlan(_message.Message):
     wf_run_id: _ids_pb2.WfRunId
     is_for_rule: bool
     plan: SwitchPlan
-    def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., is_for_rule: bool = ..., plan: _Optional[_Union[SwitchPlan, _Mapping]] = ...) -> None: ...
+    def __init__(self, migrate: _Optional[_Union[_repairs_pb2.RepairAction.Migrate, _Mapping]] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., is_for_rule: _Optional[bool] = ..., plan: _Optional[_Union[SwitchPlan, _Mapping]] = ...) -> None: ...
 
 class BatchedEvent(_message.Message):
     __slots__ = ("event", "for_run", "number")

@@ -22,7 +22,7 @@ class LimitRate(_message.Message):
     period_ms: int
     burst: int
     strict: bool
-    def __init__(self, count: _Optional[int] = ..., period_ms: _Optional[int] = ..., burst: _Optional[int] = ..., strict: bool = ...) -> None: ...
+    def __init__(self, count: _Optional[int] = ..., period_ms: _Optional[int] = ..., burst: _Optional[int] = ..., strict: _Optional[bool] = ...) -> None: ...
 
 class LimitSettings(_message.Message):
     __slots__ = ("concurrent", "rate", "is_no_lock")
@@ -32,7 +32,7 @@ class LimitSettings(_message.Message):
     concurrent: int
     rate: LimitRate
     is_no_lock: bool
-    def __init__(self, concurrent: _Optional[int] = ..., rate: _Optional[_Union[LimitRate, _Mapping]] = ..., is_no_lock: bool = ...) -> None: ...
+    def __init__(self, concurrent: _Optional[int] = ..., rate: _Optional[_Union[LimitRate, _Mapping]] = ..., is_no_lock: _Optional[bool] = ...) -> None: ...
 
 class LimitDef(_message.Message):
     __slots__ = ("name", "declared", "override", "except_overridden", "closed_until")
@@ -46,7 +46,7 @@ class LimitDef(_message.Message):
     override: LimitSettings
     except_overridden: bool
     closed_until: _timestamp_pb2.Timestamp
-    def __init__(self, name: _Optional[str] = ..., declared: _Optional[_Union[LimitSettings, _Mapping]] = ..., override: _Optional[_Union[LimitSettings, _Mapping]] = ..., except_overridden: bool = ..., closed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., declared: _Optional[_Union[LimitSettings, _Mapping]] = ..., override: _Optional[_Union[LimitSettings, _Mapping]] = ..., except_overridden: _Optional[bool] = ..., closed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class Claim(_message.Message):
     __slots__ = ("permits", "placeholders", "within")
@@ -90,7 +90,7 @@ class LimitKey(_message.Message):
     window: RateWindow
     abandoned_by: _ids_pb2.NodeRunId
     abandoned_until_ms: int
-    def __init__(self, id: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., holders: _Optional[int] = ..., waiters: _Optional[int] = ..., override: _Optional[_Union[LimitSettings, _Mapping]] = ..., closed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., spent: _Optional[float] = ..., spent_at_ms: _Optional[int] = ..., reserved: _Optional[int] = ..., due_ms: _Optional[int] = ..., masked: bool = ..., in_lanes: _Optional[int] = ..., keeper: _Optional[str] = ..., window: _Optional[_Union[RateWindow, _Mapping]] = ..., abandoned_by: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., abandoned_until_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., holders: _Optional[int] = ..., waiters: _Optional[int] = ..., override: _Optional[_Union[LimitSettings, _Mapping]] = ..., closed_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., spent: _Optional[float] = ..., spent_at_ms: _Optional[int] = ..., reserved: _Optional[int] = ..., due_ms: _Optional[int] = ..., masked: _Optional[bool] = ..., in_lanes: _Optional[int] = ..., keeper: _Optional[str] = ..., window: _Optional[_Union[RateWindow, _Mapping]] = ..., abandoned_by: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., abandoned_until_ms: _Optional[int] = ...) -> None: ...
 
 class RateWindow(_message.Message):
     __slots__ = ("times_ms", "costs", "kept_ms")
@@ -110,7 +110,7 @@ class PutLimitRequest(_message.Message):
     name: str
     settings: LimitSettings
     unless_known: bool
-    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[LimitSettings, _Mapping]] = ..., unless_known: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[LimitSettings, _Mapping]] = ..., unless_known: _Optional[bool] = ...) -> None: ...
 
 class OverrideLimitRequest(_message.Message):
     __slots__ = ("name", "key", "settings", "reset", "except_overridden")
@@ -124,7 +124,7 @@ class OverrideLimitRequest(_message.Message):
     settings: LimitSettings
     reset: bool
     except_overridden: bool
-    def __init__(self, name: _Optional[str] = ..., key: _Optional[str] = ..., settings: _Optional[_Union[LimitSettings, _Mapping]] = ..., reset: bool = ..., except_overridden: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., key: _Optional[str] = ..., settings: _Optional[_Union[LimitSettings, _Mapping]] = ..., reset: _Optional[bool] = ..., except_overridden: _Optional[bool] = ...) -> None: ...
 
 class DeleteLimitRequest(_message.Message):
     __slots__ = ("name", "force")
@@ -132,7 +132,7 @@ class DeleteLimitRequest(_message.Message):
     FORCE_FIELD_NUMBER: _ClassVar[int]
     name: str
     force: bool
-    def __init__(self, name: _Optional[str] = ..., force: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class ListLimitsRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "name")
@@ -262,7 +262,7 @@ class AwaitTaskPermitResponse(_message.Message):
     __slots__ = ("is_cancelled",)
     IS_CANCELLED_FIELD_NUMBER: _ClassVar[int]
     is_cancelled: bool
-    def __init__(self, is_cancelled: bool = ...) -> None: ...
+    def __init__(self, is_cancelled: _Optional[bool] = ...) -> None: ...
 
 class ReleaseTaskPermitRequest(_message.Message):
     __slots__ = ("id", "closes_for_ms")

@@ -61,7 +61,7 @@ class PutWfSpecRequest(_message.Message):
     fingerprint: str
     unless_known: bool
     if_latest: _ids_pb2.WfSpecId
-    def __init__(self, name: _Optional[str] = ..., thread_specs: _Optional[_Mapping[str, _wf_spec_pb2.ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[_wf_spec_pb2.WorkflowRetentionPolicy, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[_wf_spec_pb2.WfSpec.ParentWfSpecReference, _Mapping]] = ..., allowed_updates: _Optional[_Union[AllowedUpdateType, str]] = ..., module: _Optional[str] = ..., input_index: _Optional[_Union[_wf_spec_pb2.InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[_wf_spec_pb2.SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., unless_known: bool = ..., if_latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., thread_specs: _Optional[_Mapping[str, _wf_spec_pb2.ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[_wf_spec_pb2.WorkflowRetentionPolicy, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[_wf_spec_pb2.WfSpec.ParentWfSpecReference, _Mapping]] = ..., allowed_updates: _Optional[_Union[AllowedUpdateType, str]] = ..., module: _Optional[str] = ..., input_index: _Optional[_Union[_wf_spec_pb2.InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[_wf_spec_pb2.SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., unless_known: _Optional[bool] = ..., if_latest: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class PutTaskDefRequest(_message.Message):
     __slots__ = ("name", "input_vars", "return_type", "description", "merge_masks", "fingerprint", "signature", "follows_revision", "is_forced")
@@ -83,7 +83,7 @@ class PutTaskDefRequest(_message.Message):
     signature: str
     follows_revision: int
     is_forced: bool
-    def __init__(self, name: _Optional[str] = ..., input_vars: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., return_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., description: _Optional[str] = ..., merge_masks: bool = ..., fingerprint: _Optional[str] = ..., signature: _Optional[str] = ..., follows_revision: _Optional[int] = ..., is_forced: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., input_vars: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., return_type: _Optional[_Union[_values_pb2.ReturnType, _Mapping]] = ..., description: _Optional[str] = ..., merge_masks: _Optional[bool] = ..., fingerprint: _Optional[str] = ..., signature: _Optional[str] = ..., follows_revision: _Optional[int] = ..., is_forced: _Optional[bool] = ...) -> None: ...
 
 class PutStructDefRequest(_message.Message):
     __slots__ = ("name", "description", "struct_def", "allowed_updates", "unless_known")
@@ -97,7 +97,7 @@ class PutStructDefRequest(_message.Message):
     struct_def: _values_pb2.InlineStructDef
     allowed_updates: StructDefCompatibilityType
     unless_known: bool
-    def __init__(self, name: _Optional[str] = ..., description: _Optional[str] = ..., struct_def: _Optional[_Union[_values_pb2.InlineStructDef, _Mapping]] = ..., allowed_updates: _Optional[_Union[StructDefCompatibilityType, str]] = ..., unless_known: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., description: _Optional[str] = ..., struct_def: _Optional[_Union[_values_pb2.InlineStructDef, _Mapping]] = ..., allowed_updates: _Optional[_Union[StructDefCompatibilityType, str]] = ..., unless_known: _Optional[bool] = ...) -> None: ...
 
 class ValidateStructDefEvolutionRequest(_message.Message):
     __slots__ = ("struct_def_id", "struct_def", "compatibility_type")
@@ -113,7 +113,7 @@ class ValidateStructDefEvolutionResponse(_message.Message):
     __slots__ = ("is_valid",)
     IS_VALID_FIELD_NUMBER: _ClassVar[int]
     is_valid: bool
-    def __init__(self, is_valid: bool = ...) -> None: ...
+    def __init__(self, is_valid: _Optional[bool] = ...) -> None: ...
 
 class DeleteTaskDefRequest(_message.Message):
     __slots__ = ("id", "force")
@@ -121,7 +121,7 @@ class DeleteTaskDefRequest(_message.Message):
     FORCE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.TaskDefId
     force: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., force: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class DeleteStructDefRequest(_message.Message):
     __slots__ = ("id", "force")
@@ -129,7 +129,7 @@ class DeleteStructDefRequest(_message.Message):
     FORCE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.StructDefId
     force: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.StructDefId, _Mapping]] = ..., force: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.StructDefId, _Mapping]] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class DeleteWfSpecRequest(_message.Message):
     __slots__ = ("id", "force")
@@ -137,7 +137,7 @@ class DeleteWfSpecRequest(_message.Message):
     FORCE_FIELD_NUMBER: _ClassVar[int]
     id: _ids_pb2.WfSpecId
     force: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., force: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class PutWorkflowMigrationPlanRequest(_message.Message):
     __slots__ = ("name", "old_wfSpec", "major_version", "revision", "thread_migrations")

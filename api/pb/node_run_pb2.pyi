@@ -97,7 +97,7 @@ class NodeRun(_message.Message):
     recomputed_from: _containers.RepeatedScalarFieldContainer[str]
     hold: FailureHold
     switch: Switch
-    def __init__(self, id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., failure_handler_ids: _Optional[_Iterable[int]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., arrival_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., error_message: _Optional[str] = ..., failures: _Optional[_Iterable[_Union[Failure, _Mapping]]] = ..., task: _Optional[_Union[TaskNodeRun, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNodeRun, _Mapping]] = ..., entrypoint: _Optional[_Union[EntrypointRun, _Mapping]] = ..., exit: _Optional[_Union[ExitRun, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadRun, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsRun, _Mapping]] = ..., sleep: _Optional[_Union[SleepNodeRun, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNodeRun, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsRun, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNodeRun, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionRun, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNodeRun, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNodeRun, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRun, _Mapping]] = ..., send_event: _Optional[_Union[SendEventRun, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[LogLine, _Mapping]]] = ..., timeout: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cancellation: _Optional[_Union[Failure, _Mapping]] = ..., turn: _Optional[bytes] = ..., has_turn: bool = ..., sequence: _Optional[int] = ..., repairs: _Optional[_Iterable[_Union[Repair, _Mapping]]] = ..., children_aborted: bool = ..., keeps_result: bool = ..., abandoned: _Optional[_Union[Abandonment, _Mapping]] = ..., continuation: _Optional[_Union[Continuation, _Mapping]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., recomputed_from: _Optional[_Iterable[str]] = ..., hold: _Optional[_Union[FailureHold, _Mapping]] = ..., switch: _Optional[_Union[Switch, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., failure_handler_ids: _Optional[_Iterable[int]] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., arrival_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., error_message: _Optional[str] = ..., failures: _Optional[_Iterable[_Union[Failure, _Mapping]]] = ..., task: _Optional[_Union[TaskNodeRun, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNodeRun, _Mapping]] = ..., entrypoint: _Optional[_Union[EntrypointRun, _Mapping]] = ..., exit: _Optional[_Union[ExitRun, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadRun, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsRun, _Mapping]] = ..., sleep: _Optional[_Union[SleepNodeRun, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNodeRun, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsRun, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNodeRun, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionRun, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNodeRun, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNodeRun, _Mapping]] = ..., acquire: _Optional[_Union[AcquireRun, _Mapping]] = ..., send_event: _Optional[_Union[SendEventRun, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[LogLine, _Mapping]]] = ..., timeout: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., cancellation: _Optional[_Union[Failure, _Mapping]] = ..., turn: _Optional[bytes] = ..., has_turn: _Optional[bool] = ..., sequence: _Optional[int] = ..., repairs: _Optional[_Iterable[_Union[Repair, _Mapping]]] = ..., children_aborted: _Optional[bool] = ..., keeps_result: _Optional[bool] = ..., abandoned: _Optional[_Union[Abandonment, _Mapping]] = ..., continuation: _Optional[_Union[Continuation, _Mapping]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., recomputed_from: _Optional[_Iterable[str]] = ..., hold: _Optional[_Union[FailureHold, _Mapping]] = ..., switch: _Optional[_Union[Switch, _Mapping]] = ...) -> None: ...
 
 class Switch(_message.Message):
     __slots__ = ("old_wf_spec_id", "node_name", "source", "place", "kept", "recomputed", "added", "dropped")
@@ -188,7 +188,7 @@ class Abandonment(_message.Message):
     time: _timestamp_pb2.Timestamp
     assignments: _containers.ScalarMap[str, int]
     follows_failed_code: bool
-    def __init__(self, resumes_at: _Optional[int] = ..., sequence: _Optional[int] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., assignments: _Optional[_Mapping[str, int]] = ..., follows_failed_code: bool = ...) -> None: ...
+    def __init__(self, resumes_at: _Optional[int] = ..., sequence: _Optional[int] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., assignments: _Optional[_Mapping[str, int]] = ..., follows_failed_code: _Optional[bool] = ...) -> None: ...
 
 class Continuation(_message.Message):
     __slots__ = ("replaces_from", "node_name", "failure", "computed_at", "changed", "awaits_permits", "repeats")
@@ -206,7 +206,7 @@ class Continuation(_message.Message):
     changed: _containers.RepeatedScalarFieldContainer[str]
     awaits_permits: bool
     repeats: bool
-    def __init__(self, replaces_from: _Optional[int] = ..., node_name: _Optional[str] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., computed_at: _Optional[int] = ..., changed: _Optional[_Iterable[str]] = ..., awaits_permits: bool = ..., repeats: bool = ...) -> None: ...
+    def __init__(self, replaces_from: _Optional[int] = ..., node_name: _Optional[str] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., computed_at: _Optional[int] = ..., changed: _Optional[_Iterable[str]] = ..., awaits_permits: _Optional[bool] = ..., repeats: _Optional[bool] = ...) -> None: ...
 
 class AcquireRun(_message.Message):
     __slots__ = ("limits", "is_granted")
@@ -214,7 +214,7 @@ class AcquireRun(_message.Message):
     IS_GRANTED_FIELD_NUMBER: _ClassVar[int]
     limits: _containers.RepeatedScalarFieldContainer[str]
     is_granted: bool
-    def __init__(self, limits: _Optional[_Iterable[str]] = ..., is_granted: bool = ...) -> None: ...
+    def __init__(self, limits: _Optional[_Iterable[str]] = ..., is_granted: _Optional[bool] = ...) -> None: ...
 
 class SendEventRun(_message.Message):
     __slots__ = ("correlation_key", "wf_run_id", "is_stored", "refusal")
@@ -226,7 +226,7 @@ class SendEventRun(_message.Message):
     wf_run_id: str
     is_stored: bool
     refusal: str
-    def __init__(self, correlation_key: _Optional[str] = ..., wf_run_id: _Optional[str] = ..., is_stored: bool = ..., refusal: _Optional[str] = ...) -> None: ...
+    def __init__(self, correlation_key: _Optional[str] = ..., wf_run_id: _Optional[str] = ..., is_stored: _Optional[bool] = ..., refusal: _Optional[str] = ...) -> None: ...
 
 class LogLine(_message.Message):
     __slots__ = ("level", "text", "place")
@@ -316,7 +316,7 @@ class GroupRun(_message.Message):
     counts: _containers.RepeatedScalarFieldContainer[int]
     raised: int
     idle: int
-    def __init__(self, count: _Optional[int] = ..., limit: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., deciding_thread: _Optional[int] = ..., stopping: bool = ..., unrescuable: bool = ..., repeated_stops: _Optional[int] = ..., counts: _Optional[_Iterable[int]] = ..., raised: _Optional[int] = ..., idle: _Optional[int] = ...) -> None: ...
+    def __init__(self, count: _Optional[int] = ..., limit: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., deciding_thread: _Optional[int] = ..., stopping: _Optional[bool] = ..., unrescuable: _Optional[bool] = ..., repeated_stops: _Optional[int] = ..., counts: _Optional[_Iterable[int]] = ..., raised: _Optional[int] = ..., idle: _Optional[int] = ...) -> None: ...
 
 class RunChildWfNodeRun(_message.Message):
     __slots__ = ("child_wf_run_id", "inputs", "wf_spec_id")
@@ -404,7 +404,7 @@ class ExternalEventNodeRun(_message.Message):
     earliest_arrival: bytes
     run_start: bytes
     returned_batch: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., external_event_id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., timed_out: bool = ..., correlation_key: _Optional[str] = ..., mask_correlation_key: bool = ..., offered_guid: _Optional[str] = ..., closed_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., offered_broadcast: _Optional[str] = ..., offered_arrival: _Optional[bytes] = ..., offer_is_held: bool = ..., sent_guid: _Optional[str] = ..., earliest_arrival: _Optional[bytes] = ..., run_start: _Optional[bytes] = ..., returned_batch: bool = ...) -> None: ...
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., external_event_id: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., timed_out: _Optional[bool] = ..., correlation_key: _Optional[str] = ..., mask_correlation_key: _Optional[bool] = ..., offered_guid: _Optional[str] = ..., closed_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., offered_broadcast: _Optional[str] = ..., offered_arrival: _Optional[bytes] = ..., offer_is_held: _Optional[bool] = ..., sent_guid: _Optional[str] = ..., earliest_arrival: _Optional[bytes] = ..., run_start: _Optional[bytes] = ..., returned_batch: _Optional[bool] = ...) -> None: ...
 
 class SleepNodeRun(_message.Message):
     __slots__ = ("maturation_time", "matured")
@@ -412,7 +412,7 @@ class SleepNodeRun(_message.Message):
     MATURED_FIELD_NUMBER: _ClassVar[int]
     maturation_time: _timestamp_pb2.Timestamp
     matured: bool
-    def __init__(self, maturation_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., matured: bool = ...) -> None: ...
+    def __init__(self, maturation_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., matured: _Optional[bool] = ...) -> None: ...
 
 class Failure(_message.Message):
     __slots__ = ("failure_name", "message", "content", "was_properly_handled", "failure_handler_threadrun_id", "classes", "text", "cause", "has_lost_cause", "has_lost_content", "place", "masked", "raising_thread", "origins", "unmasked_message", "attributes")
@@ -448,4 +448,4 @@ class Failure(_message.Message):
     origins: _values_pb2.ClassOrigins
     unmasked_message: str
     attributes: str
-    def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., was_properly_handled: bool = ..., failure_handler_threadrun_id: _Optional[int] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., cause: _Optional[_Union[Failure, _Mapping]] = ..., has_lost_cause: bool = ..., has_lost_content: bool = ..., place: _Optional[str] = ..., masked: bool = ..., raising_thread: _Optional[int] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., unmasked_message: _Optional[str] = ..., attributes: _Optional[str] = ...) -> None: ...
+    def __init__(self, failure_name: _Optional[str] = ..., message: _Optional[str] = ..., content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., was_properly_handled: _Optional[bool] = ..., failure_handler_threadrun_id: _Optional[int] = ..., classes: _Optional[_Iterable[str]] = ..., text: _Optional[str] = ..., cause: _Optional[_Union[Failure, _Mapping]] = ..., has_lost_cause: _Optional[bool] = ..., has_lost_content: _Optional[bool] = ..., place: _Optional[str] = ..., masked: _Optional[bool] = ..., raising_thread: _Optional[int] = ..., origins: _Optional[_Union[_values_pb2.ClassOrigins, _Mapping]] = ..., unmasked_message: _Optional[str] = ..., attributes: _Optional[str] = ...) -> None: ...

@@ -46,7 +46,7 @@ class Caller(_message.Message):
     ignores_case: bool
     credential: _credentials_pb2.CredentialKind
     cluster_acls: _security_pb2.ServerACLs
-    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ..., tenants: _Optional[_Iterable[str]] = ..., is_login: bool = ..., ignores_case: bool = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ..., cluster_acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ..., tenants: _Optional[_Iterable[str]] = ..., is_login: _Optional[bool] = ..., ignores_case: _Optional[bool] = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ..., cluster_acls: _Optional[_Union[_security_pb2.ServerACLs, _Mapping]] = ...) -> None: ...
 
 class RunSummary(_message.Message):
     __slots__ = ("id", "wf_spec_id", "status", "start_time", "end_time", "error_message", "steps", "inputs", "failure_name", "delayed_until", "call_state", "stage", "instance")
@@ -130,7 +130,7 @@ class RunMatchList(_message.Message):
     incomplete: bool
     unsearched: _containers.RepeatedScalarFieldContainer[str]
     reasons: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, results: _Optional[_Iterable[_Union[RunMatch, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., incomplete: bool = ..., unsearched: _Optional[_Iterable[str]] = ..., reasons: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[RunMatch, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., incomplete: _Optional[bool] = ..., unsearched: _Optional[_Iterable[str]] = ..., reasons: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListSchedulesRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "wf_spec_name")
@@ -185,7 +185,7 @@ class RecentRuns(_message.Message):
     IS_CAPPED_FIELD_NUMBER: _ClassVar[int]
     minutes: _containers.RepeatedCompositeFieldContainer[RecentRuns.Minute]
     is_capped: bool
-    def __init__(self, minutes: _Optional[_Iterable[_Union[RecentRuns.Minute, _Mapping]]] = ..., is_capped: bool = ...) -> None: ...
+    def __init__(self, minutes: _Optional[_Iterable[_Union[RecentRuns.Minute, _Mapping]]] = ..., is_capped: _Optional[bool] = ...) -> None: ...
 
 class ListTaskQueuesRequest(_message.Message):
     __slots__ = ("bookmark", "limit", "task")
@@ -221,7 +221,7 @@ class TaskQueueList(_message.Message):
     bookmark: bytes
     paused: _containers.RepeatedCompositeFieldContainer[_calls_pb2.QueueSelection]
     incomplete: bool
-    def __init__(self, results: _Optional[_Iterable[_Union[TaskQueue, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., paused: _Optional[_Iterable[_Union[_calls_pb2.QueueSelection, _Mapping]]] = ..., incomplete: bool = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[TaskQueue, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., paused: _Optional[_Iterable[_Union[_calls_pb2.QueueSelection, _Mapping]]] = ..., incomplete: _Optional[bool] = ...) -> None: ...
 
 class TaskTimes(_message.Message):
     __slots__ = ("count", "waited", "worked")

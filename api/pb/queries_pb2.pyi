@@ -73,7 +73,7 @@ class SearchWfRunRequest(_message.Message):
     call_state: _calls_pb2.OpenCall.State
     held_only: bool
     started_by: str
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_spec_name: _Optional[str] = ..., wf_spec_major_version: _Optional[int] = ..., wf_spec_revision: _Optional[int] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., variable_filters: _Optional[_Iterable[_Union[VariableMatch, _Mapping]]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., show_full_tree: bool = ..., id_prefix: _Optional[str] = ..., roots_only: bool = ..., input_filters: _Optional[_Iterable[_Union[InputMatch, _Mapping]]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ..., held_only: bool = ..., started_by: _Optional[str] = ...) -> None: ...
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_spec_name: _Optional[str] = ..., wf_spec_major_version: _Optional[int] = ..., wf_spec_revision: _Optional[int] = ..., status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., variable_filters: _Optional[_Iterable[_Union[VariableMatch, _Mapping]]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., show_full_tree: _Optional[bool] = ..., id_prefix: _Optional[str] = ..., roots_only: _Optional[bool] = ..., input_filters: _Optional[_Iterable[_Union[InputMatch, _Mapping]]] = ..., statuses: _Optional[_Iterable[_Union[_enums_pb2.LHStatus, str]]] = ..., call_state: _Optional[_Union[_calls_pb2.OpenCall.State, str]] = ..., held_only: _Optional[bool] = ..., started_by: _Optional[str] = ...) -> None: ...
 
 class WfRunIdList(_message.Message):
     __slots__ = ("results", "bookmark")
@@ -97,7 +97,7 @@ class SearchCorrelatedEventRequest(_message.Message):
     latest_start: _timestamp_pb2.Timestamp
     external_event_def_id: _ids_pb2.ExternalEventDefId
     has_external_events: bool
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., has_external_events: bool = ...) -> None: ...
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., has_external_events: _Optional[bool] = ...) -> None: ...
 
 class CorrelatedEventIdList(_message.Message):
     __slots__ = ("results", "bookmark")
@@ -375,7 +375,7 @@ class SearchPrincipalRequest(_message.Message):
     latest_start: _timestamp_pb2.Timestamp
     is_admin: bool
     tenant_id: str
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_admin: bool = ..., tenant_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_admin: _Optional[bool] = ..., tenant_id: _Optional[str] = ...) -> None: ...
 
 class PrincipalIdList(_message.Message):
     __slots__ = ("results", "bookmark")
@@ -419,7 +419,7 @@ class SearchExternalEventRequest(_message.Message):
     latest_start: _timestamp_pb2.Timestamp
     external_event_def_id: _ids_pb2.ExternalEventDefId
     is_claimed: bool
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., is_claimed: bool = ...) -> None: ...
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., earliest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latest_start: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., is_claimed: _Optional[bool] = ...) -> None: ...
 
 class ExternalEventIdList(_message.Message):
     __slots__ = ("results", "bookmark")
@@ -481,7 +481,7 @@ class ListVariablesRequest(_message.Message):
     bookmark: bytes
     limit: int
     as_assigned: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., as_assigned: bool = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., as_assigned: _Optional[bool] = ...) -> None: ...
 
 class VariableList(_message.Message):
     __slots__ = ("results", "bookmark")

@@ -58,7 +58,7 @@ class SurvivingReplica(_message.Message):
     slots: int
     is_splitting: bool
     shares_process: bool
-    def __init__(self, node: _Optional[str] = ..., directory: _Optional[bytes] = ..., generation: _Optional[int] = ..., has_data: bool = ..., term: _Optional[int] = ..., last_index: _Optional[int] = ..., last_term: _Optional[int] = ..., last_time_ms: _Optional[int] = ..., commit_index: _Optional[int] = ..., voters: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., slots: _Optional[int] = ..., is_splitting: bool = ..., shares_process: bool = ...) -> None: ...
+    def __init__(self, node: _Optional[str] = ..., directory: _Optional[bytes] = ..., generation: _Optional[int] = ..., has_data: _Optional[bool] = ..., term: _Optional[int] = ..., last_index: _Optional[int] = ..., last_term: _Optional[int] = ..., last_time_ms: _Optional[int] = ..., commit_index: _Optional[int] = ..., voters: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., slots: _Optional[int] = ..., is_splitting: _Optional[bool] = ..., shares_process: _Optional[bool] = ...) -> None: ...
 
 class PartitionRecovery(_message.Message):
     __slots__ = ("cluster_hash", "partition", "generation", "term", "node", "directory", "index")

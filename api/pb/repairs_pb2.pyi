@@ -23,7 +23,7 @@ class RepairAction(_message.Message):
         failed: bool
         if_current: bool
         from_now_on: bool
-        def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., failed: bool = ..., if_current: bool = ..., from_now_on: bool = ...) -> None: ...
+        def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., accept: _Optional[_Iterable[str]] = ..., failed: _Optional[bool] = ..., if_current: _Optional[bool] = ..., from_now_on: _Optional[bool] = ...) -> None: ...
     class Assign(_message.Message):
         __slots__ = ("variables", "typed", "accept")
         class VariablesEntry(_message.Message):
@@ -50,7 +50,7 @@ class RepairAction(_message.Message):
         step: str
         compensate: bool
         accept: _containers.RepeatedScalarFieldContainer[str]
-        def __init__(self, position: _Optional[int] = ..., step: _Optional[str] = ..., compensate: bool = ..., accept: _Optional[_Iterable[str]] = ...) -> None: ...
+        def __init__(self, position: _Optional[int] = ..., step: _Optional[str] = ..., compensate: _Optional[bool] = ..., accept: _Optional[_Iterable[str]] = ...) -> None: ...
     MIGRATE_FIELD_NUMBER: _ClassVar[int]
     ASSIGN_FIELD_NUMBER: _ClassVar[int]
     REWIND_FIELD_NUMBER: _ClassVar[int]
@@ -81,7 +81,7 @@ class RepairResult(_message.Message):
     verdict: Verdict
     unread: _containers.RepeatedScalarFieldContainer[str]
     outdated_forms: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, is_done: bool = ..., steps: _Optional[int] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., unread: _Optional[_Iterable[str]] = ..., outdated_forms: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, is_done: _Optional[bool] = ..., steps: _Optional[int] = ..., verdict: _Optional[_Union[Verdict, _Mapping]] = ..., unread: _Optional[_Iterable[str]] = ..., outdated_forms: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Verdict(_message.Message):
     __slots__ = ("kind", "findings", "moves")
@@ -101,7 +101,7 @@ class Verdict(_message.Message):
     kind: Verdict.Kind
     findings: _containers.RepeatedCompositeFieldContainer[Finding]
     moves: bool
-    def __init__(self, kind: _Optional[_Union[Verdict.Kind, str]] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ..., moves: bool = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[Verdict.Kind, str]] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ..., moves: _Optional[bool] = ...) -> None: ...
 
 class Finding(_message.Message):
     __slots__ = ("kind", "text", "place", "consent")
@@ -129,11 +129,11 @@ class StepVariables(_message.Message):
         is_changed: bool
         after: _values_pb2.VariableValue
         masked: bool
-        def __init__(self, name: _Optional[str] = ..., before: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., is_changed: bool = ..., after: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: bool = ...) -> None: ...
+        def __init__(self, name: _Optional[str] = ..., before: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., is_changed: _Optional[bool] = ..., after: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., masked: _Optional[bool] = ...) -> None: ...
     IS_DONE_FIELD_NUMBER: _ClassVar[int]
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     VARIABLES_FIELD_NUMBER: _ClassVar[int]
     is_done: bool
     wf_spec_id: _ids_pb2.WfSpecId
     variables: _containers.RepeatedCompositeFieldContainer[StepVariables.Entry]
-    def __init__(self, is_done: bool = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., variables: _Optional[_Iterable[_Union[StepVariables.Entry, _Mapping]]] = ...) -> None: ...
+    def __init__(self, is_done: _Optional[bool] = ..., wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., variables: _Optional[_Iterable[_Union[StepVariables.Entry, _Mapping]]] = ...) -> None: ...

@@ -103,7 +103,7 @@ class OwnRun(_message.Message):
     result_schema: str
     forms: _containers.RepeatedCompositeFieldContainer[_forms_pb2.Form]
     requests: _containers.RepeatedCompositeFieldContainer[OfferedRequest]
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., stage: _Optional[str] = ..., inputs: _Optional[str] = ..., outcome: _Optional[_Union[OwnOutcome, _Mapping]] = ..., needs_answer: bool = ..., inputs_schema: _Optional[str] = ..., result_schema: _Optional[str] = ..., forms: _Optional[_Iterable[_Union[_forms_pb2.Form, _Mapping]]] = ..., requests: _Optional[_Iterable[_Union[OfferedRequest, _Mapping]]] = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., stage: _Optional[str] = ..., inputs: _Optional[str] = ..., outcome: _Optional[_Union[OwnOutcome, _Mapping]] = ..., needs_answer: _Optional[bool] = ..., inputs_schema: _Optional[str] = ..., result_schema: _Optional[str] = ..., forms: _Optional[_Iterable[_Union[_forms_pb2.Form, _Mapping]]] = ..., requests: _Optional[_Iterable[_Union[OfferedRequest, _Mapping]]] = ...) -> None: ...
 
 class OwnOutcome(_message.Message):
     __slots__ = ("status", "json", "failure_name", "failure_message")

@@ -77,7 +77,7 @@ class RetentionChange(_message.Message):
     HAS_EXPIRED_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     has_expired: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., has_expired: bool = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., has_expired: _Optional[bool] = ...) -> None: ...
 
 class RetentionChangeList(_message.Message):
     __slots__ = ("results", "bookmark")

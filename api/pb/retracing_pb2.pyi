@@ -25,7 +25,7 @@ class KeptRepair(_message.Message):
     abandoned_through: int
     during_failure: bool
     previous: _values_pb2.VariableValue
-    def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., abandoned_from: _Optional[int] = ..., abandoned_through: _Optional[int] = ..., during_failure: bool = ..., previous: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., abandoned_from: _Optional[int] = ..., abandoned_through: _Optional[int] = ..., during_failure: _Optional[bool] = ..., previous: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ...) -> None: ...
 
 class Seeds(_message.Message):
     __slots__ = ("ranges", "generation")
@@ -74,7 +74,7 @@ class RetracingProgress(_message.Message):
         asked: bytes
         is_read: bool
         is_displaced: bool
-        def __init__(self, name: _Optional[str] = ..., made: _Optional[bytes] = ..., asked: _Optional[bytes] = ..., is_read: bool = ..., is_displaced: bool = ...) -> None: ...
+        def __init__(self, name: _Optional[str] = ..., made: _Optional[bytes] = ..., asked: _Optional[bytes] = ..., is_read: _Optional[bool] = ..., is_displaced: _Optional[bool] = ...) -> None: ...
     class ThreadsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -131,7 +131,7 @@ class RetracingProgress(_message.Message):
     digests: _containers.ScalarMap[str, bytes]
     changed_by_body: _containers.RepeatedScalarFieldContainer[str]
     changed_from_outside: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: bool = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., still_failing: _Optional[_Iterable[int]] = ..., refusal: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., has_skipped: bool = ..., mismatches: _Optional[_Iterable[_Union[RetracingProgress.Mismatch, _Mapping]]] = ..., possible_repeats: _Optional[_Iterable[str]] = ..., compensations: _Optional[_Iterable[_Union[RetracingProgress.Compensation, _Mapping]]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, purpose: _Optional[bytes] = ..., steps: _Optional[int] = ..., threads: _Optional[_Mapping[int, RetracingProgress.Place]] = ..., last_thread: _Optional[int] = ..., last_repair: _Optional[int] = ..., unraised: _Optional[_Iterable[int]] = ..., traces: _Optional[_Iterable[_Union[Trace, _Mapping]]] = ..., findings: _Optional[_Iterable[_Union[_repairs_pb2.Finding, _Mapping]]] = ..., target: _Optional[int] = ..., variables: _Optional[_Union[_repairs_pb2.StepVariables, _Mapping]] = ..., is_rewound: _Optional[bool] = ..., new_seed: _Optional[_Union[Seeds.Range, _Mapping]] = ..., still_failing: _Optional[_Iterable[int]] = ..., refusal: _Optional[_Union[_repairs_pb2.Verdict, _Mapping]] = ..., has_skipped: _Optional[bool] = ..., mismatches: _Optional[_Iterable[_Union[RetracingProgress.Mismatch, _Mapping]]] = ..., possible_repeats: _Optional[_Iterable[str]] = ..., compensations: _Optional[_Iterable[_Union[RetracingProgress.Compensation, _Mapping]]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed_by_body: _Optional[_Iterable[str]] = ..., changed_from_outside: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Trace(_message.Message):
     __slots__ = ("cursors", "failures", "assigned", "draws", "returned_events")
@@ -251,7 +251,7 @@ class TraceCursor(_message.Message):
         follows_failed_code: bool
         repeats: bool
         used: _containers.RepeatedScalarFieldContainer[str]
-        def __init__(self, position: _Optional[int] = ..., through: _Optional[int] = ..., assignments: _Optional[_Mapping[str, int]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed: _Optional[_Iterable[str]] = ..., own_node: _Optional[str] = ..., follows_failed_code: bool = ..., repeats: bool = ..., used: _Optional[_Iterable[str]] = ...) -> None: ...
+        def __init__(self, position: _Optional[int] = ..., through: _Optional[int] = ..., assignments: _Optional[_Mapping[str, int]] = ..., digests: _Optional[_Mapping[str, bytes]] = ..., changed: _Optional[_Iterable[str]] = ..., own_node: _Optional[str] = ..., follows_failed_code: _Optional[bool] = ..., repeats: _Optional[bool] = ..., used: _Optional[_Iterable[str]] = ...) -> None: ...
     THREAD_SPEC_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -274,4 +274,4 @@ class TraceCursor(_message.Message):
     request: _wf_spec_pb2.Node
     replaces: bool
     batch_size: int
-    def __init__(self, thread_spec: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[_Union[TraceCursor.State, str]] = ..., position: _Optional[int] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[TraceCursor.Alarm, _Mapping]]] = ..., cut: _Optional[_Union[TraceCursor.Cut, _Mapping]] = ..., has_crashed: bool = ..., request: _Optional[_Union[_wf_spec_pb2.Node, _Mapping]] = ..., replaces: bool = ..., batch_size: _Optional[int] = ...) -> None: ...
+    def __init__(self, thread_spec: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[_Union[TraceCursor.State, str]] = ..., position: _Optional[int] = ..., failure: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[TraceCursor.Alarm, _Mapping]]] = ..., cut: _Optional[_Union[TraceCursor.Cut, _Mapping]] = ..., has_crashed: _Optional[bool] = ..., request: _Optional[_Union[_wf_spec_pb2.Node, _Mapping]] = ..., replaces: _Optional[bool] = ..., batch_size: _Optional[int] = ...) -> None: ...

@@ -75,7 +75,7 @@ class ScheduledRunFinding(_message.Message):
     EXISTS_FIELD_NUMBER: _ClassVar[int]
     run: ScheduledRunCheck
     exists: bool
-    def __init__(self, run: _Optional[_Union[ScheduledRunCheck, _Mapping]] = ..., exists: bool = ...) -> None: ...
+    def __init__(self, run: _Optional[_Union[ScheduledRunCheck, _Mapping]] = ..., exists: _Optional[bool] = ...) -> None: ...
 
 class Loss(_message.Message):
     __slots__ = ("wf_run_id", "kind", "id", "event")

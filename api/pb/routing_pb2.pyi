@@ -24,7 +24,7 @@ class Placement(_message.Message):
     joining: str
     leaving: str
     founding: bool
-    def __init__(self, nodes: _Optional[_Iterable[str]] = ..., joining: _Optional[str] = ..., leaving: _Optional[str] = ..., founding: bool = ...) -> None: ...
+    def __init__(self, nodes: _Optional[_Iterable[str]] = ..., joining: _Optional[str] = ..., leaving: _Optional[str] = ..., founding: _Optional[bool] = ...) -> None: ...
 
 class ClusterNode(_message.Message):
     __slots__ = ("name", "peer", "client", "zone", "dead", "replicas_max")
@@ -40,7 +40,7 @@ class ClusterNode(_message.Message):
     zone: str
     dead: bool
     replicas_max: int
-    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., client: _Optional[str] = ..., zone: _Optional[str] = ..., dead: bool = ..., replicas_max: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., client: _Optional[str] = ..., zone: _Optional[str] = ..., dead: _Optional[bool] = ..., replicas_max: _Optional[int] = ...) -> None: ...
 
 class RoutingTable(_message.Message):
     __slots__ = ("version", "ranges", "placements", "nodes", "draining", "rebalancing", "replicas")
@@ -58,7 +58,7 @@ class RoutingTable(_message.Message):
     draining: _containers.RepeatedScalarFieldContainer[str]
     rebalancing: bool
     replicas: int
-    def __init__(self, version: _Optional[int] = ..., ranges: _Optional[_Iterable[_Union[SlotRange, _Mapping]]] = ..., placements: _Optional[_Iterable[_Union[Placement, _Mapping]]] = ..., nodes: _Optional[_Iterable[_Union[ClusterNode, _Mapping]]] = ..., draining: _Optional[_Iterable[str]] = ..., rebalancing: bool = ..., replicas: _Optional[int] = ...) -> None: ...
+    def __init__(self, version: _Optional[int] = ..., ranges: _Optional[_Iterable[_Union[SlotRange, _Mapping]]] = ..., placements: _Optional[_Iterable[_Union[Placement, _Mapping]]] = ..., nodes: _Optional[_Iterable[_Union[ClusterNode, _Mapping]]] = ..., draining: _Optional[_Iterable[str]] = ..., rebalancing: _Optional[bool] = ..., replicas: _Optional[int] = ...) -> None: ...
 
 class InitialisePartition(_message.Message):
     __slots__ = ("partition", "table")
@@ -92,13 +92,13 @@ class DrainNode(_message.Message):
     DRAINING_FIELD_NUMBER: _ClassVar[int]
     node: str
     draining: bool
-    def __init__(self, node: _Optional[str] = ..., draining: bool = ...) -> None: ...
+    def __init__(self, node: _Optional[str] = ..., draining: _Optional[bool] = ...) -> None: ...
 
 class SetRebalancing(_message.Message):
     __slots__ = ("rebalancing",)
     REBALANCING_FIELD_NUMBER: _ClassVar[int]
     rebalancing: bool
-    def __init__(self, rebalancing: bool = ...) -> None: ...
+    def __init__(self, rebalancing: _Optional[bool] = ...) -> None: ...
 
 class SetReplicas(_message.Message):
     __slots__ = ("replicas", "initial")
@@ -106,7 +106,7 @@ class SetReplicas(_message.Message):
     INITIAL_FIELD_NUMBER: _ClassVar[int]
     replicas: int
     initial: bool
-    def __init__(self, replicas: _Optional[int] = ..., initial: bool = ...) -> None: ...
+    def __init__(self, replicas: _Optional[int] = ..., initial: _Optional[bool] = ...) -> None: ...
 
 class RetireMember(_message.Message):
     __slots__ = ("node", "directory")

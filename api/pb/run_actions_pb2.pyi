@@ -131,7 +131,7 @@ class ListRunActionsRequest(_message.Message):
     wf_run_id: _ids_pb2.WfRunId
     with_details: bool
     with_events: bool
-    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., with_details: bool = ..., with_events: bool = ...) -> None: ...
+    def __init__(self, bookmark: _Optional[bytes] = ..., limit: _Optional[int] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., with_details: _Optional[bool] = ..., with_events: _Optional[bool] = ...) -> None: ...
 
 class RunActionList(_message.Message):
     __slots__ = ("results", "bookmark", "has_dropped_steps", "has_hidden_forms", "is_childless")
@@ -145,4 +145,4 @@ class RunActionList(_message.Message):
     has_dropped_steps: bool
     has_hidden_forms: bool
     is_childless: bool
-    def __init__(self, results: _Optional[_Iterable[_Union[RunAction, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., has_dropped_steps: bool = ..., has_hidden_forms: bool = ..., is_childless: bool = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[RunAction, _Mapping]]] = ..., bookmark: _Optional[bytes] = ..., has_dropped_steps: _Optional[bool] = ..., has_hidden_forms: _Optional[bool] = ..., is_childless: _Optional[bool] = ...) -> None: ...

@@ -87,7 +87,7 @@ class RunWfRequest(_message.Message):
     unless_waiting: bool
     match_times: bool
     if_version: _ids_pb2.WfSpecId
-    def __init__(self, wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., id: _Optional[str] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., event_guid: _Optional[str] = ..., if_exists: _Optional[_Union[IfExists, str]] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., task_signature: _Optional[str] = ..., delay_ms: _Optional[int] = ..., delay_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., answer_with_id: bool = ..., expires_ms: _Optional[int] = ..., expires_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unless_waiting: bool = ..., match_times: bool = ..., if_version: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
+    def __init__(self, wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., id: _Optional[str] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., event_content: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., event_guid: _Optional[str] = ..., if_exists: _Optional[_Union[IfExists, str]] = ..., trace_parent: _Optional[str] = ..., headers: _Optional[_Iterable[_Union[_values_pb2.Header, _Mapping]]] = ..., task_signature: _Optional[str] = ..., delay_ms: _Optional[int] = ..., delay_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., answer_with_id: _Optional[bool] = ..., expires_ms: _Optional[int] = ..., expires_from: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unless_waiting: _Optional[bool] = ..., match_times: _Optional[bool] = ..., if_version: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ...) -> None: ...
 
 class ScheduleWfRequest(_message.Message):
     __slots__ = ("id", "wf_spec_name", "major_version", "revision", "variables", "parent_wf_run_id", "cron_expression", "options", "interval_seconds", "task_signature", "must_exist", "must_be_new")
@@ -122,7 +122,7 @@ class ScheduleWfRequest(_message.Message):
     task_signature: str
     must_exist: bool
     must_be_new: bool
-    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., cron_expression: _Optional[str] = ..., options: _Optional[_Union[_schedules_pb2.ScheduleOptions, _Mapping]] = ..., interval_seconds: _Optional[int] = ..., task_signature: _Optional[str] = ..., must_exist: bool = ..., must_be_new: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., major_version: _Optional[int] = ..., revision: _Optional[int] = ..., variables: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., parent_wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., cron_expression: _Optional[str] = ..., options: _Optional[_Union[_schedules_pb2.ScheduleOptions, _Mapping]] = ..., interval_seconds: _Optional[int] = ..., task_signature: _Optional[str] = ..., must_exist: _Optional[bool] = ..., must_be_new: _Optional[bool] = ...) -> None: ...
 
 class StopWfRunRequest(_message.Message):
     __slots__ = ("wf_run_id", "thread_run_number", "reason")
@@ -154,4 +154,4 @@ class RescueThreadRunRequest(_message.Message):
     thread_run_number: int
     skip_current_node: bool
     reason: str
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., skip_current_node: bool = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., thread_run_number: _Optional[int] = ..., skip_current_node: _Optional[bool] = ..., reason: _Optional[str] = ...) -> None: ...

@@ -51,7 +51,7 @@ class TerminateWfRunRequest(_message.Message):
     wf_run_id: _ids_pb2.WfRunId
     reason: str
     kill: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ..., kill: bool = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., reason: _Optional[str] = ..., kill: _Optional[bool] = ...) -> None: ...
 
 class FailWfRunRequest(_message.Message):
     __slots__ = ("wf_run_id", "reason")
@@ -123,7 +123,7 @@ class AwaitWorkflowEventsRequest(_message.Message):
     event_def_id: _ids_pb2.WorkflowEventDefId
     after: str
     no_wait: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.WorkflowEventDefId, _Mapping]] = ..., after: _Optional[str] = ..., no_wait: bool = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., event_def_id: _Optional[_Union[_ids_pb2.WorkflowEventDefId, _Mapping]] = ..., after: _Optional[str] = ..., no_wait: _Optional[bool] = ...) -> None: ...
 
 class WorkflowEventBatch(_message.Message):
     __slots__ = ("results", "is_last", "missed")
@@ -140,7 +140,7 @@ class WorkflowEventBatch(_message.Message):
     results: _containers.RepeatedCompositeFieldContainer[WorkflowEventBatch.Item]
     is_last: bool
     missed: int
-    def __init__(self, results: _Optional[_Iterable[_Union[WorkflowEventBatch.Item, _Mapping]]] = ..., is_last: bool = ..., missed: _Optional[int] = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[WorkflowEventBatch.Item, _Mapping]]] = ..., is_last: _Optional[bool] = ..., missed: _Optional[int] = ...) -> None: ...
 
 class RenewLeaseRequest(_message.Message):
     __slots__ = ("task_run_id", "attempt_number")
@@ -154,4 +154,4 @@ class RenewLeaseResponse(_message.Message):
     __slots__ = ("is_cancelled",)
     IS_CANCELLED_FIELD_NUMBER: _ClassVar[int]
     is_cancelled: bool
-    def __init__(self, is_cancelled: bool = ...) -> None: ...
+    def __init__(self, is_cancelled: _Optional[bool] = ...) -> None: ...

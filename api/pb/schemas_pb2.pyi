@@ -112,7 +112,7 @@ class ListedSchema(_message.Message):
     may_send: bool
     may_read: bool
     failures: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, kind: _Optional[_Union[ListedSchema.Kind, str]] = ..., name: _Optional[str] = ..., schema: _Optional[str] = ..., may_send: bool = ..., may_read: bool = ..., failures: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, kind: _Optional[_Union[ListedSchema.Kind, str]] = ..., name: _Optional[str] = ..., schema: _Optional[str] = ..., may_send: _Optional[bool] = ..., may_read: _Optional[bool] = ..., failures: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ConvertInputsRequest(_message.Message):
     __slots__ = ("id", "wf_spec_name", "json", "will_wait")
@@ -124,7 +124,7 @@ class ConvertInputsRequest(_message.Message):
     wf_spec_name: str
     json: str
     will_wait: bool
-    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., json: _Optional[str] = ..., will_wait: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., wf_spec_name: _Optional[str] = ..., json: _Optional[str] = ..., will_wait: _Optional[bool] = ...) -> None: ...
 
 class ConvertEventRequest(_message.Message):
     __slots__ = ("external_event_def_id", "json", "wf_run_id")
@@ -213,7 +213,7 @@ class GetOutcomeRequest(_message.Message):
     request: _ids_pb2.ExternalEventDefId
     request_guid: str
     wait: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., request: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., request_guid: _Optional[str] = ..., wait: bool = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_spec_name: _Optional[str] = ..., request: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., request_guid: _Optional[str] = ..., wait: _Optional[bool] = ...) -> None: ...
 
 class Outcome(_message.Message):
     __slots__ = ("status", "is_held", "json", "failure_name", "failure_message")
@@ -227,4 +227,4 @@ class Outcome(_message.Message):
     json: str
     failure_name: str
     failure_message: str
-    def __init__(self, status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., is_held: bool = ..., json: _Optional[str] = ..., failure_name: _Optional[str] = ..., failure_message: _Optional[str] = ...) -> None: ...
+    def __init__(self, status: _Optional[_Union[_enums_pb2.LHStatus, str]] = ..., is_held: _Optional[bool] = ..., json: _Optional[str] = ..., failure_name: _Optional[str] = ..., failure_message: _Optional[str] = ...) -> None: ...

@@ -142,7 +142,7 @@ class PutPrincipalRequest(_message.Message):
     global_acls: ServerACLs
     overwrite: bool
     credential: _credentials_pb2.CredentialKind
-    def __init__(self, id: _Optional[str] = ..., per_tenant_acls: _Optional[_Mapping[str, ServerACLs]] = ..., global_acls: _Optional[_Union[ServerACLs, _Mapping]] = ..., overwrite: bool = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., per_tenant_acls: _Optional[_Mapping[str, ServerACLs]] = ..., global_acls: _Optional[_Union[ServerACLs, _Mapping]] = ..., overwrite: _Optional[bool] = ..., credential: _Optional[_Union[_credentials_pb2.CredentialKind, str]] = ...) -> None: ...
 
 class DeletePrincipalRequest(_message.Message):
     __slots__ = ("id",)
@@ -170,7 +170,7 @@ class PutTenantRequest(_message.Message):
     id: str
     output_topic_config: OutputTopicConfig
     must_be_new: bool
-    def __init__(self, id: _Optional[str] = ..., output_topic_config: _Optional[_Union[OutputTopicConfig, _Mapping]] = ..., must_be_new: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., output_topic_config: _Optional[_Union[OutputTopicConfig, _Mapping]] = ..., must_be_new: _Optional[bool] = ...) -> None: ...
 
 class PutQuotaRequest(_message.Message):
     __slots__ = ("tenant", "principal", "write_requests_per_second", "must_be_new")
@@ -182,7 +182,7 @@ class PutQuotaRequest(_message.Message):
     principal: _ids_pb2.PrincipalId
     write_requests_per_second: int
     must_be_new: bool
-    def __init__(self, tenant: _Optional[_Union[_ids_pb2.TenantId, _Mapping]] = ..., principal: _Optional[_Union[_ids_pb2.PrincipalId, _Mapping]] = ..., write_requests_per_second: _Optional[int] = ..., must_be_new: bool = ...) -> None: ...
+    def __init__(self, tenant: _Optional[_Union[_ids_pb2.TenantId, _Mapping]] = ..., principal: _Optional[_Union[_ids_pb2.PrincipalId, _Mapping]] = ..., write_requests_per_second: _Optional[int] = ..., must_be_new: _Optional[bool] = ...) -> None: ...
 
 class DeleteQuotaRequest(_message.Message):
     __slots__ = ("id",)

@@ -32,7 +32,7 @@ class PutStandaloneTaskRequest(_message.Message):
     types: str
     searchable: _containers.RepeatedCompositeFieldContainer[_wf_spec_pb2.IndexedInput]
     has_default_name: bool
-    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: bool = ..., module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., is_named: bool = ..., retention_seconds: _Optional[int] = ..., types: _Optional[str] = ..., searchable: _Optional[_Iterable[_Union[_wf_spec_pb2.IndexedInput, _Mapping]]] = ..., has_default_name: bool = ...) -> None: ...
+    def __init__(self, task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., inputs: _Optional[_Iterable[_Union[_expressions_pb2.VariableDef, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., is_of_caller: _Optional[bool] = ..., module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., is_named: _Optional[bool] = ..., retention_seconds: _Optional[int] = ..., types: _Optional[str] = ..., searchable: _Optional[_Iterable[_Union[_wf_spec_pb2.IndexedInput, _Mapping]]] = ..., has_default_name: _Optional[bool] = ...) -> None: ...
 
 class TaskOptions(_message.Message):
     __slots__ = ("task", "fields", "masked", "defaulted")

@@ -39,7 +39,7 @@ class StepTimes(_message.Message):
     sampled: int
     truncated: int
     stages: _containers.RepeatedCompositeFieldContainer[StepTime]
-    def __init__(self, steps: _Optional[_Iterable[_Union[StepTime, _Mapping]]] = ..., wf_runs: _Optional[int] = ..., is_estimate: bool = ..., sampled: _Optional[int] = ..., truncated: _Optional[int] = ..., stages: _Optional[_Iterable[_Union[StepTime, _Mapping]]] = ...) -> None: ...
+    def __init__(self, steps: _Optional[_Iterable[_Union[StepTime, _Mapping]]] = ..., wf_runs: _Optional[int] = ..., is_estimate: _Optional[bool] = ..., sampled: _Optional[int] = ..., truncated: _Optional[int] = ..., stages: _Optional[_Iterable[_Union[StepTime, _Mapping]]] = ...) -> None: ...
 
 class StepTime(_message.Message):
     __slots__ = ("wf_spec_id", "thread_spec_name", "node_name", "step", "passed", "waiting", "visits", "median", "p95", "total_ms", "is_slowest", "slowest_runs", "stage")
@@ -49,7 +49,7 @@ class StepTime(_message.Message):
         IS_LOWER_BOUND_FIELD_NUMBER: _ClassVar[int]
         ms: int
         is_lower_bound: bool
-        def __init__(self, ms: _Optional[int] = ..., is_lower_bound: bool = ...) -> None: ...
+        def __init__(self, ms: _Optional[int] = ..., is_lower_bound: _Optional[bool] = ...) -> None: ...
     class SlowRun(_message.Message):
         __slots__ = ("wf_run_id", "ms", "is_waiting")
         WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
@@ -58,7 +58,7 @@ class StepTime(_message.Message):
         wf_run_id: _ids_pb2.WfRunId
         ms: int
         is_waiting: bool
-        def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., ms: _Optional[int] = ..., is_waiting: bool = ...) -> None: ...
+        def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., ms: _Optional[int] = ..., is_waiting: _Optional[bool] = ...) -> None: ...
     WF_SPEC_ID_FIELD_NUMBER: _ClassVar[int]
     THREAD_SPEC_NAME_FIELD_NUMBER: _ClassVar[int]
     NODE_NAME_FIELD_NUMBER: _ClassVar[int]
@@ -85,7 +85,7 @@ class StepTime(_message.Message):
     is_slowest: bool
     slowest_runs: _containers.RepeatedCompositeFieldContainer[StepTime.SlowRun]
     stage: str
-    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., step: _Optional[_Union[_incidents_pb2.Step, _Mapping]] = ..., passed: _Optional[int] = ..., waiting: _Optional[int] = ..., visits: _Optional[int] = ..., median: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., p95: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., total_ms: _Optional[int] = ..., is_slowest: bool = ..., slowest_runs: _Optional[_Iterable[_Union[StepTime.SlowRun, _Mapping]]] = ..., stage: _Optional[str] = ...) -> None: ...
+    def __init__(self, wf_spec_id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., thread_spec_name: _Optional[str] = ..., node_name: _Optional[str] = ..., step: _Optional[_Union[_incidents_pb2.Step, _Mapping]] = ..., passed: _Optional[int] = ..., waiting: _Optional[int] = ..., visits: _Optional[int] = ..., median: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., p95: _Optional[_Union[StepTime.Percentile, _Mapping]] = ..., total_ms: _Optional[int] = ..., is_slowest: _Optional[bool] = ..., slowest_runs: _Optional[_Iterable[_Union[StepTime.SlowRun, _Mapping]]] = ..., stage: _Optional[str] = ...) -> None: ...
 
 class ListVisitsRequest(_message.Message):
     __slots__ = ("wf_run_id", "bookmark", "limit")
@@ -143,11 +143,11 @@ class RunVisits(_message.Message):
         start_ms: int
         end_ms: int
         is_aborted: bool
-        def __init__(self, step: _Optional[bytes] = ..., start_ms: _Optional[int] = ..., end_ms: _Optional[int] = ..., is_aborted: bool = ...) -> None: ...
+        def __init__(self, step: _Optional[bytes] = ..., start_ms: _Optional[int] = ..., end_ms: _Optional[int] = ..., is_aborted: _Optional[bool] = ...) -> None: ...
     WF_RUN_ID_FIELD_NUMBER: _ClassVar[int]
     VISITS_FIELD_NUMBER: _ClassVar[int]
     IS_TRUNCATED_FIELD_NUMBER: _ClassVar[int]
     wf_run_id: _ids_pb2.WfRunId
     visits: _containers.RepeatedCompositeFieldContainer[RunVisits.Visit]
     is_truncated: bool
-    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., visits: _Optional[_Iterable[_Union[RunVisits.Visit, _Mapping]]] = ..., is_truncated: bool = ...) -> None: ...
+    def __init__(self, wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., visits: _Optional[_Iterable[_Union[RunVisits.Visit, _Mapping]]] = ..., is_truncated: _Optional[bool] = ...) -> None: ...

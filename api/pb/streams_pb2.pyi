@@ -40,12 +40,12 @@ class StreamPieces(_message.Message):
         has_failed: bool
         cursor: str
         tags: str
-        def __init__(self, name: _Optional[str] = ..., task_guid: _Optional[str] = ..., json: _Optional[str] = ..., is_reset: bool = ..., missed: _Optional[int] = ..., has_failed: bool = ..., cursor: _Optional[str] = ..., tags: _Optional[str] = ...) -> None: ...
+        def __init__(self, name: _Optional[str] = ..., task_guid: _Optional[str] = ..., json: _Optional[str] = ..., is_reset: _Optional[bool] = ..., missed: _Optional[int] = ..., has_failed: _Optional[bool] = ..., cursor: _Optional[str] = ..., tags: _Optional[str] = ...) -> None: ...
     ITEMS_FIELD_NUMBER: _ClassVar[int]
     IS_LAST_FIELD_NUMBER: _ClassVar[int]
     items: _containers.RepeatedCompositeFieldContainer[StreamPieces.Item]
     is_last: bool
-    def __init__(self, items: _Optional[_Iterable[_Union[StreamPieces.Item, _Mapping]]] = ..., is_last: bool = ...) -> None: ...
+    def __init__(self, items: _Optional[_Iterable[_Union[StreamPieces.Item, _Mapping]]] = ..., is_last: _Optional[bool] = ...) -> None: ...
 
 class GetStreamAddressRequest(_message.Message):
     __slots__ = ("wf_run_id", "name", "expires_at")
@@ -89,7 +89,7 @@ class StreamCursor(_message.Message):
         is_complete: bool
         name: str
         has_failed: bool
-        def __init__(self, id: _Optional[int] = ..., attempt_number: _Optional[int] = ..., offset: _Optional[int] = ..., is_complete: bool = ..., name: _Optional[str] = ..., has_failed: bool = ...) -> None: ...
+        def __init__(self, id: _Optional[int] = ..., attempt_number: _Optional[int] = ..., offset: _Optional[int] = ..., is_complete: _Optional[bool] = ..., name: _Optional[str] = ..., has_failed: _Optional[bool] = ...) -> None: ...
     class BuffersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -105,4 +105,4 @@ class StreamCursor(_message.Message):
     outputs: _containers.RepeatedCompositeFieldContainer[StreamCursor.Output]
     retries: _containers.RepeatedCompositeFieldContainer[StreamCursor.Output]
     has_forgotten: bool
-    def __init__(self, buffers: _Optional[_Mapping[int, int]] = ..., outputs: _Optional[_Iterable[_Union[StreamCursor.Output, _Mapping]]] = ..., retries: _Optional[_Iterable[_Union[StreamCursor.Output, _Mapping]]] = ..., has_forgotten: bool = ...) -> None: ...
+    def __init__(self, buffers: _Optional[_Mapping[int, int]] = ..., outputs: _Optional[_Iterable[_Union[StreamCursor.Output, _Mapping]]] = ..., retries: _Optional[_Iterable[_Union[StreamCursor.Output, _Mapping]]] = ..., has_forgotten: _Optional[bool] = ...) -> None: ...

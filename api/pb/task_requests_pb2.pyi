@@ -22,7 +22,7 @@ class RegisterTaskWorkerRequest(_message.Message):
     task_worker_id: str
     task_def_id: _ids_pb2.TaskDefId
     only_hosts: bool
-    def __init__(self, task_worker_id: _Optional[str] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., only_hosts: bool = ...) -> None: ...
+    def __init__(self, task_worker_id: _Optional[str] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., only_hosts: _Optional[bool] = ...) -> None: ...
 
 class TaskWorkerHeartBeatRequest(_message.Message):
     __slots__ = ("client_id", "task_def_id", "listener_name")
@@ -40,7 +40,7 @@ class RegisterTaskWorkerResponse(_message.Message):
     IS_CLUSTER_HEALTHY_FIELD_NUMBER: _ClassVar[int]
     your_hosts: _containers.RepeatedCompositeFieldContainer[LHHostInfo]
     is_cluster_healthy: bool
-    def __init__(self, your_hosts: _Optional[_Iterable[_Union[LHHostInfo, _Mapping]]] = ..., is_cluster_healthy: bool = ...) -> None: ...
+    def __init__(self, your_hosts: _Optional[_Iterable[_Union[LHHostInfo, _Mapping]]] = ..., is_cluster_healthy: _Optional[bool] = ...) -> None: ...
 
 class LHHostInfo(_message.Message):
     __slots__ = ("host", "port")
@@ -66,7 +66,7 @@ class PollTaskRequest(_message.Message):
     queue: str
     shared: SharedPoll
     is_leased: bool
-    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., client_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ..., shared: _Optional[_Union[SharedPoll, _Mapping]] = ..., is_leased: bool = ...) -> None: ...
+    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., client_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ..., shared: _Optional[_Union[SharedPoll, _Mapping]] = ..., is_leased: _Optional[bool] = ...) -> None: ...
 
 class TaskSet(_message.Message):
     __slots__ = ("queues",)
@@ -105,7 +105,7 @@ class PutCheckpointRequest(_message.Message):
     value: _values_pb2.VariableValue
     logs: str
     masked: bool
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_attempt: _Optional[int] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., logs: _Optional[str] = ..., masked: bool = ...) -> None: ...
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_attempt: _Optional[int] = ..., value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., logs: _Optional[str] = ..., masked: _Optional[bool] = ...) -> None: ...
 
 class PutCheckpointResponse(_message.Message):
     __slots__ = ("flow_control_continue_type", "created_checkpoint")
@@ -165,7 +165,7 @@ class ScheduledTask(_message.Message):
     expires_in_ms: int
     backoff_ms: int
     keeps_classes: bool
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., variables: _Optional[_Iterable[_Union[_task_run_pb2.VarNameAndVal, _Mapping]]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[_task_run_pb2.TaskRunSource, _Mapping]] = ..., total_observed_checkpoints: _Optional[int] = ..., signature: _Optional[bytes] = ..., is_limited: bool = ..., call_permits: _Optional[int] = ..., retries_left: _Optional[int] = ..., has_retries: bool = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., has_expired: bool = ..., is_supervised: bool = ..., assigned_ms: _Optional[int] = ..., named_classes: _Optional[_Union[NamedClasses, _Mapping]] = ..., expires_in_ms: _Optional[int] = ..., backoff_ms: _Optional[int] = ..., keeps_classes: bool = ...) -> None: ...
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., variables: _Optional[_Iterable[_Union[_task_run_pb2.VarNameAndVal, _Mapping]]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[_Union[_task_run_pb2.TaskRunSource, _Mapping]] = ..., total_observed_checkpoints: _Optional[int] = ..., signature: _Optional[bytes] = ..., is_limited: _Optional[bool] = ..., call_permits: _Optional[int] = ..., retries_left: _Optional[int] = ..., has_retries: _Optional[bool] = ..., non_retryable: _Optional[_Iterable[str]] = ..., retry_on: _Optional[_Iterable[str]] = ..., has_expired: _Optional[bool] = ..., is_supervised: _Optional[bool] = ..., assigned_ms: _Optional[int] = ..., named_classes: _Optional[_Union[NamedClasses, _Mapping]] = ..., expires_in_ms: _Optional[int] = ..., backoff_ms: _Optional[int] = ..., keeps_classes: _Optional[bool] = ...) -> None: ...
 
 class NamedClasses(_message.Message):
     __slots__ = ("names", "paths", "namesakes")
@@ -231,7 +231,7 @@ class TaskWorkerMetadata(_message.Message):
     hosts: _containers.RepeatedCompositeFieldContainer[LHHostInfo]
     node: str
     has_extensions: bool
-    def __init__(self, task_worker_id: _Optional[str] = ..., latest_heartbeat: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., hosts: _Optional[_Iterable[_Union[LHHostInfo, _Mapping]]] = ..., node: _Optional[str] = ..., has_extensions: bool = ...) -> None: ...
+    def __init__(self, task_worker_id: _Optional[str] = ..., latest_heartbeat: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., hosts: _Optional[_Iterable[_Union[LHHostInfo, _Mapping]]] = ..., node: _Optional[str] = ..., has_extensions: _Optional[bool] = ...) -> None: ...
 
 class TaskWorkerGroup(_message.Message):
     __slots__ = ("id", "created_at", "task_workers")

@@ -51,7 +51,7 @@ class UserTaskField(_message.Message):
     description: str
     display_name: str
     required: bool
-    def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., description: _Optional[str] = ..., display_name: _Optional[str] = ..., required: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., description: _Optional[str] = ..., display_name: _Optional[str] = ..., required: _Optional[bool] = ...) -> None: ...
 
 class UserTaskRun(_message.Message):
     __slots__ = ("id", "user_task_def_id", "user_group", "user_id", "results", "status", "events", "notes", "scheduled_time", "node_run_id", "epoch", "title", "shown", "initial", "excluded", "distinct", "due_time", "escalations", "wf_spec_name", "given_due_time", "secret_fields", "changed_variables", "successor", "parent_wf_spec_names", "first", "successor_run_id", "is_secret", "is_erased", "vote_comments", "guest", "guest_upload_bytes", "seats", "answered_seats", "has_draft")
@@ -137,7 +137,7 @@ class UserTaskRun(_message.Message):
     seats: int
     answered_seats: int
     has_draft: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., user_task_def_id: _Optional[_Union[_ids_pb2.UserTaskDefId, _Mapping]] = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., status: _Optional[_Union[UserTaskRunStatus, str]] = ..., events: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., notes: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., epoch: _Optional[int] = ..., title: _Optional[str] = ..., shown: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., initial: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., excluded: _Optional[_Iterable[str]] = ..., distinct: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalation, _Mapping]]] = ..., wf_spec_name: _Optional[str] = ..., given_due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., successor: _Optional[str] = ..., parent_wf_spec_names: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[FirstForm, _Mapping]] = ..., successor_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., is_secret: bool = ..., is_erased: bool = ..., vote_comments: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., guest: _Optional[str] = ..., guest_upload_bytes: _Optional[int] = ..., seats: _Optional[int] = ..., answered_seats: _Optional[int] = ..., has_draft: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., user_task_def_id: _Optional[_Union[_ids_pb2.UserTaskDefId, _Mapping]] = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., status: _Optional[_Union[UserTaskRunStatus, str]] = ..., events: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., notes: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., node_run_id: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., epoch: _Optional[int] = ..., title: _Optional[str] = ..., shown: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., initial: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., excluded: _Optional[_Iterable[str]] = ..., distinct: _Optional[str] = ..., due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalation, _Mapping]]] = ..., wf_spec_name: _Optional[str] = ..., given_due_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., changed_variables: _Optional[_Iterable[str]] = ..., successor: _Optional[str] = ..., parent_wf_spec_names: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[FirstForm, _Mapping]] = ..., successor_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., is_secret: _Optional[bool] = ..., is_erased: _Optional[bool] = ..., vote_comments: _Optional[_Iterable[_Union[UserTaskEvent, _Mapping]]] = ..., guest: _Optional[str] = ..., guest_upload_bytes: _Optional[int] = ..., seats: _Optional[int] = ..., answered_seats: _Optional[int] = ..., has_draft: _Optional[bool] = ...) -> None: ...
 
 class FirstForm(_message.Message):
     __slots__ = ("id", "scheduled_time", "distinct")
@@ -159,7 +159,7 @@ class UserTaskEscalation(_message.Message):
     user_id: str
     user_group: str
     is_done: bool
-    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ..., is_done: bool = ...) -> None: ...
+    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., user_id: _Optional[str] = ..., user_group: _Optional[str] = ..., is_done: _Optional[bool] = ...) -> None: ...
 
 class AssignUserTaskRunRequest(_message.Message):
     __slots__ = ("user_task_run_id", "override_claim", "user_group", "user_id", "reason", "guest")
@@ -175,7 +175,7 @@ class AssignUserTaskRunRequest(_message.Message):
     user_id: str
     reason: str
     guest: str
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., override_claim: bool = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., reason: _Optional[str] = ..., guest: _Optional[str] = ...) -> None: ...
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., override_claim: _Optional[bool] = ..., user_group: _Optional[str] = ..., user_id: _Optional[str] = ..., reason: _Optional[str] = ..., guest: _Optional[str] = ...) -> None: ...
 
 class CompleteUserTaskRunRequest(_message.Message):
     __slots__ = ("user_task_run_id", "results", "user_id", "scheduled_time", "check_constraints")
@@ -196,7 +196,7 @@ class CompleteUserTaskRunRequest(_message.Message):
     user_id: str
     scheduled_time: _timestamp_pb2.Timestamp
     check_constraints: bool
-    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., user_id: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., check_constraints: bool = ...) -> None: ...
+    def __init__(self, user_task_run_id: _Optional[_Union[_ids_pb2.UserTaskRunId, _Mapping]] = ..., results: _Optional[_Mapping[str, _values_pb2.VariableValue]] = ..., user_id: _Optional[str] = ..., scheduled_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., check_constraints: _Optional[bool] = ...) -> None: ...
 
 class SaveUserTaskRunProgressRequest(_message.Message):
     __slots__ = ("user_task_run_id", "results", "user_id", "policy")
@@ -306,7 +306,7 @@ class UserTaskEvent(_message.Message):
         IS_NOTIFICATION_FIELD_NUMBER: _ClassVar[int]
         task_run: _ids_pb2.TaskRunId
         is_notification: bool
-        def __init__(self, task_run: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., is_notification: bool = ...) -> None: ...
+        def __init__(self, task_run: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., is_notification: _Optional[bool] = ...) -> None: ...
     class UTESaved(_message.Message):
         __slots__ = ("user_id", "results", "guest")
         class ResultsEntry(_message.Message):
@@ -337,7 +337,7 @@ class UserTaskEvent(_message.Message):
         new_user_group: str
         is_escalation: bool
         new_guest: str
-        def __init__(self, old_user_id: _Optional[str] = ..., old_user_group: _Optional[str] = ..., new_user_id: _Optional[str] = ..., new_user_group: _Optional[str] = ..., is_escalation: bool = ..., new_guest: _Optional[str] = ...) -> None: ...
+        def __init__(self, old_user_id: _Optional[str] = ..., old_user_group: _Optional[str] = ..., new_user_id: _Optional[str] = ..., new_user_group: _Optional[str] = ..., is_escalation: _Optional[bool] = ..., new_guest: _Optional[str] = ...) -> None: ...
     class UTECommented(_message.Message):
         __slots__ = ("user_comment_id", "user_id", "comment")
         USER_COMMENT_ID_FIELD_NUMBER: _ClassVar[int]
@@ -385,4 +385,4 @@ class UserTaskEvent(_message.Message):
     caller: str
     is_guest: bool
     reason: str
-    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_executed: _Optional[_Union[UserTaskEvent.UTETaskExecuted, _Mapping]] = ..., assigned: _Optional[_Union[UserTaskEvent.UTEAssigned, _Mapping]] = ..., cancelled: _Optional[_Union[UserTaskEvent.UTECancelled, _Mapping]] = ..., saved: _Optional[_Union[UserTaskEvent.UTESaved, _Mapping]] = ..., comment_added: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_edited: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_deleted: _Optional[_Union[UserTaskEvent.UTECommentDeleted, _Mapping]] = ..., completed: _Optional[_Union[UserTaskEvent.UTECompleted, _Mapping]] = ..., decided: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., caller: _Optional[str] = ..., is_guest: bool = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., task_executed: _Optional[_Union[UserTaskEvent.UTETaskExecuted, _Mapping]] = ..., assigned: _Optional[_Union[UserTaskEvent.UTEAssigned, _Mapping]] = ..., cancelled: _Optional[_Union[UserTaskEvent.UTECancelled, _Mapping]] = ..., saved: _Optional[_Union[UserTaskEvent.UTESaved, _Mapping]] = ..., comment_added: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_edited: _Optional[_Union[UserTaskEvent.UTECommented, _Mapping]] = ..., comment_deleted: _Optional[_Union[UserTaskEvent.UTECommentDeleted, _Mapping]] = ..., completed: _Optional[_Union[UserTaskEvent.UTECompleted, _Mapping]] = ..., decided: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., caller: _Optional[str] = ..., is_guest: _Optional[bool] = ..., reason: _Optional[str] = ...) -> None: ...

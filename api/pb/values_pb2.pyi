@@ -48,7 +48,7 @@ class TypeDefinition(_message.Message):
     inline_map_def: InlineMapDef
     masked: bool
     is_any: bool
-    def __init__(self, primitive_type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., struct_def_id: _Optional[_Union[_ids_pb2.StructDefId, _Mapping]] = ..., inline_array_def: _Optional[_Union[InlineArrayDef, _Mapping]] = ..., inline_struct_def: _Optional[_Union[InlineStructDef, _Mapping]] = ..., inline_map_def: _Optional[_Union[InlineMapDef, _Mapping]] = ..., masked: bool = ..., is_any: bool = ...) -> None: ...
+    def __init__(self, primitive_type: _Optional[_Union[_enums_pb2.VariableType, str]] = ..., struct_def_id: _Optional[_Union[_ids_pb2.StructDefId, _Mapping]] = ..., inline_array_def: _Optional[_Union[InlineArrayDef, _Mapping]] = ..., inline_struct_def: _Optional[_Union[InlineStructDef, _Mapping]] = ..., inline_map_def: _Optional[_Union[InlineMapDef, _Mapping]] = ..., masked: _Optional[bool] = ..., is_any: _Optional[bool] = ...) -> None: ...
 
 class InlineArrayDef(_message.Message):
     __slots__ = ("array_type",)
@@ -87,7 +87,7 @@ class StructFieldDef(_message.Message):
     default_value: VariableValue
     is_nullable: bool
     description: str
-    def __init__(self, field_type: _Optional[_Union[TypeDefinition, _Mapping]] = ..., default_value: _Optional[_Union[VariableValue, _Mapping]] = ..., is_nullable: bool = ..., description: _Optional[str] = ...) -> None: ...
+    def __init__(self, field_type: _Optional[_Union[TypeDefinition, _Mapping]] = ..., default_value: _Optional[_Union[VariableValue, _Mapping]] = ..., is_nullable: _Optional[bool] = ..., description: _Optional[str] = ...) -> None: ...
 
 class VariableValue(_message.Message):
     __slots__ = ("json_obj", "json_arr", "double", "bool", "str", "int", "bytes", "wf_run_id", "utc_timestamp", "struct", "array", "map", "time_zone", "tags", "unset", "claim")
@@ -123,7 +123,7 @@ class VariableValue(_message.Message):
     tags: str
     unset: _builtins.bytes
     claim: str
-    def __init__(self, json_obj: _Optional[str] = ..., json_arr: _Optional[str] = ..., double: _Optional[float] = ..., bool: bool = ..., str: _Optional[str] = ..., int: _Optional[int] = ..., bytes: _Optional[bytes] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., utc_timestamp: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., struct: _Optional[_Union[Struct, _Mapping]] = ..., array: _Optional[_Union[Array, _Mapping]] = ..., map: _Optional[_Union[Map, _Mapping]] = ..., time_zone: _Optional[str] = ..., tags: _Optional[str] = ..., unset: _Optional[bytes] = ..., claim: _Optional[str] = ...) -> None: ...
+    def __init__(self, json_obj: _Optional[str] = ..., json_arr: _Optional[str] = ..., double: _Optional[float] = ..., bool: _Optional[bool] = ..., str: _Optional[str] = ..., int: _Optional[int] = ..., bytes: _Optional[bytes] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., utc_timestamp: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., struct: _Optional[_Union[Struct, _Mapping]] = ..., array: _Optional[_Union[Array, _Mapping]] = ..., map: _Optional[_Union[Map, _Mapping]] = ..., time_zone: _Optional[str] = ..., tags: _Optional[str] = ..., unset: _Optional[bytes] = ..., claim: _Optional[str] = ...) -> None: ...
 
 class Map(_message.Message):
     __slots__ = ("entries", "map_type")
@@ -175,7 +175,7 @@ class StructField(_message.Message):
     MASKED_FIELD_NUMBER: _ClassVar[int]
     value: VariableValue
     masked: bool
-    def __init__(self, value: _Optional[_Union[VariableValue, _Mapping]] = ..., masked: bool = ...) -> None: ...
+    def __init__(self, value: _Optional[_Union[VariableValue, _Mapping]] = ..., masked: _Optional[bool] = ...) -> None: ...
 
 class ReturnType(_message.Message):
     __slots__ = ("return_type",)
@@ -191,7 +191,7 @@ class ClassOrigins(_message.Message):
     paths: _containers.RepeatedScalarFieldContainer[str]
     namesakes: _containers.RepeatedScalarFieldContainer[str]
     incomplete: bool
-    def __init__(self, paths: _Optional[_Iterable[str]] = ..., namesakes: _Optional[_Iterable[str]] = ..., incomplete: bool = ...) -> None: ...
+    def __init__(self, paths: _Optional[_Iterable[str]] = ..., namesakes: _Optional[_Iterable[str]] = ..., incomplete: _Optional[bool] = ...) -> None: ...
 
 class Header(_message.Message):
     __slots__ = ("name", "value")

@@ -30,7 +30,7 @@ class WebhookRoute(_message.Message):
     key: str
     content: str
     is_masked: bool
-    def __init__(self, event: _Optional[str] = ..., when: _Optional[_Iterable[_Union[WebhookRoute.Condition, _Mapping]]] = ..., key: _Optional[str] = ..., content: _Optional[str] = ..., is_masked: bool = ...) -> None: ...
+    def __init__(self, event: _Optional[str] = ..., when: _Optional[_Iterable[_Union[WebhookRoute.Condition, _Mapping]]] = ..., key: _Optional[str] = ..., content: _Optional[str] = ..., is_masked: _Optional[bool] = ...) -> None: ...
 
 class WebhookDef(_message.Message):
     __slots__ = ("name", "signature", "routes", "tenant", "known", "url", "refusals")
@@ -74,7 +74,7 @@ class PutWebhookRequest(_message.Message):
     signature: str
     routes: _containers.RepeatedCompositeFieldContainer[WebhookRoute]
     unless_known: bool
-    def __init__(self, name: _Optional[str] = ..., signature: _Optional[str] = ..., routes: _Optional[_Iterable[_Union[WebhookRoute, _Mapping]]] = ..., unless_known: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., signature: _Optional[str] = ..., routes: _Optional[_Iterable[_Union[WebhookRoute, _Mapping]]] = ..., unless_known: _Optional[bool] = ...) -> None: ...
 
 class DeleteWebhookRequest(_message.Message):
     __slots__ = ("name", "event")
@@ -114,7 +114,7 @@ class DeliverWebhookRequest(_message.Message):
     body: bytes
     github_event: str
     is_signed: bool
-    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., body: _Optional[bytes] = ..., github_event: _Optional[str] = ..., is_signed: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., body: _Optional[bytes] = ..., github_event: _Optional[str] = ..., is_signed: _Optional[bool] = ...) -> None: ...
 
 class WebhookDelivery(_message.Message):
     __slots__ = ("id", "webhook", "event", "state", "received_at", "remembered_until", "error", "caller", "github_event", "lost_events", "is_masked", "body", "is_repeated")
@@ -156,7 +156,7 @@ class WebhookDelivery(_message.Message):
     is_masked: bool
     body: str
     is_repeated: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., webhook: _Optional[str] = ..., event: _Optional[str] = ..., state: _Optional[_Union[WebhookDelivery.State, str]] = ..., received_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., remembered_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., caller: _Optional[str] = ..., github_event: _Optional[str] = ..., lost_events: _Optional[int] = ..., is_masked: bool = ..., body: _Optional[str] = ..., is_repeated: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., webhook: _Optional[str] = ..., event: _Optional[str] = ..., state: _Optional[_Union[WebhookDelivery.State, str]] = ..., received_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., remembered_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[str] = ..., caller: _Optional[str] = ..., github_event: _Optional[str] = ..., lost_events: _Optional[int] = ..., is_masked: _Optional[bool] = ..., body: _Optional[str] = ..., is_repeated: _Optional[bool] = ...) -> None: ...
 
 class WebhookDeliveryList(_message.Message):
     __slots__ = ("results", "bookmark")

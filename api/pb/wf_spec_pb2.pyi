@@ -80,7 +80,7 @@ class WfSpec(_message.Message):
     fingerprint: str
     job: JobVersion
     declares_retention: bool
-    def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., frozen_variables: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.MetadataStatus, str]] = ..., thread_specs: _Optional[_Mapping[str, ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[WorkflowRetentionPolicy, _Mapping]] = ..., migration: _Optional[_Union[WfSpecVersionMigration, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[WfSpec.ParentWfSpecReference, _Mapping]] = ..., module: _Optional[str] = ..., json_path_dialect: _Optional[int] = ..., input_index: _Optional[_Union[InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., job: _Optional[_Union[JobVersion, _Mapping]] = ..., declares_retention: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., frozen_variables: _Optional[_Iterable[_Union[ThreadVarDef, _Mapping]]] = ..., status: _Optional[_Union[_enums_pb2.MetadataStatus, str]] = ..., thread_specs: _Optional[_Mapping[str, ThreadSpec]] = ..., entrypoint_thread_name: _Optional[str] = ..., retention_policy: _Optional[_Union[WorkflowRetentionPolicy, _Mapping]] = ..., migration: _Optional[_Union[WfSpecVersionMigration, _Mapping]] = ..., parent_wf_spec: _Optional[_Union[WfSpec.ParentWfSpecReference, _Mapping]] = ..., module: _Optional[str] = ..., json_path_dialect: _Optional[int] = ..., input_index: _Optional[_Union[InputIndex, _Mapping]] = ..., sources: _Optional[_Iterable[_Union[SourceText, _Mapping]]] = ..., fingerprint: _Optional[str] = ..., job: _Optional[_Union[JobVersion, _Mapping]] = ..., declares_retention: _Optional[bool] = ...) -> None: ...
 
 class JobVersion(_message.Message):
     __slots__ = ("module", "limits_digest", "first_revision", "is_superseded", "others", "types", "searchable")
@@ -105,7 +105,7 @@ class JobVersion(_message.Message):
     others: _containers.RepeatedCompositeFieldContainer[JobVersion.Function]
     types: str
     searchable: _containers.RepeatedCompositeFieldContainer[IndexedInput]
-    def __init__(self, module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., first_revision: _Optional[int] = ..., is_superseded: bool = ..., others: _Optional[_Iterable[_Union[JobVersion.Function, _Mapping]]] = ..., types: _Optional[str] = ..., searchable: _Optional[_Iterable[_Union[IndexedInput, _Mapping]]] = ...) -> None: ...
+    def __init__(self, module: _Optional[str] = ..., limits_digest: _Optional[str] = ..., first_revision: _Optional[int] = ..., is_superseded: _Optional[bool] = ..., others: _Optional[_Iterable[_Union[JobVersion.Function, _Mapping]]] = ..., types: _Optional[str] = ..., searchable: _Optional[_Iterable[_Union[IndexedInput, _Mapping]]] = ...) -> None: ...
 
 class InputIndex(_message.Message):
     __slots__ = ("fields", "unindexed")
@@ -137,7 +137,7 @@ class IndexedInput(_message.Message):
     form: IndexedInput.Form
     default_value: _values_pb2.VariableValue
     has_words: bool
-    def __init__(self, path: _Optional[str] = ..., keys: _Optional[_Iterable[str]] = ..., form: _Optional[_Union[IndexedInput.Form, str]] = ..., default_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., has_words: bool = ...) -> None: ...
+    def __init__(self, path: _Optional[str] = ..., keys: _Optional[_Iterable[str]] = ..., form: _Optional[_Union[IndexedInput.Form, str]] = ..., default_value: _Optional[_Union[_values_pb2.VariableValue, _Mapping]] = ..., has_words: _Optional[bool] = ...) -> None: ...
 
 class WorkflowRetentionPolicy(_message.Message):
     __slots__ = ("seconds_after_wf_termination", "steps_kept", "seconds_holding_failures")
@@ -183,7 +183,7 @@ class ThreadVarDef(_message.Message):
     json_indexes: _containers.RepeatedCompositeFieldContainer[JsonIndex]
     access_level: WfRunVariableAccessLevel
     readable: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, var_def: _Optional[_Union[_expressions_pb2.VariableDef, _Mapping]] = ..., required: bool = ..., searchable: bool = ..., json_indexes: _Optional[_Iterable[_Union[JsonIndex, _Mapping]]] = ..., access_level: _Optional[_Union[WfRunVariableAccessLevel, str]] = ..., readable: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, var_def: _Optional[_Union[_expressions_pb2.VariableDef, _Mapping]] = ..., required: _Optional[bool] = ..., searchable: _Optional[bool] = ..., json_indexes: _Optional[_Iterable[_Union[JsonIndex, _Mapping]]] = ..., access_level: _Optional[_Union[WfRunVariableAccessLevel, str]] = ..., readable: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ThreadSpec(_message.Message):
     __slots__ = ("nodes", "variable_defs", "interrupt_defs", "retention_policy", "temporaries", "deadline", "awaited")
@@ -230,7 +230,7 @@ class InterruptDef(_message.Message):
     concurrent: bool
     drops_earlier: bool
     by_starter: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., replies: bool = ..., concurrent: bool = ..., drops_earlier: bool = ..., by_starter: bool = ...) -> None: ...
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., handler_spec_name: _Optional[str] = ..., replies: _Optional[bool] = ..., concurrent: _Optional[bool] = ..., drops_earlier: _Optional[bool] = ..., by_starter: _Optional[bool] = ...) -> None: ...
 
 class StartThreadNode(_message.Message):
     __slots__ = ("thread_spec_name", "variables")
@@ -284,7 +284,7 @@ class ThreadGroup(_message.Message):
     is_task_group: bool
     starts_all: bool
     finishes_all: bool
-    def __init__(self, branches: _Optional[_Iterable[str]] = ..., count: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., limit: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., first: bool = ..., counts: _Optional[_Iterable[_Union[_expressions_pb2.VariableAssignment, _Mapping]]] = ..., is_task_group: bool = ..., starts_all: bool = ..., finishes_all: bool = ...) -> None: ...
+    def __init__(self, branches: _Optional[_Iterable[str]] = ..., count: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., limit: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., first: _Optional[bool] = ..., counts: _Optional[_Iterable[_Union[_expressions_pb2.VariableAssignment, _Mapping]]] = ..., is_task_group: _Optional[bool] = ..., starts_all: _Optional[bool] = ..., finishes_all: _Optional[bool] = ...) -> None: ...
 
 class RunChildWfNode(_message.Message):
     __slots__ = ("wf_spec_name", "wf_spec_var", "major_version", "inputs", "child_id", "detached", "revision", "prefers_current", "passed", "defaulted")
@@ -315,7 +315,7 @@ class RunChildWfNode(_message.Message):
     prefers_current: bool
     passed: _containers.RepeatedScalarFieldContainer[str]
     defaulted: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, wf_spec_name: _Optional[str] = ..., wf_spec_var: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., major_version: _Optional[int] = ..., inputs: _Optional[_Mapping[str, _expressions_pb2.VariableAssignment]] = ..., child_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., detached: bool = ..., revision: _Optional[int] = ..., prefers_current: bool = ..., passed: _Optional[_Iterable[str]] = ..., defaulted: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, wf_spec_name: _Optional[str] = ..., wf_spec_var: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., major_version: _Optional[int] = ..., inputs: _Optional[_Mapping[str, _expressions_pb2.VariableAssignment]] = ..., child_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., detached: _Optional[bool] = ..., revision: _Optional[int] = ..., prefers_current: _Optional[bool] = ..., passed: _Optional[_Iterable[str]] = ..., defaulted: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WaitForChildWfNode(_message.Message):
     __slots__ = ("child_wf_run_id", "child_wf_run_source_node")
@@ -379,7 +379,7 @@ class ExternalEventNode(_message.Message):
     gives_way: bool
     drops_earlier: bool
     keeps_earlier: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., timeout_seconds: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., mask_correlation_key: bool = ..., gives_way: bool = ..., drops_earlier: bool = ..., keeps_earlier: bool = ...) -> None: ...
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., timeout_seconds: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., mask_correlation_key: _Optional[bool] = ..., gives_way: _Optional[bool] = ..., drops_earlier: _Optional[bool] = ..., keeps_earlier: _Optional[bool] = ...) -> None: ...
 
 class EntrypointNode(_message.Message):
     __slots__ = ()
@@ -480,7 +480,7 @@ class Node(_message.Message):
     defaults: int
     action_defaults: _containers.RepeatedScalarFieldContainer[int]
     default_digests: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, outgoing_edges: _Optional[_Iterable[_Union[Edge, _Mapping]]] = ..., failure_handlers: _Optional[_Iterable[_Union[FailureHandlerDef, _Mapping]]] = ..., entrypoint: _Optional[_Union[EntrypointNode, _Mapping]] = ..., exit: _Optional[_Union[ExitNode, _Mapping]] = ..., task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNode, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadNode, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsNode, _Mapping]] = ..., nop: _Optional[_Union[NopNode, _Mapping]] = ..., sleep: _Optional[_Union[SleepNode, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNode, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsNode, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNode, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionNode, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNode, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNode, _Mapping]] = ..., acquire: _Optional[_Union[AcquireNode, _Mapping]] = ..., send_event: _Optional[_Union[SendEventNode, _Mapping]] = ..., places: _Optional[_Iterable[str]] = ..., failure_edges: _Optional[_Iterable[_Union[FailureEdge, _Mapping]]] = ..., timeout: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., deadline: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shielded: bool = ..., compensates: bool = ..., shielded_if: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., source: _Optional[str] = ..., blocks: _Optional[_Iterable[_Union[AcquireNode, _Mapping]]] = ..., defaults: _Optional[int] = ..., action_defaults: _Optional[_Iterable[int]] = ..., default_digests: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(self, outgoing_edges: _Optional[_Iterable[_Union[Edge, _Mapping]]] = ..., failure_handlers: _Optional[_Iterable[_Union[FailureHandlerDef, _Mapping]]] = ..., entrypoint: _Optional[_Union[EntrypointNode, _Mapping]] = ..., exit: _Optional[_Union[ExitNode, _Mapping]] = ..., task: _Optional[_Union[_expressions_pb2.TaskNode, _Mapping]] = ..., external_event: _Optional[_Union[ExternalEventNode, _Mapping]] = ..., start_thread: _Optional[_Union[StartThreadNode, _Mapping]] = ..., wait_for_threads: _Optional[_Union[WaitForThreadsNode, _Mapping]] = ..., nop: _Optional[_Union[NopNode, _Mapping]] = ..., sleep: _Optional[_Union[SleepNode, _Mapping]] = ..., user_task: _Optional[_Union[UserTaskNode, _Mapping]] = ..., start_multiple_threads: _Optional[_Union[StartMultipleThreadsNode, _Mapping]] = ..., throw_event: _Optional[_Union[ThrowEventNode, _Mapping]] = ..., wait_for_condition: _Optional[_Union[WaitForConditionNode, _Mapping]] = ..., run_child_wf: _Optional[_Union[RunChildWfNode, _Mapping]] = ..., wait_for_child_wf: _Optional[_Union[WaitForChildWfNode, _Mapping]] = ..., acquire: _Optional[_Union[AcquireNode, _Mapping]] = ..., send_event: _Optional[_Union[SendEventNode, _Mapping]] = ..., places: _Optional[_Iterable[str]] = ..., failure_edges: _Optional[_Iterable[_Union[FailureEdge, _Mapping]]] = ..., timeout: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., deadline: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shielded: _Optional[bool] = ..., compensates: _Optional[bool] = ..., shielded_if: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., source: _Optional[str] = ..., blocks: _Optional[_Iterable[_Union[AcquireNode, _Mapping]]] = ..., defaults: _Optional[int] = ..., action_defaults: _Optional[_Iterable[int]] = ..., default_digests: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class AcquireNode(_message.Message):
     __slots__ = ("permits",)
@@ -500,7 +500,7 @@ class SendEventNode(_message.Message):
     wf_run_id: _expressions_pb2.VariableAssignment
     content: _expressions_pb2.VariableAssignment
     needs_receiver: bool
-    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., wf_run_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., needs_receiver: bool = ...) -> None: ...
+    def __init__(self, external_event_def_id: _Optional[_Union[_ids_pb2.ExternalEventDefId, _Mapping]] = ..., correlation_key: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., wf_run_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., content: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., needs_receiver: _Optional[bool] = ...) -> None: ...
 
 class FailureEdge(_message.Message):
     __slots__ = ("classes", "sink_node_name", "only_if")
@@ -568,7 +568,7 @@ class UserTaskNode(_message.Message):
     secret_fields: _containers.RepeatedScalarFieldContainer[str]
     is_secret: bool
     guest: _expressions_pb2.VariableAssignment
-    def __init__(self, user_task_def_name: _Optional[str] = ..., user_group: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., user_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., actions: _Optional[_Iterable[_Union[_expressions_pb2.UTActionTrigger, _Mapping]]] = ..., user_task_def_version: _Optional[int] = ..., notes: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., on_cancellation_exception_name: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., title: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shown: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., hidden: _Optional[_Iterable[str]] = ..., initial: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., excluded: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., distinct: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalationDef, _Mapping]]] = ..., due: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., fixed: _Optional[_Iterable[str]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., is_secret: bool = ..., guest: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
+    def __init__(self, user_task_def_name: _Optional[str] = ..., user_group: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., user_id: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., actions: _Optional[_Iterable[_Union[_expressions_pb2.UTActionTrigger, _Mapping]]] = ..., user_task_def_version: _Optional[int] = ..., notes: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., on_cancellation_exception_name: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., title: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., shown: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., hidden: _Optional[_Iterable[str]] = ..., initial: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., excluded: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., distinct: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., escalations: _Optional[_Iterable[_Union[UserTaskEscalationDef, _Mapping]]] = ..., due: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ..., fixed: _Optional[_Iterable[str]] = ..., secret_fields: _Optional[_Iterable[str]] = ..., is_secret: _Optional[bool] = ..., guest: _Optional[_Union[_expressions_pb2.VariableAssignment, _Mapping]] = ...) -> None: ...
 
 class UserTaskEscalationDef(_message.Message):
     __slots__ = ("delay_seconds", "user_id", "user_group")
@@ -612,7 +612,7 @@ class NopNode(_message.Message):
     program: str
     source: str
     masked: bool
-    def __init__(self, program: _Optional[str] = ..., source: _Optional[str] = ..., masked: bool = ...) -> None: ...
+    def __init__(self, program: _Optional[str] = ..., source: _Optional[str] = ..., masked: _Optional[bool] = ...) -> None: ...
 
 class SleepNode(_message.Message):
     __slots__ = ("raw_seconds", "timestamp", "iso_date")

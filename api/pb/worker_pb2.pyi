@@ -35,7 +35,7 @@ class WorkRequest(_message.Message):
     withdraws: bool
     keepalive: bool
     previous_mailbox: str
-    def __init__(self, worker: _Optional[_Union[_task_requests_pb2.PollTaskRequest, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]]] = ..., polls: _Optional[int] = ..., held: _Optional[_Union[HeldAttempts, _Mapping]] = ..., chunks: _Optional[_Iterable[_Union[StreamChunk, _Mapping]]] = ..., tasks: _Optional[_Union[_task_requests_pb2.TaskSet, _Mapping]] = ..., process: _Optional[str] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., withdraws: bool = ..., keepalive: bool = ..., previous_mailbox: _Optional[str] = ...) -> None: ...
+    def __init__(self, worker: _Optional[_Union[_task_requests_pb2.PollTaskRequest, _Mapping]] = ..., reports: _Optional[_Iterable[_Union[_task_requests_pb2.ReportTaskRun, _Mapping]]] = ..., polls: _Optional[int] = ..., held: _Optional[_Union[HeldAttempts, _Mapping]] = ..., chunks: _Optional[_Iterable[_Union[StreamChunk, _Mapping]]] = ..., tasks: _Optional[_Union[_task_requests_pb2.TaskSet, _Mapping]] = ..., process: _Optional[str] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., withdraws: _Optional[bool] = ..., keepalive: _Optional[bool] = ..., previous_mailbox: _Optional[str] = ...) -> None: ...
 
 class StreamChunk(_message.Message):
     __slots__ = ("task_run_id", "attempt_number", "scheduled_at", "name", "offset", "pieces", "is_complete", "has_failed", "tags")
@@ -57,7 +57,7 @@ class StreamChunk(_message.Message):
     is_complete: bool
     has_failed: bool
     tags: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., offset: _Optional[int] = ..., pieces: _Optional[_Iterable[str]] = ..., is_complete: bool = ..., has_failed: bool = ..., tags: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., scheduled_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., name: _Optional[str] = ..., offset: _Optional[int] = ..., pieces: _Optional[_Iterable[str]] = ..., is_complete: _Optional[bool] = ..., has_failed: _Optional[bool] = ..., tags: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class HeldAttempts(_message.Message):
     __slots__ = ("process", "attempts")
@@ -75,7 +75,7 @@ class HeldAttempt(_message.Message):
     task_run_id: _ids_pb2.TaskRunId
     attempt_number: int
     is_killed: bool
-    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., is_killed: bool = ...) -> None: ...
+    def __init__(self, task_run_id: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., attempt_number: _Optional[int] = ..., is_killed: _Optional[bool] = ...) -> None: ...
 
 class WorkResponse(_message.Message):
     __slots__ = ("tasks", "timeouts_s", "accepted", "refused", "cancelled", "shared_polls", "has_withdrawn", "overdue", "is_lagging", "leader_rank", "keepalive", "mailbox", "expected", "worker")
@@ -107,7 +107,7 @@ class WorkResponse(_message.Message):
     mailbox: str
     expected: _containers.RepeatedCompositeFieldContainer[HeldAttempt]
     worker: bytes
-    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: bool = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: bool = ..., leader_rank: _Optional[int] = ..., keepalive: bool = ..., mailbox: _Optional[str] = ..., expected: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., worker: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_requests_pb2.ScheduledTask, _Mapping]]] = ..., timeouts_s: _Optional[_Iterable[int]] = ..., accepted: _Optional[_Iterable[int]] = ..., refused: _Optional[_Iterable[_Union[RefusedReport, _Mapping]]] = ..., cancelled: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., shared_polls: _Optional[_Iterable[bytes]] = ..., has_withdrawn: _Optional[bool] = ..., overdue: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., is_lagging: _Optional[bool] = ..., leader_rank: _Optional[int] = ..., keepalive: _Optional[bool] = ..., mailbox: _Optional[str] = ..., expected: _Optional[_Iterable[_Union[HeldAttempt, _Mapping]]] = ..., worker: _Optional[bytes] = ...) -> None: ...
 
 class RefusedReport(_message.Message):
     __slots__ = ("number", "code", "message")

@@ -103,7 +103,7 @@ class _Place(NamedTuple):
     """The references to the recursive types around it, by their numbers."""
 
     @property
-    def inner(self) -> "_Place":
+    def inner(self) -> _Place:
         return self._replace(dialect=_Dialect.JSON) if self.dialect is _Dialect.VARIABLE else self
 
 

@@ -50,7 +50,7 @@ class Note(Struct, omit_defaults=True):
     pattern: str = ""
     content: Json = None
     """The type inside a `Stored` or `Sealed` one."""
-    parts: dict[str, "Note"] = {}
+    parts: dict[str, Note] = {}
     """By a field's name, a TypedDict's key, a tuple's position, or `ITEM`."""
     # Release 0.6.0 ignores the rest. They take any JSON, so that the same notes are malformed for both releases.
     forbids_extra: Json = False
@@ -62,7 +62,7 @@ class Note(Struct, omit_defaults=True):
     refused_names: Json = None
     """Of a record: the names of the fields that its class takes only under an alias."""
 
-    def part(self, key: str) -> "Note":
+    def part(self, key: str) -> Note:
         return self.parts.get(key, BLANK)
 
 
@@ -96,7 +96,7 @@ class Notes(Struct, omit_defaults=True):
     """Whether every value that a run receives is checked. False only in a module of 0.7.0 or earlier."""
 
     @classmethod
-    def of(cls, module: Mapping[str, Json]) -> "Notes":
+    def of(cls, module: Mapping[str, Json]) -> Notes:
         """Raises ValueError for malformed notes."""
         try:
             return msgspec.json.decode(module.get(NOTES, "{}"), type=cls)

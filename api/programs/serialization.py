@@ -78,7 +78,7 @@ def _form[F: Form](kind: type[F], parts: list[Json]) -> F:
     if issubclass(kind, tree.Variadic):
         fixed = len(parsers) - 1
         parts = [*parts[:fixed], parts[fixed:]]
-    return kind(*map(call, parsers, parts))
+    return kind(*map(call, parsers, parts, strict=False))
 
 
 def _tagged(forms: Mapping[object, type[Form]], node: Json) -> Any:

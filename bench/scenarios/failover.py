@@ -318,14 +318,14 @@ async def read_back(client: Client, journal: Observations) -> dict[str, Held]:
     return held
 
 
-async def _status(client: Client, run: str) -> "LHStatus | None":
+async def _status(client: Client, run: str) -> LHStatus | None:
     try:
         return (await client.get_wf_run(run)).status
     except NotFound:
         return None
 
 
-async def _held(client: Client, run: str, status: "LHStatus | None") -> Held:
+async def _held(client: Client, run: str, status: LHStatus | None) -> Held:
     id = WfRunId(id=run)
     tasks = await client.call("ListTaskRuns", ListTaskRunsRequest(wf_run_id=id), TaskRunList)
     events = await client.call("ListExternalEvents", ListExternalEventsRequest(wf_run_id=id), ExternalEventList)

@@ -30,7 +30,7 @@ class PollLimits:
         self.clock, self.short_streams = clock, short_streams
         self.streams, self.polls = Capacity(STREAMS_MAX), Capacity(POLLS_MAX)
 
-    def open(self, tenant: str) -> "Allowance":
+    def open(self, tenant: str) -> Allowance:
         """Counts a new stream. Raises Rejection (RESOURCE_EXHAUSTED) if the tenant has reached its limit."""
         if not self.streams.has(tenant):
             raise Rejection(Code.RESOURCE_EXHAUSTED, "too many workers are connected to this node; try another one")

@@ -107,7 +107,7 @@ def request_of(ticket: Ticket) -> PollTaskRequest:
 class PollStream:
     """One stream of one worker."""
 
-    def __init__(self, polls: "Polls", id: int, tenant: str, ready: Callable[[], None], allowance: Allowance) -> None:
+    def __init__(self, polls: Polls, id: int, tenant: str, ready: Callable[[], None], allowance: Allowance) -> None:
         """`ready` is called when `take` has a task, or when the stream must be closed."""
         self._polls, self.id, self.tenant, self._ready, self._allowance = polls, id, tenant, ready, allowance
         self.asked = 0

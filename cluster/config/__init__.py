@@ -168,7 +168,7 @@ class OAuth(_Settings):
     )
 
     @model_validator(mode="after")
-    def _check_consistency(self) -> "OAuth":
+    def _check_consistency(self) -> OAuth:
         if (self.client_id is None) != (self.client_secret_file is None):
             raise ValueError("client_id and client_secret_file go together: set both, or neither")
         url = urlsplit(self.issuer)
@@ -208,7 +208,7 @@ class ListenerConfig(_Settings):
     )
 
     @model_validator(mode="after")
-    def _require_http(self) -> "ListenerConfig":
+    def _require_http(self) -> ListenerConfig:
         if self.files and self.protocol != "http":
             raise ValueError('files needs protocol = "http"')
         if self.allowed_origins and self.protocol != "http":
@@ -240,7 +240,7 @@ class PublicConfig(_Settings):
     webhook_secrets: Directory | None = Field(None, description="the directory of the webhooks' secrets")
 
     @model_validator(mode="after")
-    def _check_consistency(self) -> "PublicConfig":
+    def _check_consistency(self) -> PublicConfig:
         if (self.certificate is None) != (self.key is None):
             raise ValueError("certificate and key go together: set both, or neither")
         return self
@@ -460,7 +460,7 @@ class Config(BaseSettings):
         return seconds
 
     @model_validator(mode="after")
-    def _check_consistency(self) -> "Config":
+    def _check_consistency(self) -> Config:
         if self.node not in self.members:
             known = ", ".join(sorted(self.members))
             raise ValueError(f"node {self.node!r} is not among the members ({known}): add it, or correct `node`")

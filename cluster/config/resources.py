@@ -40,7 +40,7 @@ class Memory:
     """Streamed output that waits for lagging readers."""
 
     @classmethod
-    def within(cls, total: int) -> "Memory":
+    def within(cls, total: int) -> Memory:
         """Returns the limits scaled down to a node that may use `total` bytes."""
         share = min(1.0, (total - IDLE_BYTES) / (DEFAULT_BYTES - IDLE_BYTES))
         return cls(**{each.name: int(share * getattr(DEFAULT_MEMORY, each.name)) for each in fields(cls)})

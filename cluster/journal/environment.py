@@ -30,7 +30,7 @@ def shrunk(environment: lmdb.Environment) -> lmdb.Environment:
         with open(os.open(copy, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb", buffering=0) as file:
             environment.copyfd(file.fileno(), compact=True)
             os.fsync(file.fileno())
-    except (OSError, lmdb.Error):
+    except OSError, lmdb.Error:
         remove_unfinished(path)
         return environment
     os.replace(copy, Path(path, "data.mdb"))

@@ -138,7 +138,7 @@ class LmdbJournal(pysyncobj.journal.Journal):  # type: ignore[misc]  # pysyncobj
         post: Post,
         fatal: Fatal,
         limits: Limits = DEFAULT_LIMITS,
-    ) -> "LmdbJournal":
+    ) -> LmdbJournal:
         """Open the log in directory `path`. It must belong to `node` and to `cluster`, as far as they are given.
 
         `post` runs a callback on the event loop, and may be called from any thread. `fatal` is called on the writer

@@ -69,13 +69,13 @@ class Endpoint(Protocol):
 class Observer(Protocol):
     """The receiver of what links learn about the cluster."""
 
-    def is_spare(self, link: "LinkedPartition") -> bool:
+    def is_spare(self, link: LinkedPartition) -> bool:
         """Whether new requests do not need the link."""
 
-    def on_finished(self, link: "LinkedPartition") -> None:
+    def on_finished(self, link: LinkedPartition) -> None:
         """A spare link is closed, and will not be dialled again."""
 
-    def on_status(self, link: "LinkedPartition") -> None:
+    def on_status(self, link: LinkedPartition) -> None:
         """The replica's status has changed, or the link was made or lost."""
 
     def on_routing(self, routing: Routing) -> None: ...
@@ -175,11 +175,11 @@ class LinkedPartition:
             pause = REDIAL_SECONDS_MIN if link.was_up else min(2 * pause, self.endpoint.redial_seconds_max)
             await asyncio.sleep(pause * random.uniform(0.5, 1.0))
 
-    async def _hold(self, link: "_Link") -> None:
+    async def _hold(self, link: _Link) -> None:
         """Dials once, and returns when the link is closed."""
         try:
             await self.endpoint.connect(link)
-        except (ConnectionRefusedError, FileNotFoundError, NotInRoster):
+        except ConnectionRefusedError, FileNotFoundError, NotInRoster:
             self._failing_since = None
             return  # A process that is not running is reported by its supervisor.
         except (OSError, Unreachable) as error:
@@ -208,7 +208,7 @@ class LinkedPartition:
         if monotonic() - self._failing_since >= QUIET_SECONDS:
             self._errors.warn(self.node, f"there is no link to partition {self.number} on {self.node}: {reason}")
 
-    def on_status(self, link: "_Link", status: ReplicaStatus | None) -> None:
+    def on_status(self, link: _Link, status: ReplicaStatus | None) -> None:
         if self._link is None:
             self._errors.on_connected(self.node)
             self._failing_since = None

@@ -25,7 +25,7 @@ class ClusterRecords(NamedTuple):
     members: bytes = b""
 
     @classmethod
-    def of(cls, replica: Replica) -> "ClusterRecords":
+    def of(cls, replica: Replica) -> ClusterRecords:
         return cls(replica.store.get(meta.FOUNDING_KEY) or b"", replica.store.get(meta.MEMBERS_KEY) or b"")
 
 
@@ -40,7 +40,7 @@ class Roster(NamedTuple):
     records: ClusterRecords = ClusterRecords()
 
     @classmethod
-    def of(cls, replica: Replica) -> "Roster":
+    def of(cls, replica: Replica) -> Roster:
         """Reads the roster from a replica of partition 0."""
         transport = replica.transport
         peers = {name: peer.address for name, peer in transport.nodes.items() if hasattr(peer, "address")}
@@ -51,7 +51,7 @@ class Roster(NamedTuple):
         return self.hello, self.membership.pack(), self.directories, tuple(self.peers.items()), self.records
 
     @classmethod
-    def unpack(cls, packed: tuple[Any, ...]) -> "Roster":
+    def unpack(cls, packed: tuple[Any, ...]) -> Roster:
         hello, membership, directories, peers, records = packed
         addresses = {name: Address(*at) for name, at in peers}
         return cls(wire.hello(hello), unpack(membership), directories, addresses, ClusterRecords(*records))

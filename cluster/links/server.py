@@ -92,7 +92,7 @@ class LinkServer:
             return None  # Partition 0 has not started on this node yet.
         return roster.objection(hello.hello, names) or _Session(self, hello, names)
 
-    def on_open(self, session: "_Session") -> None:
+    def on_open(self, session: _Session) -> None:
         if self._is_closed:  # The connection was accepted just before `close`.
             session.close("this replica is stopping")
             return
@@ -104,7 +104,7 @@ class LinkServer:
         if self._heartbeat is None:
             self._heartbeat = asyncio.get_running_loop().call_later(HEARTBEAT_SECONDS, essential, self._beat)
 
-    def on_close(self, session: "_Session") -> None:
+    def on_close(self, session: _Session) -> None:
         self._sessions.discard(session)
 
     def _beat(self) -> None:

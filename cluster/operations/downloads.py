@@ -34,7 +34,7 @@ class _Source:
         self.copied = (0, 0)
         """How many bytes of its state the replica has copied, and the total."""
 
-    def __aiter__(self) -> "_Source":
+    def __aiter__(self) -> _Source:
         return self
 
     async def __anext__(self) -> bytes:

@@ -39,7 +39,7 @@ def names_in(directory: Path | str) -> list[str]:
     """Lists a directory that need not exist. The supervisor polls this, and `Path.glob` costs several times as much."""
     try:
         return os.listdir(directory) if os.access(directory, os.F_OK) else []  # Raising costs more than asking.
-    except (FileNotFoundError, NotADirectoryError, PermissionError):
+    except FileNotFoundError, NotADirectoryError, PermissionError:
         return []
 
 

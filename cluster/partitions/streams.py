@@ -61,7 +61,7 @@ class Stream:
         self._end: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
 
     @classmethod
-    def pair(cls) -> "tuple[Stream, Stream]":
+    def pair(cls) -> tuple[Stream, Stream]:
         """Returns the two ends of a stream within this process."""
         call_soon = asyncio.get_running_loop().call_soon
         one: Stream = cls(0, lambda message: call_soon(other.on_message, message), lambda _: None)
@@ -69,7 +69,7 @@ class Stream:
         return one, other
 
     @classmethod
-    def refused(cls, refusal: Result) -> "Stream":
+    def refused(cls, refusal: Result) -> Stream:
         """Returns a stream that has already ended."""
         stream = cls(0, lambda _: None, lambda _: None)
         stream.on_end(refusal)
@@ -117,7 +117,7 @@ class Stream:
         """Waits for the end of the stream, and returns its outcome."""
         return await asyncio.shield(self._end)
 
-    def __aiter__(self) -> "Stream":
+    def __aiter__(self) -> Stream:
         return self
 
     async def __anext__(self) -> Any:

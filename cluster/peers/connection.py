@@ -51,22 +51,22 @@ _TCP_INFO = struct.Struct("=68xI48xQ")
 class Owner(Protocol):
     """The receiver of a connection's events."""
 
-    def on_open(self, connection: "PeerConnection") -> None:
+    def on_open(self, connection: PeerConnection) -> None:
         """The connection is up. Nothing was sent yet."""
 
-    def on_hello(self, connection: "PeerConnection", hello: Hello) -> None:
+    def on_hello(self, connection: PeerConnection, hello: Hello) -> None:
         """The peer's Hello has arrived. Accept it by setting `connection.peer`, or close the connection."""
 
-    def on_link_hello(self, connection: "PeerConnection", hello: LinkHello) -> None:
+    def on_link_hello(self, connection: PeerConnection, hello: LinkHello) -> None:
         """The client wants to call this replica's partition. Switch the protocol, or close the connection."""
 
-    def on_frame(self, connection: "PeerConnection", frame: Frame) -> None:
+    def on_frame(self, connection: PeerConnection, frame: Frame) -> None:
         """A frame has arrived from `connection.peer`."""
 
-    def on_partial_frame(self, connection: "PeerConnection") -> None:
+    def on_partial_frame(self, connection: PeerConnection) -> None:
         """Bytes have arrived that complete no frame."""
 
-    def on_close(self, connection: "PeerConnection", reason: str) -> None:
+    def on_close(self, connection: PeerConnection, reason: str) -> None:
         """The connection is closed, for that reason."""
 
 

@@ -40,7 +40,7 @@ class TlsFiles:
     """The CA that signs the members' certificates, and no others."""
 
     @classmethod
-    def of(cls, settings: Tls | None) -> "TlsFiles | None":
+    def of(cls, settings: Tls | None) -> TlsFiles | None:
         """The files that the configuration names, or None without TLS settings."""
         if settings is None:
             return None

@@ -32,7 +32,7 @@ class Member(NamedTuple):
     peer: str = ""  # HOST:PORT for other members; "": see their configurations
     client: str = ""  # HOST:PORT for clients
 
-    def is_still(self, was: "Member") -> bool:
+    def is_still(self, was: Member) -> bool:
         """Whether this is the same member as `was` in an earlier membership, which requires the same directory.
 
         A voting founder also remains the same member when its directory is first recorded.
@@ -46,7 +46,7 @@ class Membership(NamedTuple):
     members: tuple[Member, ...]
 
     @classmethod
-    def of(cls, *names: str) -> "Membership":
+    def of(cls, *names: str) -> Membership:
         """A membership of founders with these names."""
         return cls(tuple(map(Member, sorted(names))))
 
@@ -72,15 +72,15 @@ class Membership(NamedTuple):
         """The member of that name, or None."""
         return next((member for member in self.members if member.name == name), None)
 
-    def including(self, member: Member) -> "Membership":
+    def including(self, member: Member) -> Membership:
         """This membership with `member`, which replaces any member of the same name."""
         return Membership(tuple(sorted((*self.excluding(member.name).members, member))))
 
-    def excluding(self, name: str) -> "Membership":
+    def excluding(self, name: str) -> Membership:
         """This membership without the named member."""
         return Membership(tuple(member for member in self.members if member.name != name))
 
-    def may_follow(self, before: "Membership") -> bool:
+    def may_follow(self, before: Membership) -> bool:
         """Whether this membership may follow `before`: it adds or removes at most one voter.
 
         A voter with the same name but a different directory is a different voter.

@@ -2,11 +2,10 @@
 
 import os
 from collections.abc import Callable, Sequence
+from compression import zstd
 from contextlib import closing
 from pathlib import Path
 from typing import BinaryIO
-
-import zstandard
 
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.cluster.files import sync_directory
@@ -60,7 +59,7 @@ def _copy(file: BinaryIO, description: BackupDescription, to: Path, progress: Ca
         for chunk in backup_file.read_copy(file, description):
             try:
                 unpacker.write(chunk)
-            except zstandard.ZstdError:
+            except zstd.ZstdError:
                 raise backup_file.damaged(file) from None
             progress(done := done + len(chunk))
         os.fsync(copy.fileno())

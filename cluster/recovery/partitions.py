@@ -22,7 +22,7 @@ from konik.statemachine.topology.routing import DEFINITIONS, SINGLE
 
 
 @contextmanager
-def surviving_node(config: Config) -> Iterator["SurvivingNode"]:
+def surviving_node(config: Config) -> Iterator[SurvivingNode]:
     """Opens and verifies all replicas in the data directory without changing them. Raises as `survivor` does."""
     with ExitStack() as opened:
         replicas = {DEFINITIONS: opened.enter_context(survivor(config))}

@@ -129,7 +129,7 @@ class SurvivorSummary:
 
 
 @contextmanager
-def survivor(config: Config, *, of_any_node: bool = False) -> Iterator["Survivor"]:
+def survivor(config: Config, *, of_any_node: bool = False) -> Iterator[Survivor]:
     """Opens and verifies the data directory of `config` without changing it. The node cannot start meanwhile.
 
     With `of_any_node`, the directory may be a copy from another node.

@@ -76,7 +76,7 @@ def replay(
         state.write()
 
 
-def _follow(state: "_State", stretch: Stretch, segments: Sequence[Segment]) -> Iterator[None]:
+def _follow(state: _State, stretch: Stretch, segments: Sequence[Segment]) -> Iterator[None]:
     """Applies the stretch, and yields after each part of a segment."""
     number, last = stretch
     for position, segment in enumerate(segments):

@@ -61,7 +61,7 @@ class Services:
         clock: Clock,
         scheduler: Scheduler,
         *,
-        make_driver: Callable[["Services"], Driver],
+        make_driver: Callable[[Services], Driver],
         peer: Callable[[str], Peer | None],
         ahead: Callable[[str], Hello | None],
         met: Callable[[str], bytes | None],

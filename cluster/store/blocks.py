@@ -11,12 +11,13 @@ so that they fill those pages.
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Sequence
+from compression import zstd
+from functools import partial
 from itertools import accumulate, repeat
 from operator import add
 from typing import Final, NamedTuple
 
 import msgspec
-import zstandard
 
 from konik.cluster.store.pages import HEADER
 from konik.cluster.store.seals import Record, seal, unseal
@@ -80,21 +81,22 @@ def _sizes_at(key: bytes) -> Sizes:
 
 def content_bytes(record: bytes) -> int:
     """Returns the size of a verified block before compression."""
-    return zstandard.frame_content_size(record)
+    size = zstd.get_frame_info(record).decompressed_size
+    assert size is not None, "a block is compressed in one call, so its header has the size"
+    return size
 
 
 class BlockCodec:
     """Opens and makes blocks. Only one thread may use it."""
 
     def __init__(self) -> None:
-        self._compress = zstandard.ZstdCompressor(COMPRESSION_LEVEL).compress
-        self._decompress = zstandard.ZstdDecompressor().decompress
+        self._compress = partial(zstd.ZstdCompressor(COMPRESSION_LEVEL).compress, mode=zstd.ZstdCompressor.FLUSH_FRAME)
         self._ratio = 4.0
         """The compression ratio of the latest block, which predicts that of its neighbours."""
 
     def open(self, key: bytes, record: bytes) -> OpenedBlock:
         """Raises CorruptState if the record is damaged."""
-        content = self._decompress(unseal(key, record))
+        content = zstd.decompress(unseal(key, record))
         self._ratio = len(content) / len(record)
         return _decode(content)
 
@@ -104,7 +106,7 @@ class BlockCodec:
 
     def cut(self, keys: Sequence[bytes], values: Sequence[bytes]) -> Iterator[Record]:
         """Yields the records of blocks that together hold these pairs, whose keys ascend."""
-        pair_bytes = map(add, map(len, keys), map(len, values))
+        pair_bytes = map(add, map(len, keys), map(len, values), strict=True)
         offsets = list(accumulate(map(add, pair_bytes, repeat(_FRAMING_BYTES)), initial=0))
 
         def make(start: int, stop: int) -> bytes:

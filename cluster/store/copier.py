@@ -11,11 +11,10 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable
+from compression import zstd
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Final, NamedTuple
-
-import zstandard
 
 from konik.cluster.files import advise_cache
 from konik.cluster.store.copy_file import SPARE_BYTES, CopyFile
@@ -81,7 +80,7 @@ def copy(source: PageFile, target: CopyTarget, progress: Callable[[int], None] =
 def _write(source: PageFile, target: CopyTarget, progress: Callable[[int], None]) -> bytes:
     """A second thread waits for the disk. It does not compress, so that a copy takes only one core from the callers."""
     file = CopyFile(target.descriptor, Path(target.directory), target.spare_bytes)
-    compressor = zstandard.ZstdCompressor(COMPRESSION_LEVEL).compressobj() if target.is_compressed else None
+    compressor = zstd.ZstdCompressor(COMPRESSION_LEVEL) if target.is_compressed else None
     digest, done = hashlib.blake2b(digest_size=CHECKSUM_BYTES), 0
     writing: Future[None]
 

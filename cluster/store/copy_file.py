@@ -4,10 +4,9 @@ import errno
 import io
 import os
 import shutil
+from compression import zstd
 from pathlib import Path
-from typing import TYPE_CHECKING, BinaryIO, Final, cast
-
-import zstandard
+from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
@@ -17,6 +16,12 @@ SYNC_BYTES: Final = 4 << 20
 
 SPARE_BYTES: Final = 8 << 20
 """The disk space that every copy leaves free for the log and for checkpoints."""
+
+FRAME_MAGIC: Final = b"\x28\xb5\x2f\xfd"
+"""The first bytes of a Zstandard frame (RFC 8878, section 3.1.1)."""
+
+PIECE_BYTES_MAX: Final = 1 << 20
+"""How much is decompressed at once. A small chunk can stand for gigabytes of empty pages."""
 
 
 class CopyFile(io.RawIOBase):
@@ -28,7 +33,7 @@ class CopyFile(io.RawIOBase):
         free = shutil.disk_usage(directory).free
         self._spare_bytes = spare_bytes if free > spare_bytes else free // 2
 
-    def write(self, data: "ReadableBuffer") -> int:
+    def write(self, data: ReadableBuffer) -> int:
         """Raises OSError. It checks the free space even if `data` is empty, because the state's file may grow too."""
         whole = rest = memoryview(data)
         if shutil.disk_usage(self._directory).free - len(whole) < self._spare_bytes:
@@ -47,12 +52,20 @@ class Unpacker:
     """Writes the LMDB file of a snapshot, which may be compressed. An uncompressed one starts with zeros."""
 
     def __init__(self, descriptor: int, directory: Path) -> None:
-        self._file = cast(BinaryIO, CopyFile(descriptor, directory))
+        self._file = CopyFile(descriptor, directory)
+        self._decompressor: zstd.ZstdDecompressor | None = None
         self._is_started = False
 
     def write(self, chunk: bytes) -> None:
-        """Raises OSError, and zstandard.ZstdError if the snapshot is damaged."""
-        if not self._is_started and chunk.startswith(zstandard.FRAME_HEADER):
-            self._file = zstandard.ZstdDecompressor().stream_writer(self._file, write_size=1 << 20)
+        """Raises OSError, and ZstdError if the snapshot is damaged."""
+        if not self._is_started and chunk.startswith(FRAME_MAGIC):
+            self._decompressor = zstd.ZstdDecompressor()
         self._is_started = True
-        self._file.write(chunk)
+        if (decompressor := self._decompressor) is None:
+            self._file.write(chunk)
+            return
+        while not decompressor.eof and (chunk or not decompressor.needs_input):
+            self._file.write(decompressor.decompress(chunk, PIECE_BYTES_MAX))
+            chunk = decompressor.unused_data
+        if chunk:
+            raise zstd.ZstdError("data follows the end of the snapshot")

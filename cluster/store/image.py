@@ -70,7 +70,7 @@ class Usage(NamedTuple):
 class Pin:
     """Keeps LMDB from reusing the pages of one commit, so every later commit grows the file. Used on the event loop."""
 
-    def __init__(self, transaction: lmdb.Transaction, held: "set[Pin]") -> None:
+    def __init__(self, transaction: lmdb.Transaction, held: set[Pin]) -> None:
         self._transaction, self._held = transaction, held
         self.is_lost = False
         """Whether the map had to grow, which ends all transactions. The pages may have been overwritten since."""

@@ -64,14 +64,14 @@ class MetaPage(NamedTuple):
     records: Tree
 
     @classmethod
-    def latest(cls, descriptor: int) -> "MetaPage":
+    def latest(cls, descriptor: int) -> MetaPage:
         """Reads the last commit of a file that is not being written."""
         size = HEADER.size + _META.size
         first = cls.unpack(os.pread(descriptor, size, 0))
         return max(first, cls.unpack(os.pread(descriptor, size, first.free_list.page_bytes)))
 
     @classmethod
-    def unpack(cls, page: bytes) -> "MetaPage":
+    def unpack(cls, page: bytes) -> MetaPage:
         format, _, free_list, records, last, transaction = _META.unpack_from(page, HEADER.size)
         if format != _FORMAT:
             raise UnknownStateFormat("the state's file does not have the 64-bit little-endian format of LMDB 0.9")

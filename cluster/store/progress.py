@@ -29,7 +29,7 @@ class Copies:
         self.finished: Counter[tuple[str, ...]] = Counter()
         """How many phases have ended, by purpose, phase and outcome."""
 
-    def start(self, purpose: Purpose, phase: Phase, total_bytes: int, peer: str = "") -> "CopyProgress":
+    def start(self, purpose: Purpose, phase: Phase, total_bytes: int, peer: str = "") -> CopyProgress:
         progress = CopyProgress(self, purpose, phase, peer, total_bytes)
         self.running.append(progress)
         log.info("a state transfer has started", **progress.fields())

@@ -23,13 +23,13 @@ import hashlib
 import os
 import tempfile
 from collections.abc import Callable, Iterator
+from compression import zstd
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import BinaryIO
 
 import lmdb
-import zstandard
 
 from konik.cluster.files import advise_cache, remove_directories, sync_directory
 from konik.cluster.store import copier
@@ -145,7 +145,7 @@ class IncomingSnapshot:
             raise SnapshotRefused(f"{len(data)} bytes at {offset} do not follow {self.received} of {self._size}")
         try:
             self._unpacker.write(data)
-        except zstandard.ZstdError as error:
+        except zstd.ZstdError as error:
             raise SnapshotRefused(f"the snapshot was damaged in transit: {error}") from error
         self._hash.update(data)
         self.received += len(data)

@@ -20,7 +20,7 @@ class _Installation:
     After an error it discards the remaining chunks, and reports the failure in `finish`.
     """
 
-    def __init__(self, snapshots: "StoreSnapshots", size: int, create: Callable[[], snapshot.IncomingSnapshot]) -> None:
+    def __init__(self, snapshots: StoreSnapshots, size: int, create: Callable[[], snapshot.IncomingSnapshot]) -> None:
         self._snapshots = snapshots
         self._progress = snapshots.store.copies.start("snapshot", "receiving", size)
         self._incoming: snapshot.IncomingSnapshot | None = None

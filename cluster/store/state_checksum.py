@@ -48,7 +48,7 @@ class Epoch:
 class Fold:
     """An incremental computation of the checksum at one point in time. Iterate to the end, then read `sum`."""
 
-    def __init__(self, owner: "StateChecksum", epoch: Epoch, changes: Iterator[tuple[bytes, bytes | None]]) -> None:
+    def __init__(self, owner: StateChecksum, epoch: Epoch, changes: Iterator[tuple[bytes, bytes | None]]) -> None:
         self.sum: int | None = None
         """The checksum. None while work is left, and permanently if a snapshot has replaced the state."""
         self.last = False
@@ -59,7 +59,7 @@ class Fold:
         self._abandoned = False
         """Whether the state was replaced before the fold was finished."""
 
-    def __iter__(self) -> "Fold":
+    def __iter__(self) -> Fold:
         return self
 
     def __next__(self) -> None:

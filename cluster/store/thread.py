@@ -59,7 +59,7 @@ class StateThread:
     def submit_background[Outcome](self, job: Job[Outcome]) -> None:
         """Run `job` now, beside all others. It must not use the image, and must stop soon once `is_closed` is set."""
 
-        def end(future: "Future[Outcome]") -> None:
+        def end(future: Future[Outcome]) -> None:
             if not self.is_closed:
                 _complete(job, future)
 
@@ -77,7 +77,7 @@ class StateThread:
                 continue
             self._executor.submit(job.run).add_done_callback(lambda future: self._call_soon(self._end, future))
 
-    def _end(self, future: "Future[Any]") -> None:
+    def _end(self, future: Future[Any]) -> None:
         if self.is_closed:
             return
         job, self._running = self._running, None
@@ -93,7 +93,7 @@ class StateThread:
         self._background.shutdown(wait=True)
 
 
-def _complete[Outcome](job: Job[Outcome], future: "Future[Outcome]") -> None:
+def _complete[Outcome](job: Job[Outcome], future: Future[Outcome]) -> None:
     if (error := future.exception()) is None:
         job.done(future.result())
     else:

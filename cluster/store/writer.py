@@ -53,7 +53,7 @@ class _Draft:
 class StateWriter:
     """One write transaction. Its methods raise lmdb.Error, and CorruptState if they meet a damaged record."""
 
-    def __init__(self, transaction: "lmdb.Transaction[bytes]", pause: Callable[[], None]) -> None:
+    def __init__(self, transaction: lmdb.Transaction[bytes], pause: Callable[[], None]) -> None:
         self._transaction, self._cursor, self._pause = transaction, transaction.cursor(), pause
         head = self.get(HEAD)
         self.checkpoint: Checkpoint | None = None

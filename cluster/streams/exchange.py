@@ -77,7 +77,7 @@ class Exchange:
         run = keys.wf_run_text(chunk.task_run_id.wf_run_id)
         self._writer.send((tenant, run, chunk.name, chunk.SerializeToString()))
 
-    async def read(self, wanted: Wanted, ending: "asyncio.Future[Any]") -> AsyncGenerator[StreamPieces]:
+    async def read(self, wanted: Wanted, ending: asyncio.Future[Any]) -> AsyncGenerator[StreamPieces]:
         """Yields a message at once and then as chunks arrive, until `ending` is done. Raises its exception."""
         while True:
             if is_last := ending.done():
@@ -125,7 +125,7 @@ class _Round:
         self._bytes, self._is_reader_busy = 0, False
         self.has_lagged = False
 
-    async def messages(self, ending: "asyncio.Future[Any]", *, follows: bool) -> AsyncGenerator[StreamPieces]:
+    async def messages(self, ending: asyncio.Future[Any], *, follows: bool) -> AsyncGenerator[StreamPieces]:
         wake, loop = self._wake, asyncio.get_running_loop()
         ending.add_done_callback(wake)
         timer = loop.call_later(BACKLOG_SECONDS_MAX, lambda: self._expect_no_backlog(*self._silent))

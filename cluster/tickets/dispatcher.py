@@ -31,7 +31,7 @@ RECONNECT_SECONDS: Final = 0.1
 class DispatchedStream:
     """One stream of one worker. Its methods are those of `PollStream`."""
 
-    def __init__(self, dispatcher: "Dispatcher", tenant: str, ready: Callable[[], None]) -> None:
+    def __init__(self, dispatcher: Dispatcher, tenant: str, ready: Callable[[], None]) -> None:
         self._dispatcher, self.tenant, self._ready = dispatcher, tenant, ready
         self._allowance = dispatcher.limits.open(tenant)
         self._demands: dict[Demand, int] = {}

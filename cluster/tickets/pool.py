@@ -32,7 +32,7 @@ PoolKey = QueueKey | tuple[str, bytes, bytes]
 class Demand:
     """The polls that one stream has made with the same request. Its tickets are interchangeable."""
 
-    def __init__(self, id: int, pool: "Pool", request: PollTaskRequest) -> None:
+    def __init__(self, id: int, pool: Pool, request: PollTaskRequest) -> None:
         self.id, self.pool, self.request = id, pool, request.SerializeToString()
         self.is_shared, self.excluded = request.HasField("shared"), request.shared.excluded
         self.tickets: dict[int, int] = {}

@@ -20,8 +20,8 @@ class TicketSession:
         connect: Connect,
         clock: Clock,
         scheduler: Scheduler,
-        on_message: Callable[["TicketSession", Message], None],
-        on_close: Callable[["TicketSession"], None],
+        on_message: Callable[[TicketSession, Message], None],
+        on_close: Callable[[TicketSession], None],
     ) -> None:
         self.partition, self._clock, self._scheduler = partition, clock, scheduler
         self._on_close = on_close

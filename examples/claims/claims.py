@@ -237,7 +237,7 @@ def settle(claim: Claim) -> Settlement:
         settlement = first(lambda: decide(claim), lambda: wait_until(lambda: is_withdrawn))
         if settlement is None or is_withdrawn:
             raise Withdrawn("The claim is closed.")
-    except (Rejected, Withdrawn):
+    except Rejected, Withdrawn:
         stage("Closed without payment")
         raise
     is_decided = True

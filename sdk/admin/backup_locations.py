@@ -69,7 +69,7 @@ class Place(Protocol):
         """Yields the `names` that sort after `after`, in any order, and without holding them in memory."""
         ...
 
-    def within(self, folder: str) -> "Place":
+    def within(self, folder: str) -> Place:
         """Returns a subdirectory, which need not exist."""
         ...
 

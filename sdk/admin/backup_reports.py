@@ -33,7 +33,7 @@ def destination_name(written: str) -> str:
 
 
 def backup_report(
-    kind: "BackupReport.Kind",
+    kind: BackupReport.Kind,
     destination: str,
     *,
     restorable_ms: int = 0,

@@ -113,7 +113,7 @@ def _keys_in(file: Path) -> list[object]:
         keys = [age.x25519.Identity.from_str(line) for line in lines if line and not line.startswith("#")]
     except OSError as error:
         raise SettingError(f"--key-file names {file}, which cannot be read: {error.strerror}") from None
-    except (age.IdentityError, ValueError):
+    except age.IdentityError, ValueError:
         keys = []
     if not keys:
         raise SettingError(f"{file} is not a file of private keys; name one that `konik backups keygen` has written")
@@ -213,7 +213,7 @@ def encrypting(file: BinaryIO, label: bytes, recipients: Sequence[str]) -> Gener
     file.seek(end)
 
 
-def _encrypt(pipe: "_Pipe", sink: "_Sink", recipients: Sequence[str]) -> None:
+def _encrypt(pipe: _Pipe, sink: _Sink, recipients: Sequence[str]) -> None:
     try:
         age = _age()
         age.encrypt_io(pipe, sink, [age.x25519.Recipient.from_str(each) for each in recipients])

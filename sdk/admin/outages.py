@@ -40,7 +40,7 @@ def outlast[T](
     raise failure
 
 
-def _in_thread[T](request: Callable[[], T]) -> "Future[T]":
+def _in_thread[T](request: Callable[[], T]) -> Future[T]:
     """obstore's calls do not react to Ctrl-C, and the threads of an executor would delay the exit."""
     answer = Future[T]()
 

@@ -48,7 +48,7 @@ async def follow_split(client: Client, split: Split) -> AsyncIterator[Split]:
         await client.clock.sleep(POLL_S)
         try:
             split = await latest_split(client)
-        except (Unavailable, DeadlineExceeded):
+        except Unavailable, DeadlineExceeded:
             continue
         if split.id != id:
             raise KonikError(f"split {id} has ended, and another one has started; see `konik status` for the result")

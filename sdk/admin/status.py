@@ -41,7 +41,7 @@ TIMEOUT_S = 4.0
 ROUNDS_MAX = 2
 """How often the members are asked. A removed node names former members, and these name the current ones."""
 
-_ROLES: "dict[Role, str]" = {LEADER: "leader", FOLLOWER: "follower", CANDIDATE: "candidate"}
+_ROLES: dict[Role, str] = {LEADER: "leader", FOLLOWER: "follower", CANDIDATE: "candidate"}
 
 _Answers = Mapping[str, NodeStatus | RequestError]
 """By address."""
@@ -76,7 +76,7 @@ class MemberStatus:
     """Set if this client cannot dial the member: the answer of another node that is connected to it."""
 
     @property
-    def role(self) -> "Role | None":
+    def role(self) -> Role | None:
         """The member's role according to itself or its witness. None if it is unreachable."""
         if self.answer is not None:
             return self.answer.role
@@ -164,7 +164,7 @@ class ClusterStatus:
         nodes = ", ".join(node + shares.get(node, "") for node in split.copying)
         return f", waiting for the copy and the new process on {nodes}"
 
-    def partition(self, number: int) -> "ClusterStatus":
+    def partition(self, number: int) -> ClusterStatus:
         """Returns the status of one partition, whose members are its replicas. Raises NoSuchPartition."""
         if number == 0:
             return self

@@ -51,7 +51,7 @@ class Snapshot:
     """Stored digests cover its `repr`, which therefore leaves out the ids."""
 
     text: str
-    parts: "dict[str, Snapshot] | None" = None
+    parts: dict[str, Snapshot] | None = None
     """By attribute or key, if they can be set one by one."""
     aliases: tuple[int, ...] = field(default=(), repr=False)
     """The ids of the objects in it whose content is in an earlier part of the whole snapshot."""

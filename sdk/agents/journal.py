@@ -60,7 +60,7 @@ _ANNOTATIONS: Final[dict[Marking, Any]] = {
     Marking.STORED | Marking.SEALED: Annotated[str, Stored(), Sealed()],
 }
 
-_enclosing: ContextVar["Call | None"] = ContextVar("enclosing_call", default=None)
+_enclosing: ContextVar[Call | None] = ContextVar("enclosing_call", default=None)
 
 
 class Record(pieces.Kept):
@@ -138,7 +138,7 @@ class Journal:
         self._is_over = False
 
     @classmethod
-    async def open(cls) -> "Journal":
+    async def open(cls) -> Journal:
         """Returns the journal of the current attempt."""
         if is_in_call():
             raise WorkerError("a tool's result is stored as a whole; run an agent inside it with the framework itself")
@@ -205,7 +205,7 @@ class Journal:
         self._repeats[digest] += 1
         return f"{digest}.{self._repeats[digest]}"
 
-    async def begin(self, kind: Kind, name: str, scope: str, *request: object) -> "Call":
+    async def begin(self, kind: Kind, name: str, scope: str, *request: object) -> Call:
         """Returns a call, to be used in `async with`. It waits for ever if the call belongs to the next attempt.
 
         `scope` identifies a sequence of calls, in which each may depend on the earlier ones.
@@ -229,13 +229,13 @@ class Journal:
         self._running.add(call)
         return call
 
-    async def _admit_model(self, call: "Call") -> None:
+    async def _admit_model(self, call: Call) -> None:
         self._asked.add(call.series)
         for number in range(1, self._permits + 1):
             await (permit := CallPermit(number)).__aenter__()
             call.held.push(permit)
 
-    async def _admit_tool(self, call: "Call", name: str, scope: str) -> None:
+    async def _admit_tool(self, call: Call, name: str, scope: str) -> None:
         skipped = {each.get("series") for each in self.unmatched.values()}
         # The model was asked again although a stored answer is unused, and this tool has an unused result too.
         is_asked_again = _hash(scope) in self._asked and {_hash(scope), call.series} <= skipped
@@ -279,7 +279,7 @@ class Journal:
         """Returns the pieces that fit into a record with this content."""
         return streamed.kept(0 if Marking.STORED in self._marking else len(to_json(beside).encode()))
 
-    async def on_call_failed(self, call: "Call", error: BaseException | None) -> None:
+    async def on_call_failed(self, call: Call, error: BaseException | None) -> None:
         """Raises one of the `CONTROL_ERRORS` from `supervise`, bypassing the framework. Ignores other errors."""
         if isinstance(error, CONTROL_ERRORS):
             loop = current_loop()
@@ -289,7 +289,7 @@ class Journal:
             await self._until(lambda: loop.is_cancelled)
             raise asyncio.CancelledError
 
-    def on_call_ended(self, call: "Call") -> None:
+    def on_call_ended(self, call: Call) -> None:
         """Any thread may call this."""
         digest, _, repeat = call.id.partition(".")
         if call.record is None and self._repeats[digest] == int(repeat):  # A retry of the call gets the same id.
@@ -305,7 +305,7 @@ class Journal:
         elif not self._loop.is_closed():
             self._loop.call_soon_threadsafe(forget)
 
-    def reserve(self, call: "Call") -> None:
+    def reserve(self, call: Call) -> None:
         """Keeps the id of a failed call whose exception is stored after all, so that a retry gets the next id."""
         digest, _, repeat = call.id.partition(".")
         self._repeats[digest] = max(self._repeats[digest], int(repeat))

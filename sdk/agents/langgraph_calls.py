@@ -51,7 +51,7 @@ from konik.sdk.context_variables import setting
 from konik.sdk.language.pieces import Recording, copied_to, replay, sent_to
 from konik.sdk.language.streams import Stream
 
-_current: ContextVar["NodeCalls | None"] = ContextVar("node_calls", default=None)
+_current: ContextVar[NodeCalls | None] = ContextVar("node_calls", default=None)
 
 
 def dump(value: object, serializer: SerializerProtocol) -> str:

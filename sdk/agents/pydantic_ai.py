@@ -150,7 +150,7 @@ class _Durability(AbstractCapability[Any]):
         async def execute() -> Any:
             try:
                 return await handler(args)
-            except (ApprovalRequired, ToolFailedError, ToolRetryError):  # The run continues after these.
+            except ApprovalRequired, ToolFailedError, ToolRetryError:  # The run continues after these.
                 raise
             except Exception:
                 self.failed_step = ctx.run_step

@@ -33,7 +33,7 @@ _UNREPEATABLE: Final = ("dequeue", "set_enqueue_priority")
 """Their arguments are ids that differ in each attempt."""
 _USAGE: Final = TypeAdapter(RunUsage)
 
-_current: ContextVar["Effects"] = ContextVar("tool_effects")
+_current: ContextVar[Effects] = ContextVar("tool_effects")
 
 
 class _Observed(RunContext[Any]):

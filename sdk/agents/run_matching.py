@@ -32,7 +32,7 @@ _FINISHED: Final = (
     "the run to this step. If no answer depends on the difference, pass keep_changes=False to run()"
 )
 
-current_run: ContextVar["Run"] = ContextVar("agent_run")
+current_run: ContextVar[Run] = ContextVar("agent_run")
 
 
 class Origin(TypedDict):
@@ -74,12 +74,12 @@ class Run:
     def on_ended(self) -> None:
         self._tasks_at_end = WeakSet(asyncio.all_tasks())
 
-    def follows(self, earlier: "Run") -> bool:
+    def follows(self, earlier: Run) -> bool:
         """Whether the code fixes their order. An asyncio task that existed during `earlier` could have come first."""
         tasks = earlier._tasks_at_end
         return self._task is earlier._task or (tasks is not None and self._task not in tasks)
 
-    def is_interchangeable(self, other: "Run") -> bool:
+    def is_interchangeable(self, other: Run) -> bool:
         return (
             self._agent is other._agent
             and repr(snapshot_of(self._options, depth=1)) == repr(snapshot_of(other._options, depth=1))
@@ -87,7 +87,7 @@ class Run:
             and all(value is other._variables[each] for each, value in self._variables.items())
         )
 
-    def may_be_swapped(self, earlier: "Run") -> bool:
+    def may_be_swapped(self, earlier: Run) -> bool:
         """Whether either may have got the other's stored calls."""
         is_same = self.fingerprint == earlier.fingerprint
         if not (self.is_concurrent and earlier.is_concurrent):

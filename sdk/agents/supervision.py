@@ -13,7 +13,7 @@ from konik.sdk.language.retries import RetryAfter
 CONTROL_ERRORS: Final = (TaskException, RetryAfter, CompleteLater, WorkerError)
 """These are addressed to Konik, so they never become a tool's result."""
 
-_current: ContextVar["AgentLoop[Any]"] = ContextVar("agent_loop")
+_current: ContextVar[AgentLoop[Any]] = ContextVar("agent_loop")
 
 
 class AgentLoop[T]:

@@ -84,7 +84,7 @@ class Expression:
     __slots__ = ("_assignment", "_type", "_thread")
 
     def __init__(
-        self, assignment: VariableAssignment, type: "VariableType | None" = None, operands: Iterable[object] = ()
+        self, assignment: VariableAssignment, type: VariableType | None = None, operands: Iterable[object] = ()
     ) -> None:
         self._assignment = assignment
         self._type = type
@@ -96,7 +96,7 @@ class Expression:
         return f"<{type(self).__name__}, {RUN_TIME_VALUE}: {MessageToString(self._assignment, as_one_line=True)}>"
 
     @property
-    def type(self) -> "VariableType | None":
+    def type(self) -> VariableType | None:
         """The primitive type, if it is known at compile time. A struct has none."""
         return self._type
 
@@ -110,121 +110,121 @@ class Expression:
 
     # Numbers, strings and lists
 
-    def add(self, other: object) -> "Expression":
+    def add(self, other: object) -> Expression:
         """The sum of two numbers, a string with `other` appended, or a list with `other` appended as one item."""
         return _compute(self, VariableMutationType.ADD, other)
 
-    def subtract(self, other: object) -> "Expression":
+    def subtract(self, other: object) -> Expression:
         """The difference of two numbers."""
         return _compute(self, VariableMutationType.SUBTRACT, other)
 
-    def multiply(self, other: object) -> "Expression":
+    def multiply(self, other: object) -> Expression:
         """The product of two numbers."""
         return _compute(self, VariableMutationType.MULTIPLY, other)
 
-    def divide(self, other: object) -> "Expression":
+    def divide(self, other: object) -> Expression:
         """The quotient of two numbers, truncated for two INTs. A division by zero fails the run."""
         return _compute(self, VariableMutationType.DIVIDE, other)
 
-    def pow(self, exponent: object) -> "Expression":
+    def pow(self, exponent: object) -> Expression:
         """A number raised to `exponent`, truncated for two INTs."""
         return _compute(self, VariableMutationType.POW, exponent)
 
-    def extend(self, other: object) -> "Expression":
+    def extend(self, other: object) -> Expression:
         """The concatenation of two lists, or of two strings."""
         return _compute(self, VariableMutationType.EXTEND, other)
 
-    def remove_if_present(self, item: object) -> "Expression":
+    def remove_if_present(self, item: object) -> Expression:
         """A list without the items that are equal to `item`."""
         return _compute(self, VariableMutationType.REMOVE_IF_PRESENT, item)
 
-    def remove_index(self, index: object) -> "Expression":
+    def remove_index(self, index: object) -> Expression:
         """A list without the item at this zero-based index. An index out of range fails the run."""
         return _compute(self, VariableMutationType.REMOVE_INDEX, index)
 
-    def remove_key(self, key: object) -> "Expression":
+    def remove_key(self, key: object) -> Expression:
         """A JSON object or map without this key."""
         return _compute(self, VariableMutationType.REMOVE_KEY, key)
 
-    def size(self) -> "Expression":
+    def size(self) -> Expression:
         """The length of a string or a list."""
         operand = VariableAssignment.SizeOf(operand=self._assignment)
         return Expression(VariableAssignment(size_of=operand), VariableType.INT, [self])
 
-    def __add__(self, other: object) -> "Expression":
+    def __add__(self, other: object) -> Expression:
         return _plus(self, other)
 
-    def __radd__(self, other: object) -> "Expression":
+    def __radd__(self, other: object) -> Expression:
         return _plus(other, self)
 
     __sub__ = subtract
 
-    def __rsub__(self, other: object) -> "Expression":
+    def __rsub__(self, other: object) -> Expression:
         return _compute(other, VariableMutationType.SUBTRACT, self)
 
     __mul__ = multiply
 
-    def __rmul__(self, other: object) -> "Expression":
+    def __rmul__(self, other: object) -> Expression:
         return _compute(other, VariableMutationType.MULTIPLY, self)
 
-    def __truediv__(self, other: object) -> "Expression":
+    def __truediv__(self, other: object) -> Expression:
         return _quotient(self, other)
 
-    def __rtruediv__(self, other: object) -> "Expression":
+    def __rtruediv__(self, other: object) -> Expression:
         return _quotient(other, self)
 
     __pow__ = pow
 
-    def __rpow__(self, other: object) -> "Expression":
+    def __rpow__(self, other: object) -> Expression:
         return _compute(other, VariableMutationType.POW, self)
 
     # Conditions
 
-    def do_and(self, other: object) -> "Expression":
+    def do_and(self, other: object) -> Expression:
         """Logical AND. Both operands are evaluated."""
         return _compute(self, VariableMutationType.AND, other, VariableType.BOOL)
 
-    def do_or(self, other: object) -> "Expression":
+    def do_or(self, other: object) -> Expression:
         """Logical OR. Both operands are evaluated."""
         return _compute(self, VariableMutationType.OR, other, VariableType.BOOL)
 
-    def is_less_than(self, other: object) -> "Comparison":
+    def is_less_than(self, other: object) -> Comparison:
         """Whether the value is less than `other`."""
         return Comparison(self, Comparator.LESS_THAN, other)
 
-    def is_less_than_eq(self, other: object) -> "Comparison":
+    def is_less_than_eq(self, other: object) -> Comparison:
         """Whether the value is less than or equal to `other`."""
         return Comparison(self, Comparator.LESS_THAN_EQ, other)
 
-    def is_greater_than(self, other: object) -> "Comparison":
+    def is_greater_than(self, other: object) -> Comparison:
         """Whether the value is greater than `other`."""
         return Comparison(self, Comparator.GREATER_THAN, other)
 
-    def is_greater_than_eq(self, other: object) -> "Comparison":
+    def is_greater_than_eq(self, other: object) -> Comparison:
         """Whether the value is greater than or equal to `other`."""
         return Comparison(self, Comparator.GREATER_THAN_EQ, other)
 
-    def is_equal_to(self, other: object) -> "Comparison":
+    def is_equal_to(self, other: object) -> Comparison:
         """Whether the value equals `other`. None matches a variable without a value."""
         return Comparison(self, Comparator.EQUALS, other)
 
-    def is_not_equal_to(self, other: object) -> "Comparison":
+    def is_not_equal_to(self, other: object) -> Comparison:
         """Whether the value differs from `other`. None matches a variable without a value."""
         return Comparison(self, Comparator.NOT_EQUALS, other)
 
-    def is_in(self, container: object) -> "Comparison":
+    def is_in(self, container: object) -> Comparison:
         """Whether the value is an item of a list, or a key of a JSON object."""
         return Comparison(self, Comparator.IN, container)
 
-    def is_not_in(self, container: object) -> "Comparison":
+    def is_not_in(self, container: object) -> Comparison:
         """The negation of `is_in`."""
         return Comparison(self, Comparator.NOT_IN, container)
 
-    def does_contain(self, item: object) -> "Comparison":
+    def does_contain(self, item: object) -> Comparison:
         """Whether `item` is in this list, or a key of this JSON object."""
         return Comparison(item, Comparator.IN, self)
 
-    def does_not_contain(self, item: object) -> "Comparison":
+    def does_not_contain(self, item: object) -> Comparison:
         """The negation of `does_contain`."""
         return Comparison(item, Comparator.NOT_IN, self)
 
@@ -237,46 +237,46 @@ class Expression:
 
     # `==` must not fall back to Python's identity, or `do_if(x == 3, …)` would compile to a literal `false`. `object`
     # declares these methods as returning bool, hence the type ignores.
-    def __eq__(self, other: object) -> "Comparison":  # type: ignore[override]
+    def __eq__(self, other: object) -> Comparison:  # type: ignore[override]
         return self.is_equal_to(other)
 
-    def __ne__(self, other: object) -> "Comparison":  # type: ignore[override]
+    def __ne__(self, other: object) -> Comparison:  # type: ignore[override]
         return self.is_not_equal_to(other)
 
     # Conversions
 
-    def cast_to(self, target: VariableType) -> "Expression":
+    def cast_to(self, target: VariableType) -> Expression:
         """The value as another primitive type. The run fails if it cannot be converted."""
         made = VariableAssignment()
         made.CopyFrom(self._assignment)
         made.target_type.CopyFrom(TypeDefinition(primitive_type=target))
         return Expression(made, target, [self])
 
-    def cast_to_int(self) -> "Expression":
+    def cast_to_int(self) -> Expression:
         """Converts to INT. A DOUBLE is truncated, and a string is parsed."""
         return self.cast_to(VariableType.INT)
 
-    def cast_to_double(self) -> "Expression":
+    def cast_to_double(self) -> Expression:
         """Converts an INT or a string to DOUBLE."""
         return self.cast_to(VariableType.DOUBLE)
 
-    def cast_to_str(self) -> "Expression":
+    def cast_to_str(self) -> Expression:
         """Converts a number, a BOOL or an id to STR."""
         return self.cast_to(VariableType.STR)
 
-    def cast_to_bool(self) -> "Expression":
+    def cast_to_bool(self) -> Expression:
         """Converts the string `true` or `false` to BOOL."""
         return self.cast_to(VariableType.BOOL)
 
-    def cast_to_bytes(self) -> "Expression":
+    def cast_to_bytes(self) -> Expression:
         """Encodes a string as UTF-8."""
         return self.cast_to(VariableType.BYTES)
 
-    def cast_to_wf_run_id(self) -> "Expression":
+    def cast_to_wf_run_id(self) -> Expression:
         """Parses a run id from a string (`parent_child`)."""
         return self.cast_to(VariableType.WF_RUN_ID)
 
-    def cast_to_timestamp(self) -> "Expression":
+    def cast_to_timestamp(self) -> Expression:
         """Declares that the value, such as the result of a JSONPath, is a TIMESTAMP. No other type converts to one."""
         return self.cast_to(VariableType.TIMESTAMP)
 
@@ -297,7 +297,7 @@ class Comparison(Expression):
         sides = VariableAssignment.Expression(lhs=assignment_of(left), comparator=comparator, rhs=assignment_of(right))
         super().__init__(VariableAssignment(expression=sides), VariableType.BOOL, [left, right])
 
-    def negate(self) -> "Comparison":
+    def negate(self) -> Comparison:
         """Returns the opposite comparison, such as `>=` for `<`."""
         negated = copy.copy(self)
         negated._assignment = VariableAssignment()
@@ -384,7 +384,7 @@ def condition_of(value: object) -> VariableAssignment:
     return assignment_of(value)
 
 
-def _compute(left: object, kind: VariableMutationType, right: object, type: "VariableType | None" = None) -> Expression:
+def _compute(left: object, kind: VariableMutationType, right: object, type: VariableType | None = None) -> Expression:
     sides = VariableAssignment.Expression(lhs=assignment_of(left), mutation_type=kind, rhs=assignment_of(right))
     return Expression(VariableAssignment(expression=sides), type, [left, right])
 
@@ -403,5 +403,5 @@ def _quotient(left: object, right: object) -> Expression:
     return _compute(left, VariableMutationType.DIVIDE, right, VariableType.DOUBLE)
 
 
-def _type_of(value: object) -> "VariableType | None":
+def _type_of(value: object) -> VariableType | None:
     return value.type if isinstance(value, Expression) else None

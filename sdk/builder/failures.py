@@ -13,7 +13,7 @@ Handler = Callable[..., object]
 Register = Callable[[str, Handler], str]
 
 
-def errors(error_type: "LHErrorType | None") -> FailureHandlerDef:
+def errors(error_type: LHErrorType | None) -> FailureHandlerDef:
     """Catches one kind of technical error, or all: timeouts, failed tasks, values that cannot be converted."""
     if error_type is None:
         return FailureHandlerDef(any_failure_of_type=FailureHandlerDef.FAILURE_TYPE_ERROR)
@@ -45,21 +45,19 @@ class WaitForThreadsOutput(NodeOutput):
         self._node = node
         self._register = register
 
-    def handle_exception_on_child(self, handler: Handler, exception_name: str | None = None) -> "WaitForThreadsOutput":
+    def handle_exception_on_child(self, handler: Handler, exception_name: str | None = None) -> WaitForThreadsOutput:
         """Runs `handler` for a child that fails with this business error, or with any if no name is given."""
         return self._handle(f"exn-handler-{self.node_name}", handler, exceptions(exception_name))
 
-    def handle_error_on_child(
-        self, handler: Handler, error_type: "LHErrorType | None" = None
-    ) -> "WaitForThreadsOutput":
+    def handle_error_on_child(self, handler: Handler, error_type: LHErrorType | None = None) -> WaitForThreadsOutput:
         """Runs `handler` for a child that fails with this technical error, or with any if none is given."""
         return self._handle(f"error-handler-{self.node_name}", handler, errors(error_type))
 
-    def handle_any_failure_on_child(self, handler: Handler) -> "WaitForThreadsOutput":
+    def handle_any_failure_on_child(self, handler: Handler) -> WaitForThreadsOutput:
         """Runs `handler` for a child that failed in any way."""
         return self._handle(f"failure-handler-{self.node_name}-ANY_FAILURE", handler, FailureHandlerDef())
 
-    def _handle(self, thread: str, handler: Handler, failure: FailureHandlerDef) -> "WaitForThreadsOutput":
+    def _handle(self, thread: str, handler: Handler, failure: FailureHandlerDef) -> WaitForThreadsOutput:
         failure.handler_spec_name = self._register(thread + name_suffix(failure), handler)
         self._node.per_thread_failure_handlers.append(failure)
         return self

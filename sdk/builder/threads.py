@@ -78,7 +78,7 @@ class WorkflowScope(Protocol):
     task_defaults: TaskDefaults
     tasks_without_retries: list[str]
 
-    def current_thread(self) -> "ThreadBuilder": ...
+    def current_thread(self) -> ThreadBuilder: ...
 
     def add_thread(self, name: str, function: ThreadFunction) -> str: ...
 
@@ -102,7 +102,7 @@ class SpawnedThreads:
         self.threads = threads
 
     @classmethod
-    def from_list(cls, *spawned: SpawnedThread) -> "SpawnedThreads":
+    def from_list(cls, *spawned: SpawnedThread) -> SpawnedThreads:
         """Combines threads that were started individually."""
         threads = [WaitForThreadsNode.ThreadToWaitFor(thread_run_number=assignment_of(one.number)) for one in spawned]
         return cls(WaitForThreadsNode(threads=WaitForThreadsNode.ThreadsToWaitFor(threads=threads)))
@@ -111,7 +111,7 @@ class SpawnedThreads:
 class SpawnedChildWf:
     """A child run that was started by the RUN_CHILD_WF node named `node_name`."""
 
-    def __init__(self, node_name: str, thread: "ThreadBuilder") -> None:
+    def __init__(self, node_name: str, thread: ThreadBuilder) -> None:
         self.node_name = node_name
         self.thread = thread
 
@@ -346,7 +346,7 @@ class ThreadBuilder:
 
     def do_if(
         self, condition: Expression, body: ThreadFunction, else_body: ThreadFunction | None = None
-    ) -> IfStatement["ThreadBuilder"]:
+    ) -> IfStatement[ThreadBuilder]:
         """Runs the steps of `body` if the condition is true. Chain `.do_else_if(…)` and `.do_else(…)` to it."""
         statement: IfStatement[ThreadBuilder] = IfStatement(self._graph, self, condition_of(condition), body)
         if else_body is not None:
@@ -360,7 +360,7 @@ class ThreadBuilder:
 
     # Failures and interrupts
 
-    def handle_error(self, node: NodeOutput, handler: ThreadFunction, error_type: "LHErrorType | None" = None) -> None:
+    def handle_error(self, node: NodeOutput, handler: ThreadFunction, error_type: LHErrorType | None = None) -> None:
         """Runs `handler` and continues if the step fails with this technical error, or with any if none is given."""
         self._handle(node, handler, errors(error_type), "-FAILURE_TYPE_ERROR")
 

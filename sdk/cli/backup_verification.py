@@ -76,7 +76,7 @@ def verify(
     try:
         with _exit_at_sigterm():
             found = list(_verifier()(source, to, PrivateKeys(key_file or ())))
-    except (MissingKey, SettingError):  # They say nothing about the backup.
+    except MissingKey, SettingError:  # They say nothing about the backup.
         raise
     except Exception as error:  # A bug in the replay would stop a restore too.
         report(problem=str(error) or repr(error))

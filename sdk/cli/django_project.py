@@ -81,7 +81,7 @@ def _default_settings(script: Path) -> str | None:
     """Reads the `os.environ.setdefault` that `startproject` writes. Running the script would run a command."""
     try:
         tree = ast.parse(script.read_bytes())
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return None
     for node in ast.walk(tree):
         match node:

@@ -48,7 +48,7 @@ def require_markers(types: Iterable[MarkedPlaces], name: str, given: str | Varia
     """
     try:
         document = json.loads(given) if isinstance(given, str) else document_of(given)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         if str(given).lstrip().startswith(("{", "[")):  # The parser names the mistake.
             return
         document = given

@@ -74,7 +74,7 @@ def diagnosed[C: Connection, Answer](operation: Callable[[C], Awaitable[Answer]]
     async def asked(client: C) -> Answer:
         try:
             await client.call("GetServerVersion", Empty(), LittleHorseVersion, timeout_s=ANSWER_S)
-        except (Unavailable, DeadlineExceeded):
+        except Unavailable, DeadlineExceeded:
             raise KonikError(await _diagnose(client)) from None
         return await operation(client)
 
@@ -89,7 +89,7 @@ async def _diagnose(client: Connection) -> str:
         try:
             async with asyncio.timeout(STALE_READ_S):
                 await call(b"", metadata=(*await client.metadata(), ("konik-read", "stale")))
-        except (grpc.aio.AioRpcError, TimeoutError, TokenError):
+        except grpc.aio.AioRpcError, TimeoutError, TokenError:
             return False
         return True
 

@@ -64,7 +64,7 @@ def _matches(name: str, patterns: tuple[str, ...]) -> bool:
 def _parsed(file: Path) -> ast.Module:
     try:
         return ast.parse(file.read_bytes())
-    except (SyntaxError, ValueError):  # Importing the file reports the place.
+    except SyntaxError, ValueError:  # Importing the file reports the place.
         return ast.Module([], [])
 
 

@@ -57,7 +57,7 @@ def list_request(
     return ListAnswersRequest(since=since, until=until, user_id=user, wf_spec_name=workflow)
 
 
-async def page(client: "ApiClient", request: ListAnswersRequest, limit: int, after: str | None) -> AnswerPage:
+async def page(client: ApiClient, request: ListAnswersRequest, limit: int, after: str | None) -> AnswerPage:
     await require_konik(client, "The list of answers")
     found, following = await full_page(client, "ListAnswers", request, AnswerList, limit, after)
     return AnswerPage(list(map(_answered, found.results)), following)

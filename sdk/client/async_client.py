@@ -114,7 +114,7 @@ class Client(Connection):
         servers: str | Iterable[str] = "localhost:2023",
         *,
         tenant: str | None = None,
-        token: "Token | None" = None,
+        token: Token | None = None,
         credentials: grpc.ChannelCredentials | None = None,
         timeout_s: float | timedelta = TIMEOUT_S,
         clock: Clock | None = None,
@@ -181,7 +181,7 @@ class Client(Connection):
         """
         return await self.call("PutWfSpec", request, WfSpec)
 
-    def _on_tasks_registered(self, tasks: "Sequence[Task[Any]]", *, by_worker: bool) -> None:
+    def _on_tasks_registered(self, tasks: Sequence[Task[Any]], *, by_worker: bool) -> None:
         """Lets the test kit's client learn the functions of tasks, which no request contains."""
 
     @overload
@@ -398,15 +398,15 @@ class Client(Connection):
     @overload
     async def start[**P, R](
         self,
-        workflow: "WorkflowFunction[P, Coroutine[Any, Any, R]] | WithOptions[P, Coroutine[Any, Any, R]]",
+        workflow: WorkflowFunction[P, Coroutine[Any, Any, R]] | WithOptions[P, Coroutine[Any, Any, R]],
         /,
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> "Run[R]": ...
+    ) -> Run[R]: ...
     @overload
     async def start[**P, R](
-        self, workflow: "WorkflowFunction[P, R] | WithOptions[P, R]", /, *args: P.args, **kwargs: P.kwargs
-    ) -> "Run[R]": ...
+        self, workflow: WorkflowFunction[P, R] | WithOptions[P, R], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Run[R]: ...
     @overload
     async def start[**P, R](
         self, task: RepeatedTask[Callable[P, Coroutine[Any, Any, R]]], /, *args: P.args, **kwargs: P.kwargs
@@ -427,7 +427,7 @@ class Client(Connection):
     async def start[**P, R](
         self, task: Task[Callable[P, R]] | TaskStart[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Run[R]: ...
-    async def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> "Run[Any] | Schedule[Any]":
+    async def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> Run[Any] | Schedule[Any]:
         """Starts a run of a workflow or a task with these arguments, and returns without waiting for it.
 
         `buy.options(id=…, if_exists=…, delay=…)` chooses the run's id, or delays it. With `buy.every("0 8 * * *")`, it
@@ -495,10 +495,10 @@ class Client(Connection):
         return await find_runs(self, text, "" if workflow is None else standalone.name_of(workflow), limit)
 
     @overload
-    def run[R](self, workflow: Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> "Run[R]": ...
+    def run[R](self, workflow: Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> Run[R]: ...
     @overload
-    def run[R](self, workflow: Runnable[R], id: str | UUID) -> "Run[R]": ...
-    def run(self, workflow: Runnable[Any], id: str | UUID) -> "Run[Any]":
+    def run[R](self, workflow: Runnable[R], id: str | UUID) -> Run[R]: ...
+    def run(self, workflow: Runnable[Any], id: str | UUID) -> Run[Any]:
         """Returns the handle of a workflow's run, without calling the cluster.
 
         The handle's methods raise NotFound if no run has the id, and WorkflowError if it is a run of another workflow.
@@ -556,13 +556,13 @@ class Client(Connection):
         await self.put_correlated_event(str(key), event.name, value, guid=id, needs_receiver=needs_receiver)
 
     @overload
-    async def interrupt(self, run: "Run[Any] | str", event: Event[None], *, needs_receiver: bool = False) -> None: ...
+    async def interrupt(self, run: Run[Any] | str, event: Event[None], *, needs_receiver: bool = False) -> None: ...
     @overload
     async def interrupt[T](
-        self, run: "Run[Any] | str", event: Event[T], content: T, *, needs_receiver: bool = False
+        self, run: Run[Any] | str, event: Event[T], content: T, *, needs_receiver: bool = False
     ) -> None: ...
     async def interrupt(
-        self, run: "Run[Any] | str", event: Event[Any], content: Any = NO_CONTENT, *, needs_receiver: bool = False
+        self, run: Run[Any] | str, event: Event[Any], content: Any = NO_CONTENT, *, needs_receiver: bool = False
     ) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it.
 
@@ -578,7 +578,7 @@ class Client(Connection):
 
     async def forms(
         self,
-        run: "Run[Any] | str | None" = None,
+        run: Run[Any] | str | None = None,
         *,
         user: str | None = None,
         group: str | None = None,
@@ -669,7 +669,7 @@ class Client(Connection):
         await inbox.comment(self, FormId.parse(id), text, user)
 
     async def answer(
-        self, run: "Run[Any] | str", form: object, user: str | None = None, *, id: str | None = None
+        self, run: Run[Any] | str, form: object, user: str | None = None, *, id: str | None = None
     ) -> None:
         """Completes a run's form as the caller or `user`. Pass the `id` of the `OpenForm` that the user has seen.
 
@@ -802,7 +802,7 @@ class Client(Connection):
         incident: Incident,
         *,
         set: Mapping[str, object] | None = None,
-        rewind: "Step | None" = None,
+        rewind: Step | None = None,
         compensate: bool = False,
         migrate: bool = False,
         accept: Iterable[str] = (),

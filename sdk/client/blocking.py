@@ -6,6 +6,7 @@ overloads. A method that takes or returns a handle is therefore written by hand,
 """
 
 import inspect
+from annotationlib import Format, get_annotations
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, Concatenate
@@ -29,8 +30,8 @@ class Blocking:
             result: R = self.runner(owner)(call)
             return result
 
-        # `functools.wraps` would set `__wrapped__`. Later Pythons follow it in `Mock(spec=…)`, and make an AsyncMock.
-        for name in ("__module__", "__name__", "__qualname__", "__doc__", "__annotations__"):
+        # `functools.wraps` would set `__wrapped__`, which `Mock(spec=…)` follows, and it would make an AsyncMock.
+        for name in ("__module__", "__name__", "__qualname__", "__doc__", "__annotate__"):
             setattr(derived, name, getattr(method, name))
         vars(derived)["__signature__"] = inspect.signature(method)
         return derived
@@ -40,7 +41,7 @@ def parameters_of[F: Callable[..., Any]](method: Callable[..., Any]) -> Callable
     """Makes `inspect.signature` show the parameters of `method` for a function that passes its arguments on to it."""
 
     def decorate(function: F) -> F:
-        returns = function.__annotations__["return"]
+        returns = get_annotations(function, format=Format.FORWARDREF)["return"]
         function.__annotations__ = method.__annotations__ | {"return": returns}
         vars(function)["__signature__"] = inspect.signature(method).replace(return_annotation=returns)
         return function

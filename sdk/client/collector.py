@@ -477,7 +477,7 @@ def _objects_within(value: VariableValue) -> tuple[list[ObjectName], bool]:
         if marking is Marking.SEALED and can_nest(text):
             try:
                 inner, is_whole = _objects_within(message_of(content_of({marking.key: text}), is_in_struct=False))
-            except (SettingError, ValueAccessError):
+            except SettingError, ValueAccessError:
                 inner, is_whole = [], False
             names, is_complete = names + inner, is_complete and is_whole
     return names, is_complete

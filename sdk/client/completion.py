@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
 
-async def complete(client: "ApiClient", token: str, result: object, task: "Task[Any] | None") -> None:
+async def complete(client: ApiClient, token: str, result: object, task: Task[Any] | None) -> None:
     """Implements `Client.complete`."""
     sent = await owners.for_run(client, parse_token(token)[0].wf_run_id, partial(request, token, result, task))
     try:
@@ -36,7 +36,7 @@ async def complete(client: "ApiClient", token: str, result: object, task: "Task[
             raise
 
 
-async def _is_repeat(client: "ApiClient", report: ReportTaskRun) -> bool:
+async def _is_repeat(client: ApiClient, report: ReportTaskRun) -> bool:
     """Whether an earlier call has sent the same content. The cluster cannot tell, because the envelopes differ."""
     texts = (report.error.attributes, *(each.attributes for each in report.exception.causes))
     if any(envelopes_in(report.output)) or any(envelopes_in(report.exception.content)) or any(map(has_envelope, texts)):
@@ -52,7 +52,7 @@ def _outcome(of: TaskAttempt | ReportTaskRun) -> tuple[object, ...]:
     return of.status, raised.name, raised.message, raised.attributes, message_of(of.error), *contents
 
 
-def request(token: str, result: object, task: "Task[Any] | None") -> CompleteTaskRequest:
+def request(token: str, result: object, task: Task[Any] | None) -> CompleteTaskRequest:
     """Raises ValueConversionError for a malformed token, and for a result that cannot be sent or does not fit."""
     id, signature = parse_token(token)
     traits, declared = traits_of(token), object if task is None else task.returns

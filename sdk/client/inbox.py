@@ -125,14 +125,14 @@ def list_request(
     )
 
 
-async def page(client: "ApiClient", request: ListFormsRequest, limit: int, after: str | None) -> InboxPage:
+async def page(client: ApiClient, request: ListFormsRequest, limit: int, after: str | None) -> InboxPage:
     found, following = await full_page(client, "ListForms", request, FormList, limit, after)
     forms = list(map(open_forms.summary, found.results))
     return InboxPage(forms, following, None if after else found.count, found.is_count_capped)
 
 
 async def full_page[Page: (FormList, AnswerList)](
-    client: "ApiClient", method: str, request: Any, page_type: type[Page], limit: int, after: str | None
+    client: ApiClient, method: str, request: Any, page_type: type[Page], limit: int, after: str | None
 ) -> tuple[Page, str | None]:
     """Returns a page and its `next`. The cluster may end a page early, so this asks until it is full or the last."""
     try:
@@ -148,7 +148,7 @@ async def full_page[Page: (FormList, AnswerList)](
     return found, urlsafe_b64encode(last.bookmark).decode() or None
 
 
-async def details(client: "ApiClient", id: FormId, user: str | None) -> FormDetails:
+async def details(client: ApiClient, id: FormId, user: str | None) -> FormDetails:
     form = await open_forms.get(client, id, user)
     task, order = form.user_task_run, [each.name for each in form.fields]
     found = FormDetails(
@@ -166,7 +166,7 @@ async def details(client: "ApiClient", id: FormId, user: str | None) -> FormDeta
     return _as_vote(found, form, await _reader_name(client, user)) if form.HasField("vote") else found
 
 
-async def _reader_name(client: "ApiClient", user: str | None) -> str:
+async def _reader_name(client: ApiClient, user: str | None) -> str:
     return user or (await client.call("GetCaller", Empty(), Caller)).name
 
 
@@ -204,7 +204,7 @@ def _comments(task: UserTaskRun) -> list[FormComment]:
     return list(found.values())
 
 
-async def claim(client: "ApiClient", id: FormId, user: str | None) -> None:
+async def claim(client: ApiClient, id: FormId, user: str | None) -> None:
     user = await user_or_caller(client, user)
     task = await stored_task(client, id, user)
     if task.status == ASSIGNED and is_for(task, user):
@@ -219,7 +219,7 @@ async def claim(client: "ApiClient", id: FormId, user: str | None) -> None:
         raise
 
 
-async def release(client: "ApiClient", id: FormId, user: str | None) -> None:
+async def release(client: ApiClient, id: FormId, user: str | None) -> None:
     user = await user_or_caller(client, user)
     task = await stored_task(client, id, user)
     if task.status == ASSIGNED and not is_for(task, user):
@@ -229,7 +229,7 @@ async def release(client: "ApiClient", id: FormId, user: str | None) -> None:
 
 
 async def move(
-    client: "ApiClient", id: FormId, absent: str, user: str | None, group: str | None, reason: str = ""
+    client: ApiClient, id: FormId, absent: str, user: str | None, group: str | None, reason: str = ""
 ) -> bool:
     """Takes a form away from the absent user. Returns False if that user no longer has it."""
     task = await stored_task(client, id, absent)
@@ -238,9 +238,7 @@ async def move(
     return is_theirs
 
 
-async def _pass_on(
-    client: "ApiClient", task: UserTaskRun, user: str | None, group: str | None, reason: str = ""
-) -> None:
+async def _pass_on(client: ApiClient, task: UserTaskRun, user: str | None, group: str | None, reason: str = "") -> None:
     """Replaces the form's user. Without a `group`, the form keeps its own."""
     if not (user or group or task.user_group):
         raise _not_possible(f"the form {FormId.of(task)} has no group to return to; assign it to a user or a group")
@@ -248,7 +246,7 @@ async def _pass_on(
 
 
 async def send_assignment(
-    client: "ApiClient",
+    client: ApiClient,
     task: UserTaskRun,
     user: str | None,
     group: str | None,
@@ -266,24 +264,24 @@ async def send_assignment(
     await client.call("AssignUserTaskRun", request, Empty)
 
 
-async def save(client: "ApiClient", id: FormId, draft: object, user: str | None) -> None:
+async def save(client: ApiClient, id: FormId, draft: object, user: str | None) -> None:
     asked = open_forms.Asked.of(await open_forms.get_for(client, id, user))
     await send_draft(client, asked.task, await open_forms.results_of(client, id, draft, asked), user)
 
 
-async def send_draft(client: "ApiClient", task: UserTaskRun, draft: dict[str, VariableValue], user: str | None) -> None:
+async def send_draft(client: ApiClient, task: UserTaskRun, draft: dict[str, VariableValue], user: str | None) -> None:
     user = await user_or_caller(client, user)
     request = SaveUserTaskRunProgressRequest(user_task_run_id=task.id, results=draft, user_id=user)
     await client.call("SaveUserTaskRunProgress", request, UserTaskRun)
 
 
-async def comment(client: "ApiClient", id: FormId, text: str, user: str | None) -> None:
+async def comment(client: ApiClient, id: FormId, text: str, user: str | None) -> None:
     user, task = await user_or_caller(client, user), await stored_task(client, id)
     request = PutUserTaskRunCommentRequest(user_task_run_id=task.id, user_id=user, comment=text)
     await client.call("PutUserTaskRunComment", request, UserTaskRun)
 
 
-async def stored_task(client: "ApiClient", id: FormId, user: str | None = None) -> UserTaskRun:
+async def stored_task(client: ApiClient, id: FormId, user: str | None = None) -> UserTaskRun:
     """Only an answer carries the form's time. Before another command, this refuses the id of an earlier run's form."""
     return (await open_forms.get_for(client, id, user)).user_task_run
 

@@ -115,7 +115,7 @@ class StepCount:
 OnProgress = Callable[[Resolution], object]
 
 
-async def list_incidents(client: ApiClient, workflow: "WorkflowFunction[..., Any] | str | None") -> list[Incident]:
+async def list_incidents(client: ApiClient, workflow: WorkflowFunction[..., Any] | str | None) -> list[Incident]:
     """Returns the incidents of a workflow, or of all workflows, those with the most runs first.
 
     Raises WorkflowError for an unknown workflow, because an empty list would say that all is well.
@@ -254,7 +254,7 @@ async def repair_action(
     client: ApiClient,
     incident: Incident,
     values: Mapping[str, object] | None,
-    rewind: "repairs.Step | None",
+    rewind: repairs.Step | None,
     compensate: bool,
     migrate: bool,
     accept: Iterable[str],
@@ -319,7 +319,7 @@ def _resolution(job: BulkJob) -> Resolution:
     )
 
 
-async def step_counts(client: ApiClient, workflow: "WorkflowFunction[..., Any] | str") -> list[StepCount]:
+async def step_counts(client: ApiClient, workflow: WorkflowFunction[..., Any] | str) -> list[StepCount]:
     """Returns the steps that have runs, by version and then by source line."""
     name = _name_of(workflow)
     if not (found := await versions(client, name)):
@@ -351,7 +351,7 @@ def _unknown(workflow: str) -> WorkflowError:
     return WorkflowError(f"no workflow named {name} is registered; `konik search wfSpec` lists those that are")
 
 
-def _name_of(workflow: "WorkflowFunction[..., Any] | str") -> str:
+def _name_of(workflow: WorkflowFunction[..., Any] | str) -> str:
     return workflow if isinstance(workflow, str) else workflow.name
 
 

@@ -18,7 +18,7 @@ from konik.sdk.transport.statuses import client_closed
 class _Running(NamedTuple):
     loop: asyncio.AbstractEventLoop
     thread: native_threads.Thread
-    finalizer: "finalize[Any, Any]"
+    finalizer: finalize[Any, Any]
     """Stops the loop if the client is dropped without being closed."""
 
 

@@ -56,7 +56,7 @@ class MarkedPlaces:
         """Whether the type or any part of it is marked."""
         return self._is_marked(self._type)
 
-    def field(self, name: str) -> "MarkedPlaces":
+    def field(self, name: str) -> MarkedPlaces:
         """Returns the places in one field of a record."""
         return MarkedPlaces(Described(UnionOf(tuple(self._inside(self._type, name))), self._classes))
 
@@ -158,7 +158,7 @@ class MarkedPlaces:
             yield from self._problems(f"{path}[{index}]", each, types[index])
 
 
-def require_searchable(workflow: "WorkflowFunction[..., Any]", paths: Collection[str]) -> None:
+def require_searchable(workflow: WorkflowFunction[..., Any], paths: Collection[str]) -> None:
     """Raises InvalidArgument for a marked path, as the cluster would after it has seen the value."""
     if paths:
         hints = get_type_hints(workflow.function, include_extras=True)

@@ -146,7 +146,7 @@ def completion(form: UserTaskRun) -> UserTaskEvent:
     return next((each for each in form.events if each.HasField("completed")), UserTaskEvent())
 
 
-async def user_or_caller(client: "ApiClient", user: str | None) -> str:
+async def user_or_caller(client: ApiClient, user: str | None) -> str:
     """Raises InvalidArgument if there is neither."""
     if user is not None:
         return user
@@ -157,20 +157,20 @@ async def user_or_caller(client: "ApiClient", user: str | None) -> str:
     return caller.name
 
 
-async def get(client: "ApiClient", id: FormId, user: str | None = None) -> Form:
+async def get(client: ApiClient, id: FormId, user: str | None = None) -> Form:
     """Unlike `read`, it is also for people. Raises NotFound."""
     request = GetFormRequest(user_task_run_id=id.task, user_id=user, as_voter=True)
     request.scheduled_time.FromMilliseconds(id.scheduled_ms)
     return await client.call("GetForm", request, Form)
 
 
-async def get_for(client: "ApiClient", id: FormId, user: str | None) -> Form:
+async def get_for(client: ApiClient, id: FormId, user: str | None) -> Form:
     """Returns the form on which the user acts. Naming another user needs READ, so it does that only for a vote."""
     form = await get(client, id)
     return await get(client, id, user) if form.is_seat and user else form
 
 
-async def read_asked(client: "ApiClient", id: FormId, user: str | None = None) -> Asked:
+async def read_asked(client: ApiClient, id: FormId, user: str | None = None) -> Asked:
     """Reads a form for any caller. Of a vote, it reads the user's seat. Raises NotFound or PermissionDenied."""
     try:
         task, definition = await read(client, id), None
@@ -185,7 +185,7 @@ async def read_asked(client: "ApiClient", id: FormId, user: str | None = None) -
     return Asked(task, definition)
 
 
-async def read(client: "ApiClient", id: FormId) -> UserTaskRun:
+async def read(client: ApiClient, id: FormId) -> UserTaskRun:
     """Returns the form, which may have ended. Raises NotFound."""
     with suppress(NotFound):
         form = await client.call("GetUserTaskRun", id.task, UserTaskRun)
@@ -198,7 +198,7 @@ async def read(client: "ApiClient", id: FormId) -> UserTaskRun:
     raise not_found(f"the form {id} no longer exists, because its run or its step was deleted. List the forms again")
 
 
-async def complete(client: "ApiClient", id: FormId, form: object, user: str) -> None:
+async def complete(client: ApiClient, id: FormId, form: object, user: str) -> None:
     """Completes a form with the fields of a record or a dict."""
     if is_dict(form):
         described = Asked.of(await get_for(client, id, user))
@@ -213,7 +213,7 @@ async def complete(client: "ApiClient", id: FormId, form: object, user: str) -> 
     await _submit_record(client, id, results, user)
 
 
-async def _submit_record(client: "ApiClient", id: FormId, results: dict[str, VariableValue], user: str) -> None:
+async def _submit_record(client: ApiClient, id: FormId, results: dict[str, VariableValue], user: str) -> None:
     """Leaves None out where the form lacks the field, or refuses NULL, as one from an earlier release does."""
     try:
         await submit(client, id, results, user)
@@ -224,7 +224,7 @@ async def _submit_record(client: "ApiClient", id: FormId, results: dict[str, Var
         await _submit_record(client, id, {name: results[name] for name in results if name not in nones}, user)
 
 
-async def results_of(client: "ApiClient", id: FormId, form: object, asked: Asked | None) -> dict[str, VariableValue]:
+async def results_of(client: ApiClient, id: FormId, form: object, asked: Asked | None) -> dict[str, VariableValue]:
     """Converts a record, or a dict if `asked` has its schema. Raises InvalidArgument."""
     run, definition = id.task.wf_run_id, None
     if asked is not None:
@@ -268,7 +268,7 @@ def check_patterns(form: UserTaskRun, schema: str, results: dict[str, VariableVa
 
 
 async def submit(
-    client: "ApiClient", id: FormId, results: dict[str, VariableValue], user: str, *, is_strict: bool = False
+    client: ApiClient, id: FormId, results: dict[str, VariableValue], user: str, *, is_strict: bool = False
 ) -> None:
     """Sends an answer. Raises FailedPrecondition if the form has ended, unless it has this answer already."""
     request = CompleteUserTaskRunRequest(user_task_run_id=id.task, results=results, user_id=user)

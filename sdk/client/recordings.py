@@ -56,7 +56,7 @@ class Recording:
     tasks: list[TaskRun]
     events: list[ExternalEvent]
     forms: list[UserTaskRun]
-    children: "list[Recording]" = field(default_factory=list)
+    children: list[Recording] = field(default_factory=list)
 
     def require_complete(self) -> None:
         """Raises ValueError if the run, or a child, has restarted, switched, or dropped a part of its history."""
@@ -91,7 +91,7 @@ class Recording:
         return {"run": MessageToDict(self.run), "changed": self.changed, **lists, "children": children}
 
     @classmethod
-    def from_json(cls, text: str) -> "Recording":
+    def from_json(cls, text: str) -> Recording:
         """Raises ValueError if the text is not a recording."""
         try:
             return cls._from_dict(parse_json(text.removeprefix("\ufeff")))
@@ -101,7 +101,7 @@ class Recording:
             raise ValueError(f"not a recording, as `konik record RUN FILE` writes it: {cause}") from None
 
     @classmethod
-    def from_file(cls, file: Path) -> "Recording":
+    def from_file(cls, file: Path) -> Recording:
         """Raises ValueError if the file is not a recording, and OSError."""
         try:
             return cls.from_json(read_text(file.expanduser()))
@@ -109,7 +109,7 @@ class Recording:
             raise ValueError(f"{file}: {error}") from None
 
     @classmethod
-    def _from_dict(cls, read: dict[str, Any]) -> "Recording":
+    def _from_dict(cls, read: dict[str, Any]) -> Recording:
         lists: dict[str, Any] = {
             name: [parse_message(each, kind()) for each in read[name]] for name, kind in LISTS.items()
         }
@@ -137,7 +137,7 @@ def dropped_steps(steps: Iterable[NodeRun]) -> int:
     return sum(max(each) + 1 - len(each) for each in positions.values())
 
 
-async def record(client: "ApiClient", id: WfRunId) -> Recording:
+async def record(client: ApiClient, id: WfRunId) -> Recording:
     """Reads everything that is needed to replay a run. Raises NotFound if the run does not exist."""
     run = await client.get_wf_run(id)
     spec = await client.call("GetWfSpec", run.wf_spec_id, WfSpec)
@@ -154,7 +154,7 @@ async def record(client: "ApiClient", id: WfRunId) -> Recording:
     )
 
 
-async def assigned_variables(client: "ApiClient", id: WfRunId) -> list[Variable]:
+async def assigned_variables(client: ApiClient, id: WfRunId) -> list[Variable]:
     """The variables of thread 0. An input that is not among the `changed_variables` has the value that it was given."""
     request = ListVariablesRequest(wf_run_id=id, as_assigned=True)
     found: list[Variable] = await every_page(client, "ListVariables", request, VariableList)

@@ -36,7 +36,7 @@ class Family(NamedTuple):
     forms: list[UserTaskRun]
 
 
-async def family_of(client: "ApiClient", run: WfRunId) -> Family:
+async def family_of(client: ApiClient, run: WfRunId) -> Family:
     forms = await of_run(client, run)
     children = [child async for child in descendants(client, run)]
     for child in children:
@@ -44,11 +44,11 @@ async def family_of(client: "ApiClient", run: WfRunId) -> Family:
     return Family([run, *children], forms)
 
 
-async def of_run(client: "ApiClient", run: WfRunId) -> list[UserTaskRun]:
+async def of_run(client: ApiClient, run: WfRunId) -> list[UserTaskRun]:
     return await every_page(client, "ListUserTaskRuns", ListUserTaskRunRequest(wf_run_id=run), UserTaskRunList)
 
 
-async def _search(client: "ApiClient", user: str | None, group: str | None) -> list[UserTaskRun]:
+async def _search(client: ApiClient, user: str | None, group: str | None) -> list[UserTaskRun]:
     """Returns at least the open forms of that user and that group."""
     if not await is_konik(client):
         return await _search_littlehorse(client, user, group)
@@ -64,7 +64,7 @@ async def _search(client: "ApiClient", user: str | None, group: str | None) -> l
     return [found[id] for id in sorted(found, key=lambda id: (found[id].status, id))]
 
 
-async def _search_littlehorse(client: "ApiClient", user: str | None, group: str | None) -> list[UserTaskRun]:
+async def _search_littlehorse(client: ApiClient, user: str | None, group: str | None) -> list[UserTaskRun]:
     found: dict[bytes, UserTaskRun] = {}
     for status in OPEN:
         request = SearchUserTaskRunRequest(status=status, user_id=user, user_group=group)
@@ -85,7 +85,7 @@ def is_for(form: UserTaskRun, user: str) -> bool:
 
 
 async def listed(
-    client: "ApiClient", run: WfRunId | None, user: str | None, group: str | None, *, children: bool
+    client: ApiClient, run: WfRunId | None, user: str | None, group: str | None, *, children: bool
 ) -> list[OpenForm]:
     """Implements `Client.forms`."""
     if run is None:
@@ -96,7 +96,7 @@ async def listed(
     return [form for form in forms if group in (None, form.group)]
 
 
-async def answer(client: "ApiClient", run: WfRunId, form: object, user: str, id: str | None) -> None:
+async def answer(client: ApiClient, run: WfRunId, form: object, user: str, id: str | None) -> None:
     """Implements `Client.answer`. The form is chosen once, so no retry of the command reaches a later one."""
     if id is None:
         if is_dict(form):
@@ -113,7 +113,7 @@ async def answer(client: "ApiClient", run: WfRunId, form: object, user: str, id:
     await complete(client, named, form, user)
 
 
-async def only_form(client: "ApiClient", family: Family, user: str) -> FormId:
+async def only_form(client: ApiClient, family: Family, user: str) -> FormId:
     """Returns the one form that the user can have seen. At least one of the forms must be open.
 
     Raises FailedPrecondition if there is, or has been, another. An answer could then be a double click on that one.
@@ -142,12 +142,12 @@ def _is_only_for_others(form: UserTaskRun, user: str) -> bool:
     return bool(assignees) and all(name and folded(name) != folded(user) for name in assignees)
 
 
-async def _has_every_form(client: "ApiClient", runs: list[WfRunId]) -> bool:
+async def _has_every_form(client: ApiClient, runs: list[WfRunId]) -> bool:
     """A restart, `keep_steps` and a later run with the same id all delete forms."""
     for id in runs:
         try:
             run = await client.call("GetWfRun", id, WfRun)
-        except (NotFound, PermissionDenied):
+        except NotFound, PermissionDenied:
             return False
         if run.generation or run.restarts or run.handlers_dropped or any(it.dropped_steps for it in run.thread_runs):
             return False

@@ -29,7 +29,7 @@ from konik.sdk.values.typedefs import masks_whole_value, structs_in
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import MetadataClient
 
-_PREPARED: "WeakKeyDictionary[MetadataClient, set[object]]" = WeakKeyDictionary()
+_PREPARED: WeakKeyDictionary[MetadataClient, set[object]] = WeakKeyDictionary()
 """The tasks and the `repr` of the limits that each client has made sure of."""
 
 
@@ -129,7 +129,7 @@ def _options_of(task: Task[Any], masked: list[str]) -> bytes:
     return TaskOptions(task=node, fields=sorted(fields), masked=masked).SerializeToString(deterministic=True)
 
 
-async def prepare(client: "MetadataClient", given: object) -> None:
+async def prepare(client: MetadataClient, given: object) -> None:
     """Registers a task that no worker has registered yet, and the limits of its start, if the client may.
 
     Without the permission, the cluster refuses a start that needed them. Raises WorkflowError for LittleHorse, and
@@ -155,7 +155,7 @@ async def prepare(client: "MetadataClient", given: object) -> None:
         prepared.add(repr(limit))
 
 
-async def register(client: "MetadataClient", task: Task[Any], *, force: bool = False) -> None:
+async def register(client: MetadataClient, task: Task[Any], *, force: bool = False) -> None:
     """Makes the task's signature known, so that its jobs are accepted before its first worker runs."""
     workflow, latest = _workflow_of(task.plain), None
     with suppress(PermissionDenied):

@@ -151,9 +151,9 @@ class SyncClient:
     @overload
     def start[**P, R](
         self, workflow: Repeated[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "SyncSchedule[R]": ...
+    ) -> SyncSchedule[R]: ...
     @overload
-    def start[**P, R](self, workflow: Repeated[P, R], /, *args: P.args, **kwargs: P.kwargs) -> "SyncSchedule[R]": ...
+    def start[**P, R](self, workflow: Repeated[P, R], /, *args: P.args, **kwargs: P.kwargs) -> SyncSchedule[R]: ...
     @overload
     def start[**P, R](
         self,
@@ -161,19 +161,19 @@ class SyncClient:
         /,
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> "SyncRun[R]": ...
+    ) -> SyncRun[R]: ...
     @overload
     def start[**P, R](
         self, workflow: WorkflowFunction[P, R] | WithOptions[P, R], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "SyncRun[R]": ...
+    ) -> SyncRun[R]: ...
     @overload
     def start[**P, R](
         self, task: RepeatedTask[Callable[P, Coroutine[Any, Any, R]]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "SyncSchedule[R]": ...
+    ) -> SyncSchedule[R]: ...
     @overload
     def start[**P, R](
         self, task: RepeatedTask[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "SyncSchedule[R]": ...
+    ) -> SyncSchedule[R]: ...
     @overload
     def start[**P, R](
         self,
@@ -181,12 +181,12 @@ class SyncClient:
         /,
         *args: P.args,
         **kwargs: P.kwargs,
-    ) -> "SyncRun[R]": ...
+    ) -> SyncRun[R]: ...
     @overload
     def start[**P, R](
         self, task: Task[Callable[P, R]] | TaskStart[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> "SyncRun[R]": ...
-    def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> "SyncRun[Any] | SyncSchedule[Any]":
+    ) -> SyncRun[R]: ...
+    def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> SyncRun[Any] | SyncSchedule[Any]:
         """Starts a run of a workflow or a task with these arguments, and returns without waiting for it.
 
         With `buy.every("0 8 * * *")`, it creates or updates a schedule instead.
@@ -201,10 +201,10 @@ class SyncClient:
         workflow: Startable[Coroutine[Any, Any, R]],
         items: Iterable[tuple[Any, ...]],
         /,
-    ) -> "list[SyncRun[R]]": ...
+    ) -> list[SyncRun[R]]: ...
     @overload
-    def start_many[R](self, workflow: Startable[R], items: Iterable[tuple[Any, ...]], /) -> "list[SyncRun[R]]": ...
-    def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> "list[SyncRun[Any]]":
+    def start_many[R](self, workflow: Startable[R], items: Iterable[tuple[Any, ...]], /) -> list[SyncRun[R]]: ...
+    def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> list[SyncRun[Any]]:
         """Starts one run for each tuple of arguments, in few requests, like `Client.start_many`."""
         # The items are read in this thread, because a generator may use its database connection.
         runs = self.wait_for(start_many(self._client, workflow, list(items)))
@@ -213,28 +213,28 @@ class SyncClient:
     @overload
     def runs[R](
         self, workflow: Runnable[Coroutine[Any, Any, R]], **filters: Unpack[RunFilters]
-    ) -> "Iterator[SyncRun[R]]": ...
+    ) -> Iterator[SyncRun[R]]: ...
     @overload
-    def runs[R](self, workflow: Runnable[R], **filters: Unpack[RunFilters]) -> "Iterator[SyncRun[R]]": ...
+    def runs[R](self, workflow: Runnable[R], **filters: Unpack[RunFilters]) -> Iterator[SyncRun[R]]: ...
     @takes_options
-    def runs(self, workflow: Runnable[Any], **filters: Unpack[RunFilters]) -> "Iterator[SyncRun[Any]]":
+    def runs(self, workflow: Runnable[Any], **filters: Unpack[RunFilters]) -> Iterator[SyncRun[Any]]:
         """Yields the runs of a workflow, the latest first. See `Client.runs` for the filters."""
         found = self._client.runs(workflow, **filters)
         return (SyncRun(self, run) for run in self.iterate(found))
 
     @overload
-    def run[R](self, workflow: Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> "SyncRun[R]": ...
+    def run[R](self, workflow: Runnable[Coroutine[Any, Any, R]], id: str | UUID) -> SyncRun[R]: ...
     @overload
-    def run[R](self, workflow: Runnable[R], id: str | UUID) -> "SyncRun[R]": ...
-    def run(self, workflow: Runnable[Any], id: str | UUID) -> "SyncRun[Any]":
+    def run[R](self, workflow: Runnable[R], id: str | UUID) -> SyncRun[R]: ...
+    def run(self, workflow: Runnable[Any], id: str | UUID) -> SyncRun[Any]:
         """Returns the handle of a workflow's run, without calling the cluster."""
         return SyncRun(self, self._client.run(workflow, id))
 
     @overload
-    def schedule[R](self, workflow: Runnable[Coroutine[Any, Any, R]], id: str) -> "SyncSchedule[R]": ...
+    def schedule[R](self, workflow: Runnable[Coroutine[Any, Any, R]], id: str) -> SyncSchedule[R]: ...
     @overload
-    def schedule[R](self, workflow: Runnable[R], id: str) -> "SyncSchedule[R]": ...
-    def schedule(self, workflow: Runnable[Any], id: str) -> "SyncSchedule[Any]":
+    def schedule[R](self, workflow: Runnable[R], id: str) -> SyncSchedule[R]: ...
+    def schedule(self, workflow: Runnable[Any], id: str) -> SyncSchedule[Any]:
         """Returns the handle of a workflow's schedule, without calling the cluster."""
         return SyncSchedule(self, self._client.schedule(workflow, id))
 
@@ -261,13 +261,13 @@ class SyncClient:
         self.wait_for(self._client.send(event, key, content, id=id, needs_receiver=needs_receiver))
 
     @overload
-    def interrupt(self, run: "SyncRun[Any] | str", event: Event[None], *, needs_receiver: bool = False) -> None: ...
+    def interrupt(self, run: SyncRun[Any] | str, event: Event[None], *, needs_receiver: bool = False) -> None: ...
     @overload
     def interrupt[T](
-        self, run: "SyncRun[Any] | str", event: Event[T], content: T, *, needs_receiver: bool = False
+        self, run: SyncRun[Any] | str, event: Event[T], content: T, *, needs_receiver: bool = False
     ) -> None: ...
     def interrupt(
-        self, run: "SyncRun[Any] | str", event: Event[Any], content: Any = NO_CONTENT, *, needs_receiver: bool = False
+        self, run: SyncRun[Any] | str, event: Event[Any], content: Any = NO_CONTENT, *, needs_receiver: bool = False
     ) -> None:
         """Sends an event to one run. It interrupts the run if the workflow has an `@interrupt` handler for it."""
         require_event(event)
@@ -279,7 +279,7 @@ class SyncClient:
 
     def forms(
         self,
-        run: "SyncRun[Any] | str | None" = None,
+        run: SyncRun[Any] | str | None = None,
         *,
         user: str | None = None,
         group: str | None = None,
@@ -289,9 +289,7 @@ class SyncClient:
         id = run if run is None or isinstance(run, str) else run.id
         return self.wait_for(self._client.forms(id, user=user, group=group, children=children))
 
-    def answer(
-        self, run: "SyncRun[Any] | str", form: object, user: str | None = None, *, id: str | None = None
-    ) -> None:
+    def answer(self, run: SyncRun[Any] | str, form: object, user: str | None = None, *, id: str | None = None) -> None:
         """Completes a run's form as `user`, like `Client.answer`. Pass the `id` of the form that the user has seen."""
         self.wait_for(self._client.answer(run if isinstance(run, str) else run.id, form, user, id=id))
 

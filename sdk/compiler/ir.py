@@ -22,22 +22,22 @@ class Thread:
     """One ThreadSpec: the workflow's body, a concurrent branch or an interrupt handler."""
 
     name: str
-    parent: "Thread | None" = None
+    parent: Thread | None = None
     body: Block = field(default_factory=list)
-    variables: list["Variable"] = field(default_factory=list)
+    variables: list[Variable] = field(default_factory=list)
     """The variables that users see. Temporaries are not listed."""
     is_handler: bool = False
-    result: "tuple[Variable, Any] | None" = None
+    result: tuple[Variable, Any] | None = None
     """The variable that a request's handler replies with, and the description of its type."""
     is_result_masked: bool = False
     returned: list[tuple[tree.Expression, Callable[[str], Exception]]] = field(default_factory=list)
     """The value of each `return` that gives the result or the reply, with what makes an error at its line."""
     has_steps: bool = False
-    deadline: "Variable | None" = None
+    deadline: Variable | None = None
     """The variable with the workflow's `deadline=`."""
     awaited: tree.Expression = None
     """For an asyncio task: the condition until which it stays at a failed step."""
-    undo_stack: "Variable | None" = None
+    undo_stack: Variable | None = None
     """The list of the compensations that are due if the thread fails. None if it can have none."""
     compensations: dict[str, Any] = field(default_factory=dict)
     """The calls that can be on that list, by the key that starts each entry."""
@@ -45,20 +45,20 @@ class Thread:
     """The locals of inlined functions, which each call unbinds first."""
     slots: int = 0
     """The number of temporaries in use. Each statement releases the slots that it took."""
-    rivals: list["Thread"] = field(default_factory=list)
+    rivals: list[Thread] = field(default_factory=list)
     """The threads of its group that run at the same time. It is among them if it runs once for each item."""
-    own_item: "Variable | None" = None
+    own_item: Variable | None = None
     """A variable that has another value for each of those items."""
-    assigned: set["Variable"] = field(default_factory=set)
+    assigned: set[Variable] = field(default_factory=set)
     """The variables of other threads that this handler or asyncio task assigns."""
-    mutated: set["Variable"] = field(default_factory=set)
+    mutated: set[Variable] = field(default_factory=set)
     """The variables of the workflow's body whose objects this handler changes."""
     is_asyncio: bool = False
     """Whether it is a coroutine of `gather` or of a TaskGroup, an asyncio task, or the code beside such tasks."""
-    handover: "Variable | None" = None
+    handover: Variable | None = None
     """In the body of a workflow with semaphores: a list with the `_resumed` of the latest waiter to get a slot."""
 
-    def is_within(self, other: "Thread") -> bool:
+    def is_within(self, other: Thread) -> bool:
         return self is other or (self.parent is not None and self.parent.is_within(other))
 
 
@@ -74,7 +74,7 @@ class Variable(tree.Computation, tree.Assignable):
     is_annotated: bool = False
     assigned_types: list[Any] = field(default_factory=list)
     """The types of the values that were assigned so far. Without an annotation, `type` is what they share."""
-    origin: "Variable | None" = None
+    origin: Variable | None = None
     """The variable whose object, or part of it, was last assigned to this one."""
     is_lasting: bool = False
     """Whether it is a temporary that outlives its statement."""

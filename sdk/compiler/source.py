@@ -7,8 +7,8 @@ does not matter. Notebooks work too, because IPython puts its cells into `lineca
 import ast
 import builtins
 import inspect
-import sys
 import textwrap
+from annotationlib import Format
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -109,13 +109,8 @@ def source_of_workflow(function: FunctionType) -> Source:
 
 
 def signature_of(function: Callable[..., Any]) -> inspect.Signature:
-    """From Python 3.14 on, `inspect.signature` evaluates annotations, which may name what only type checkers import."""
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format
-
-        return inspect.signature(function, annotation_format=Format.STRING)
-    else:
-        return inspect.signature(function)
+    """Leaves the annotations unevaluated, because they may name what only type checkers import."""
+    return inspect.signature(function, annotation_format=Format.STRING)
 
 
 def body_of(definition: Definition) -> list[ast.stmt]:

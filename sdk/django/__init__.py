@@ -78,7 +78,7 @@ class TaskBackend(BaseTaskBackend):
     if len(FRAMEWORKS) > 1:
         task_class: Any = cached_property[Any](lambda self: self._framework.base.Task)
 
-    def validate_task(self, task: "base.Task[..., Any]") -> None:
+    def validate_task(self, task: base.Task[..., Any]) -> None:
         if task.priority and not self.supports_priority:
             raise framework_of(task).invalid_task(
                 f"a priority needs the option 'concurrent' in TASKS[{self.alias!r}]['OPTIONS']. Set it to the number "
@@ -86,7 +86,7 @@ class TaskBackend(BaseTaskBackend):
             )
         framework_of(task).backend_class.validate_task(self, task)
 
-    def enqueue(self, task: "base.Task[..., Any]", args: Any, kwargs: Any) -> "base.TaskResult[Any]":
+    def enqueue(self, task: base.Task[..., Any], args: Any, kwargs: Any) -> base.TaskResult[Any]:
         self.validate_task(task)
         if (found := declared(task.module_path)) is None or found.func is not task.func:
             raise framework_of(task).invalid_task(
@@ -102,14 +102,14 @@ class TaskBackend(BaseTaskBackend):
         framework_of(task).signals.task_enqueued.send(type(self), task_result=result)
         return result
 
-    def get_result(self, result_id: str) -> "base.TaskResult[Any]":
+    def get_result(self, result_id: str) -> base.TaskResult[Any]:
         client, missing = shared_client(), self._framework.exceptions.TaskResultDoesNotExist(result_id)
         try:
             run = client.wait_for(client.client.get_wf_run(result_id))
             inputs = {each.id.name: each.value.str for each in client.wait_for(main_variables(client.client, run.id))}
             request = ListTaskRunsRequest(wf_run_id=run.id)
             task_runs = client.wait_for(client.client.call("ListTaskRuns", request, TaskRunList)).results
-        except (NotFound, InvalidArgument):
+        except NotFound, InvalidArgument:
             raise missing from None
         is_own = run.wf_spec_id.name.startswith(f"{TASK_PREFIX}{self._prefix}-") and {"function", "call"} <= set(inputs)
         if not is_own or (call := Call.loads(inputs["call"])).backend != self.alias:
@@ -161,7 +161,7 @@ def served_tasks(queues: Iterable[str] | None) -> list[tasks.Task[Any]]:
     return [task for each in backends for task in each._served(queues)]  # pyright: ignore[reportPrivateUsage]
 
 
-def _imported(path: str, framework: Framework) -> "base.Task[..., Any]":
+def _imported(path: str, framework: Framework) -> base.Task[..., Any]:
     """Returns the task of a result, which the reading process may not have imported yet. Raises InvalidTask."""
     module = path.rpartition(".")[0]
     if declared(path) is None and apps.get_containing_app_config(module) is not None:

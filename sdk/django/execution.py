@@ -138,7 +138,7 @@ def _is_final(error: BaseException, context: TaskContext, task_run: TaskRun) -> 
     return not isinstance(error, RetryAfter) and context.attempt_number + 1 >= task_run.total_attempts
 
 
-def _finish(sender: type, result: "base.TaskResult[Any]", status: base.TaskResultStatus) -> None:
+def _finish(sender: type, result: base.TaskResult[Any], status: base.TaskResultStatus) -> None:
     object.__setattr__(result, "status", status)
     object.__setattr__(result, "finished_at", timezone.now())
     # A receiver's error must not change the outcome.

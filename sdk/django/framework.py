@@ -51,18 +51,18 @@ else:
 __all__ = ["BaseTaskBackend", "base", "normalize_json"]
 
 
-def framework_of(task: "base.Task[..., Any]") -> Framework:
+def framework_of(task: base.Task[..., Any]) -> Framework:
     return next((each for each in FRAMEWORKS if isinstance(task, each.base.Task)), FRAMEWORKS[0])
 
 
-def declared(path: str) -> "base.Task[..., Any] | None":
+def declared(path: str) -> base.Task[..., Any] | None:
     """Returns the task with this dotted path. It imports nothing, because an import runs the module's code."""
     module, _, name = path.rpartition(".")
     found = getattr(sys.modules.get(module), "__dict__", {}).get(name)
     return found if _is_task(found) else None
 
 
-def declarations() -> "dict[str, base.Task[..., Any]]":
+def declarations() -> dict[str, base.Task[..., Any]]:
     """Returns the imported tasks, under each path that `declared` accepts."""
     modules = ((name, vars(each).copy()) for name, each in sys.modules.copy().items() if type(each) is ModuleType)
     return {f"{module}.{name}": each for module, names in modules for name, each in names.items() if _is_task(each)}

@@ -33,11 +33,11 @@ class Queue(Carrier):
     def functions(self) -> dict[str, bool]:
         return {path: path == task.module_path and self._declares(task) for path, task in declarations().items()}
 
-    def _declares(self, task: "base.Task[..., Any]") -> bool:
+    def _declares(self, task: base.Task[..., Any]) -> bool:
         return (task.backend, task.queue_name) == (self._alias, self.queue)
 
     async def start(
-        self, client: Client, declared: "base.Task[..., Any]", call: str, priority: int, delay: datetime | None
+        self, client: Client, declared: base.Task[..., Any], call: str, priority: int, delay: datetime | None
     ) -> str:
         """Starts a call, under its function's name if a worker has registered that. Returns the run's id."""
         path, limit = declared.module_path, self.permits[0].limit(priority=int(priority)) if priority else None

@@ -44,8 +44,8 @@ class Call:
 
 
 def result_of(
-    id: str, task: "base.Task[..., Any]", call: Call, task_run: TaskRun | None = None, run: WfRun | None = None
-) -> "base.TaskResult[Any]":
+    id: str, task: base.Task[..., Any], call: Call, task_run: TaskRun | None = None, run: WfRun | None = None
+) -> base.TaskResult[Any]:
     """A delayed run has no `task_run` yet. Without `run`, the task has not finished."""
     classes = framework_of(task).base
     statuses = classes.TaskResultStatus

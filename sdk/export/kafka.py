@@ -42,7 +42,7 @@ class Topics(NamedTuple):
     metadata: str
 
     @classmethod
-    def of(cls, cluster_id: str, tenant: str) -> "Topics":
+    def of(cls, cluster_id: str, tenant: str) -> Topics:
         """Raises SettingError if Kafka does not allow the names."""
         topics = cls(f"{cluster_id}_{tenant}_execution", f"{cluster_id}_{tenant}_metadata")
         if not _TOPIC_NAME.fullmatch(topics.execution):
@@ -69,7 +69,7 @@ class Kafka:
     def __str__(self) -> str:
         return f"the topics {self._topics.execution} and {self._topics.metadata}"
 
-    def send(self, change: Change) -> "asyncio.Future[None] | None":
+    def send(self, change: Change) -> asyncio.Future[None] | None:
         if change.kind == "gap" and not self._skips_gaps:
             raise ExportError(
                 "the subscription has a gap, which the topics cannot show to their consumers; "
@@ -143,7 +143,7 @@ class _Admin:
         new = NewTopic(topic, partitions, config=config)
         return await self._error_of(self._client.create_topics([new], request_timeout=START_TIMEOUT_S)[topic])
 
-    async def _error_of(self, answer: "Future[Any]") -> KafkaError | None:
+    async def _error_of(self, answer: Future[Any]) -> KafkaError | None:
         """Waits for an answer, and returns the broker's refusal. Raises ExportError if there is no connection."""
         while not answer.done():
             self._client.poll(0)

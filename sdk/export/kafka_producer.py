@@ -40,7 +40,7 @@ class Record:
     timestamp_ms: int
     lane: str
     """The records of a topic that have the same lane are kept in order. They must have the same partition."""
-    delivery: "asyncio.Future[None]" = field(default_factory=lambda: asyncio.get_running_loop().create_future())
+    delivery: asyncio.Future[None] = field(default_factory=lambda: asyncio.get_running_loop().create_future())
 
     @property
     def size(self) -> int:

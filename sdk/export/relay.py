@@ -38,7 +38,7 @@ class ExportError(KonikError):
 class Destination(Protocol):
     """A system that receives changes. `str` of it names it in the log, without credentials."""
 
-    def send(self, change: Change) -> "asyncio.Future[None] | None":
+    def send(self, change: Change) -> asyncio.Future[None] | None:
         """Starts the delivery, after those of the earlier changes with this key. None if the change is not exported.
 
         The future retries until the change is confirmed. It raises ExportError if retries cannot help.
@@ -96,7 +96,7 @@ async def export(
 class _Sent(NamedTuple):
     change: Change
     size: int
-    delivery: "asyncio.Future[None] | None"
+    delivery: asyncio.Future[None] | None
 
 
 class Relay:
@@ -130,7 +130,7 @@ class Relay:
             finally:
                 await self._finish(reading)
 
-    async def _acknowledge_during(self, reading: "asyncio.Task[None]") -> None:
+    async def _acknowledge_during(self, reading: asyncio.Task[None]) -> None:
         while not reading.done():
             await asyncio.wait((reading, self._failure), timeout=ACK_INTERVAL_S, return_when="FIRST_COMPLETED")
             if self._failure.done():
@@ -139,7 +139,7 @@ class Relay:
             self._log_progress()
         reading.result()
 
-    async def _finish(self, reading: "asyncio.Task[None]") -> None:
+    async def _finish(self, reading: asyncio.Task[None]) -> None:
         unfinished = [reading, *(sent.delivery for sent in self._window if sent.delivery is not None)]
         for each in unfinished:
             each.cancel()
@@ -170,7 +170,7 @@ class Relay:
         else:
             delivery.add_done_callback(self._on_done)
 
-    def _on_done(self, delivery: "asyncio.Future[None]") -> None:
+    def _on_done(self, delivery: asyncio.Future[None]) -> None:
         # `exception()` raises for a cancelled future. Only the first failure is kept.
         if not delivery.cancelled() and (error := delivery.exception()) is not None and not self._failure.done():
             self._failure.set_result(error)
@@ -211,5 +211,5 @@ class Relay:
         self._logged, self._logged_at = self._delivered, time.monotonic()
 
 
-def _is_confirmed(delivery: "asyncio.Future[None] | None") -> bool:
+def _is_confirmed(delivery: asyncio.Future[None] | None) -> bool:
     return delivery is None or (delivery.done() and not delivery.cancelled() and delivery.exception() is None)

@@ -120,7 +120,7 @@ class Webhook:
     def __str__(self) -> str:
         return self._origin
 
-    def send(self, change: Change) -> "asyncio.Future[None] | None":
+    def send(self, change: Change) -> asyncio.Future[None] | None:
         if self._endpoint.types is not None and type_of(change) not in self._endpoint.types:
             return None
         key = key_of(change)
@@ -128,11 +128,11 @@ class Webhook:
         delivery.add_done_callback(partial(self._on_done, key))
         return delivery
 
-    def _on_done(self, key: str, delivery: "asyncio.Task[None]") -> None:
+    def _on_done(self, key: str, delivery: asyncio.Task[None]) -> None:
         if self._latest.get(key) is delivery:
             del self._latest[key]
 
-    async def _deliver(self, change: Change, previous: "asyncio.Task[None] | None") -> None:
+    async def _deliver(self, change: Change, previous: asyncio.Task[None] | None) -> None:
         if previous is not None:
             await previous
         # A delivery keeps its slot between attempts, so an endpoint that is down gets few requests.

@@ -33,11 +33,11 @@ Described = tuple[str, Iterable[Any]]
 """The text of a value, and the values inside it."""
 
 
-def function_of(call: "partial[Any]") -> str:
+def function_of(call: partial[Any]) -> str:
     return getattr(call.func, "__qualname__", type(call.func).__qualname__)
 
 
-def name_of(call: "partial[Any]") -> str:
+def name_of(call: partial[Any]) -> str:
     """Returns the call's function and a digest of the data in its arguments."""
     return f"{function_of(call)} {_digest(contents([call.args, call.keywords]), _NAME_BYTES)}"
 
@@ -54,7 +54,7 @@ def contents(root: object) -> Iterator[str]:
         yield f"{class_of(value).__qualname__} {text}"
 
 
-def inputs_of(call: "partial[Any]", task: Callable[..., Any] | None) -> str:
+def inputs_of(call: partial[Any], task: Callable[..., Any] | None) -> str:
     """Returns a digest of all that a call gets from its task: its arguments, its object and its captured variables."""
     return _digest(_Inputs(task).walk(call), _INPUTS_BYTES)
 

@@ -47,7 +47,7 @@ log = logger(__name__)
 
 _ADVICE: Final = "Give each of them a key, as in checkpoint(key, function, …)"
 
-_enclosing: "ContextVar[tuple[tuple[Parts, Part], ...]]" = ContextVar("enclosing_parts", default=())
+_enclosing: ContextVar[tuple[tuple[Parts, Part], ...]] = ContextVar("enclosing_parts", default=())
 """The parts in which the caller runs. In the test kit, they can belong to several attempts."""
 
 
@@ -85,7 +85,7 @@ async def converted_in[T](scheduled: ScheduledTask, checkpoints: Checkpoints | N
 class Part:
     """One call of `checkpoint`."""
 
-    call: "partial[Any]"
+    call: partial[Any]
     name: str
     """Its key, or else its function and the digest of its arguments."""
     has_key: bool

@@ -129,7 +129,7 @@ class Limit(_Block):
 
     def __call__(
         self, key: object = None, *, cost: int = 1, priority: int = 0, share: object = None, weight: int = 1
-    ) -> "Permit":
+    ) -> Permit:
         """Says what one call or block asks of the limit. `key` and `share` are compared as strings.
 
         `cost` is what it takes from the rate. Waiters with a higher `priority` go first. Within a priority, the values

@@ -80,7 +80,7 @@ class Event[T]:
 
     @overload
     def __init__(
-        self: "Event[None]",
+        self: Event[None],
         name: str,
         content: None = None,
         *,
@@ -128,7 +128,7 @@ class Event[T]:
         return content
 
     @overload
-    def send(self: "Event[None]", key: object, *, needs_receiver: bool = False) -> None: ...
+    def send(self: Event[None], key: object, *, needs_receiver: bool = False) -> None: ...
     @overload
     def send(self, key: object, content: T, *, needs_receiver: bool = False) -> None: ...
     def send(self, key: object, content: Any = NO_CONTENT, *, needs_receiver: bool = False) -> None:
@@ -141,7 +141,7 @@ class Event[T]:
         rehearsal.send(rehearsal.Address(self.name, str(key), is_run=False), content)
 
     @overload
-    def interrupt(self: "Event[None]", run: str, *, needs_receiver: bool = False) -> None: ...
+    def interrupt(self: Event[None], run: str, *, needs_receiver: bool = False) -> None: ...
     @overload
     def interrupt(self, run: str, content: T, *, needs_receiver: bool = False) -> None: ...
     def interrupt(self, run: str, content: Any = NO_CONTENT, *, needs_receiver: bool = False) -> None:
@@ -184,14 +184,14 @@ class Request[T, R](Event[T]):
     """
 
     @overload
-    def __init__[C](self: "Request[C, None]", name: str, content: type[C], *, by_starter: bool = False) -> None: ...
+    def __init__[C](self: Request[C, None], name: str, content: type[C], *, by_starter: bool = False) -> None: ...
     @overload
     def __init__(self, name: str, content: type[T], reply: type[R], *, by_starter: bool = False) -> None: ...
     @overload
-    def __init__(self: "Request[None, None]", name: str, content: None = None, *, by_starter: bool = False) -> None: ...
+    def __init__(self: Request[None, None], name: str, content: None = None, *, by_starter: bool = False) -> None: ...
     @overload
     def __init__[C](
-        self: "Request[None, C]", name: str, content: None = None, reply: type[C] = ..., *, by_starter: bool = False
+        self: Request[None, C], name: str, content: None = None, reply: type[C] = ..., *, by_starter: bool = False
     ) -> None: ...
     def __init__(self, name: str, content: Any = None, reply: Any = None, *, by_starter: bool = False) -> None:
         super().__init__(name, content)

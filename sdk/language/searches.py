@@ -9,5 +9,5 @@ class Words(str):
 
     __slots__ = ()
 
-    def __new__(cls, path: str) -> "Words":
+    def __new__(cls, path: str) -> Words:
         return super().__new__(cls, path)

@@ -216,9 +216,9 @@ class Task(Generic[Function]):  # noqa: UP046
     @overload
     def options(self, **options: Unpack[StepOptions]) -> Self: ...  # pyright: ignore[reportOverlappingOverload]
     @overload
-    def options(self, **options: Unpack[StartOptions]) -> "TaskStart[Function]": ...
+    def options(self, **options: Unpack[StartOptions]) -> TaskStart[Function]: ...
     @takes_options
-    def options(self, **options: Unpack[StartOptions]) -> "Self | TaskStart[Function]":
+    def options(self, **options: Unpack[StartOptions]) -> Self | TaskStart[Function]:
         """Returns a copy with other options, for one step or one start: `charge.options(retries=5)(order)`.
 
         The options are those of `@task`. In a workflow, a number of `retries`, the `timeout`, the `queue` and the
@@ -261,7 +261,7 @@ class Task(Generic[Function]):  # noqa: UP046
         overlap: Literal["allow", "skip", "queue", "replace"] = "allow",
         catch_up: timedelta | None = None,
         **calendar: Unpack[CalendarOptions],
-    ) -> "RepeatedTask[Function]":
+    ) -> RepeatedTask[Function]:
         """Describes a schedule for `client.start`, like `WorkflowFunction.every`: `refresh.every("0 8 * * *")`."""
         return RepeatedTask(self, cron, timezone, id, overlap, catch_up, {}, calendar)
 
@@ -370,7 +370,7 @@ class TaskStart(Generic[Function]):  # noqa: UP046
         overlap: Literal["allow", "skip", "queue", "replace"] = "allow",
         catch_up: timedelta | None = None,
         **calendar: Unpack[CalendarOptions],
-    ) -> "RepeatedTask[Function]":
+    ) -> RepeatedTask[Function]:
         """Like `Task.every`. Each of the schedule's jobs gets the `headers`, and `expires` counts from its start."""
         for name, value in self.start_options.items():
             if name not in ("headers", "expires") or isinstance(value, datetime):

@@ -26,7 +26,7 @@ class Calendar:
     ) -> None:
         try:
             self._zone = ZoneInfo(str(timezone))
-        except (ZoneInfoNotFoundError, ValueError, OSError):
+        except ZoneInfoNotFoundError, ValueError, OSError:
             raise WorkflowError(f"there is no time zone {timezone!r}. Write a name such as 'Europe/Berlin'") from None
         self.timezone = self._zone.key
         self.days_off = days_off(holidays, weekend)

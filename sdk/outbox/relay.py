@@ -238,7 +238,7 @@ class Relay:
     async def _has_run(self, start: RunWfRequest) -> bool:
         try:
             return (await self._client.get_wf_run(start.id)).wf_spec_id.name == start.wf_spec_name
-        except (NotFound, PermissionDenied):
+        except NotFound, PermissionDenied:
             return False
 
 

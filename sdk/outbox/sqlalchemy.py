@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 from dataclasses import fields
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, overload
+from typing import TYPE_CHECKING, Any, Final, overload
 from uuid import UUID
 
 import sqlalchemy as sa
@@ -30,8 +30,8 @@ if TYPE_CHECKING:  # The module needs greenlet, which a blocking application may
 __all__ = ["Outbox"]
 
 
-Blocking: TypeAlias = "Session | scoped_session[Any] | sa.Connection"
-Async: TypeAlias = "AsyncSession | async_scoped_session[Any] | AsyncConnection"
+type Blocking = Session | scoped_session[Any] | sa.Connection
+type Async = AsyncSession | async_scoped_session[Any] | AsyncConnection
 
 _MYSQL_OPTIONS: Final[dict[str, Any]] = {
     f"{dialect}_{name}": value
@@ -53,7 +53,7 @@ class Outbox(BaseOutbox):
 
     def __init__(
         self,
-        engine: "sa.Engine | AsyncEngine",
+        engine: sa.Engine | AsyncEngine,
         metadata: sa.MetaData,
         *,
         interceptors: Iterable[Interceptor] = (),
@@ -252,7 +252,7 @@ class _Unawaited(Coroutine[Any, Any, bool]):
 
 
 @asynccontextmanager
-async def _opened(engine: sa.Engine) -> "AsyncGenerator[sa.Engine | AsyncEngine]":
+async def _opened(engine: sa.Engine) -> AsyncGenerator[sa.Engine | AsyncEngine]:
     """Yields the engine in the form that its driver needs."""
     if not engine.dialect.is_async:
         yield engine  # A thread may still use the connection after a cancellation, so its last reference closes it.
@@ -311,7 +311,7 @@ def _tables(metadata: sa.MetaData) -> tuple[sa.Table, sa.Table]:
 class _Store:
     """Implements `Store` with a blocking or an async engine."""
 
-    def __init__(self, engine: "sa.Engine | AsyncEngine", table: sa.Table) -> None:
+    def __init__(self, engine: sa.Engine | AsyncEngine, table: sa.Table) -> None:
         self._engine, self._table = engine, table
 
     async def candidates(self, now_ms: int, after: int, ignored: Sequence[str], limit: int) -> list[tuple[int, str]]:

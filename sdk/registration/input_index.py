@@ -68,7 +68,7 @@ class _Part:
         members = [each for each in map(unwrapped, shape.parts()) if each.kind is not NoneType]
         return replace(self, declared=members[0]).shape if len(members) == 1 else shape
 
-    def fields(self) -> Iterator["_Part"]:
+    def fields(self) -> Iterator[_Part]:
         shape = self.shape
         if isinstance(shape, RecordShape) and shape.form == "object":
             for key, (field, inner) in shape.slots.items():
@@ -76,7 +76,7 @@ class _Part:
         elif isinstance(shape, TypedDictionary):
             yield from (self.part(key, key, inner) for key, inner in shape.fields.items() if "." not in key)
 
-    def part(self, name: str, key: str, shape: Shape, default: object = None) -> "_Part":
+    def part(self, name: str, key: str, shape: Shape, default: object = None) -> _Part:
         keys = (*self.keys, key)
         is_masked = self.is_masked and json.dumps(keys) not in self.readable
         return _Part(f"{self.path}.{name}", keys, shape, is_masked, default, self.readable)

@@ -51,7 +51,7 @@ class ClassTable:
         """A job can have types that no workflow could. Only its worker checks those."""
         try:
             return schema.describe(annotation, self.class_id)
-        except (TaskSignatureError, UnreadableAnnotation, RecursionError):
+        except TaskSignatureError, UnreadableAnnotation, RecursionError:
             return "any"
 
     def add_failures(self, task: Task[Any]) -> dict[str, Any]:

@@ -94,7 +94,7 @@ async def refusals(client: ApiClient, candidates: Sequence[Candidate], replaced:
     return [each.text for each in found.values()]
 
 
-async def _against_failed_runs(client: ApiClient, change: "_Change", refused: Collection[Key]) -> dict[Key, Refusal]:
+async def _against_failed_runs(client: ApiClient, change: _Change, refused: Collection[Key]) -> dict[Key, Refusal]:
     """Most failed runs are never rescued, so they refuse only a change that would misread their values silently."""
     name, found = change.candidate.name, dict[Key, Refusal]()
     for id in await specs.failed_versions(client, name):

@@ -42,7 +42,7 @@ class _Keys:
 
     known: Mapping[str, Type]
     required: Sequence[str]
-    others: "Type | None" = None
+    others: Type | None = None
     """The type under any other key, if there can be one."""
 
 
@@ -76,7 +76,7 @@ class Overlaps:
             return 0, 0
         return len(given.known.keys() - wanted.known.keys()), len(wanted.known.keys() - given.known.keys())
 
-    def exists(self, written: "Type | _Keys", read: "Type | _Keys") -> bool:
+    def exists(self, written: Type | _Keys, read: Type | _Keys) -> bool:
         """Whether the type `read` accepts a document of the type `written`."""
         pair = repr(written), repr(read)
         if pair in self._open:  # A class may contain itself.
@@ -86,7 +86,7 @@ class Overlaps:
         self._open.remove(pair)
         return found
 
-    def _compare(self, written: "Type | _Keys", read: "Type | _Keys") -> bool:
+    def _compare(self, written: Type | _Keys, read: Type | _Keys) -> bool:
         match written, read:
             case _Keys() as given, _Keys() as wanted:
                 return self._objects(given, wanted)
@@ -103,7 +103,7 @@ class Overlaps:
             case str(scalar), str(wanted_scalar):
                 return _scalars(scalar, wanted_scalar)
             case TupleOf(items), TupleOf(wanted_items):
-                return all(map(self.exists, items, wanted_items))
+                return all(map(self.exists, items, wanted_items, strict=False))
             case (TupleOf() | ArrayOf() as array, TupleOf() | ArrayOf() as wanted_array):
                 return all(self.exists(item, each) for item in parts_of(array) for each in parts_of(wanted_array))
             case _:
@@ -123,7 +123,7 @@ def carrier_of(opaque: Opaque) -> Type:
     return "str" if is_path else opaque.carrier or "any"
 
 
-def _form(type: "Type | _Keys", classes: Classes) -> "Type | _Keys":
+def _form(type: Type | _Keys, classes: Classes) -> Type | _Keys:
     """Reduces a type to what its documents show: `_Keys`, an array, a tuple, a union, a choice or a scalar."""
     match type:
         case Marked(marking):

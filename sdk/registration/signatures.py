@@ -23,7 +23,7 @@ class Signature:
 
     Earlier releases read only this field. The server reads `TaskDefRevision.is_forced`.
     """
-    detailed: "Signature | None" = None
+    detailed: Signature | None = None
     """The same signature by a `DetailedDescriber`. None if release 0.2.0 has stored it."""
 
     @classmethod

@@ -21,7 +21,7 @@ class Zones(NamedTuple):
     """By key, each as JSON."""
 
     @classmethod
-    def of(cls, module: str) -> "Zones":
+    def of(cls, module: str) -> Zones:
         stored: dict[str, Any] = json.loads(module or "{}").get(ZONES, {})
         entries = [(each.pop("keys"), json.dumps(each)) for each in stored.get("rules", ())]
         return cls(stored.get("tzdata", ""), {key: text for keys, text in entries for key in keys})

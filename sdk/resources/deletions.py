@@ -44,12 +44,12 @@ def _search(operation: BulkDeleteWfRun) -> SearchWfRunRequest:
     )
 
 
-async def count(client: "ApiClient", operations: Sequence[BulkDeleteWfRun]) -> int:
+async def count(client: ApiClient, operations: Sequence[BulkDeleteWfRun]) -> int:
     """Returns how many runs match now."""
     return sum([await count_runs(client, _search(each)) for each in operations])
 
 
-async def survey(client: "ApiClient", operations: Sequence[BulkDeleteWfRun], progress: OnProgress) -> list[Timeline]:
+async def survey(client: ApiClient, operations: Sequence[BulkDeleteWfRun], progress: OnProgress) -> list[Timeline]:
     """Like `count`, with a timeline for each operation."""
     found = list[Timeline]()
     for each in operations:
@@ -62,7 +62,7 @@ async def survey(client: "ApiClient", operations: Sequence[BulkDeleteWfRun], pro
 
 
 async def delete(
-    client: "ApiClient",
+    client: ApiClient,
     operations: Sequence[BulkDeleteWfRun],
     reason: str = "",
     surveyed: Sequence[Timeline] = (),

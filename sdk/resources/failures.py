@@ -52,7 +52,7 @@ def message_of(failure: RecordedFailure | LHTaskError) -> str:
     return opened(failure.message, failure.attributes)
 
 
-async def read_sealed_compensations(client: "ApiClient", run: WfRun) -> None:
+async def read_sealed_compensations(client: ApiClient, run: WfRun) -> None:
     """Adds the envelopes of their texts to the run's failed compensations. Only their steps have those."""
     for each in run.compensations:
         with suppress(NotFound, PermissionDenied, SettingError):

@@ -142,7 +142,7 @@ class InputType:
         marked = without_none(self._type)
         return Enclosed(marked.marking, type_text(marked.content)) if isinstance(marked, Marked) else None
 
-    def part(self, fields: Sequence[str]) -> "InputType":
+    def part(self, fields: Sequence[str]) -> InputType:
         """Returns the type at a path of field names and keys. It is `any` where that is not known."""
         return InputType(Described(_part(self._type, fields, self._classes), self._classes))
 
@@ -462,7 +462,7 @@ def _with_scalars(document: Any, value: Any) -> Any:
     if _scalar_name(value) is not None:
         return value
     if is_list(document) and isinstance(value, list | tuple):
-        return list(map(_with_scalars, document, cast(Collection[Any], value)))
+        return list(map(_with_scalars, document, cast(Collection[Any], value), strict=False))
     if is_dict(document) and is_dict(value):
         parts = dict(zip(document, value.values(), strict=False))
     elif is_dict(document) and is_record(kind := class_of(value)):

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
 
-async def main_variables(client: "ApiClient", run: WfRunId) -> list[Variable]:
+async def main_variables(client: ApiClient, run: WfRunId) -> list[Variable]:
     """Returns the current Variables of a run's main thread. They come first, so other threads' pages are not read."""
     found = list[Variable]()
     async for page in pages(client, "ListVariables", ListVariablesRequest(wf_run_id=run), VariableList):
@@ -45,7 +45,7 @@ def value_of(value: VariableValue, is_masked: bool, wanted: Any) -> Any:
     """Returns one value of `values_of`."""
     try:
         return from_value(value, object if is_masked else wanted)
-    except (ValueAccessError, ValueConversionError):
+    except ValueAccessError, ValueConversionError:
         return from_value(value)
 
 

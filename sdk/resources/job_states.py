@@ -26,7 +26,7 @@ def has_expired(run: WfRun) -> bool:
     return is_late and run.failure.failure_name == "aborted"
 
 
-async def call_state(client: "ApiClient", run: WfRun) -> OpenCall.State:
+async def call_state(client: ApiClient, run: WfRun) -> OpenCall.State:
     """Returns the state of the call of a job whose status is RUNNING. Otherwise, or if it cannot be read, NONE."""
     if run.status == RUNNING and run.wf_spec_id.name.startswith(TASK_PREFIX):
         request = SearchWfRunRequest(wf_spec_name=run.wf_spec_id.name, id_prefix=wf_run_id_text(run.id), limit=1)
@@ -36,7 +36,7 @@ async def call_state(client: "ApiClient", run: WfRun) -> OpenCall.State:
     return OpenCall.NONE
 
 
-async def last_attempts_error(client: "ApiClient", job: WfRun) -> str:
+async def last_attempts_error(client: ApiClient, job: WfRun) -> str:
     """Returns the error of the latest failed attempt, or an empty string. The cluster has applied the masks."""
     with suppress(NotFound, PermissionDenied):
         calls = await client.call("ListTaskRuns", ListTaskRunsRequest(wf_run_id=job.id), TaskRunList)
@@ -49,7 +49,7 @@ async def last_attempts_error(client: "ApiClient", job: WfRun) -> str:
     return ""
 
 
-async def rescue(client: "ApiClient", request: RescueThreadRunRequest) -> None:
+async def rescue(client: ApiClient, request: RescueThreadRunRequest) -> None:
     """Rescues a run. The cluster's refusal speaks of threads, so for a job it is replaced by the job's state."""
     try:
         await client.call("RescueThreadRun", request, WfRun)
@@ -66,7 +66,7 @@ async def rescue(client: "ApiClient", request: RescueThreadRunRequest) -> None:
         raise
 
 
-async def _state_text(client: "ApiClient", job: WfRun) -> str:
+async def _state_text(client: ApiClient, job: WfRun) -> str:
     if job.status == COMPLETED:
         return "has completed"
     if has_expired(job):

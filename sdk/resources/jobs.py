@@ -46,7 +46,7 @@ class BulkJob:
     caller_reason: str = ""
 
 
-async def list_jobs(client: "SearchClient") -> list[BulkJob]:
+async def list_jobs(client: SearchClient) -> list[BulkJob]:
     """The running jobs are searched first, so that one which ends meanwhile is not missed."""
     request = pb.SearchBulkJobRequest(status=pb.BULK_JOB_RUNNING)
     ids: list[BulkJobId] = await every_page(client, "SearchBulkJob", request, pb.BulkJobIdList)
@@ -60,12 +60,12 @@ async def list_jobs(client: "SearchClient") -> list[BulkJob]:
     return sorted(found.values(), key=lambda each: (each.state == "running", each.created, each.id), reverse=True)
 
 
-async def cancel(client: "ApiClient", id: str) -> BulkJob:
+async def cancel(client: ApiClient, id: str) -> BulkJob:
     await require_konik(client, "cancelling a job")
     return _described(await client.call("CancelBulkJob", BulkJobId(id=id), pb.BulkJob))
 
 
-async def follow(client: "ApiClient", job: pb.BulkJob) -> AsyncIterator[pb.BulkJob]:
+async def follow(client: ApiClient, job: pb.BulkJob) -> AsyncIterator[pb.BulkJob]:
     """Yields the job's progress, up to its completion. Raises WorkflowError if it fails or is cancelled."""
     while job.status != pb.BULK_JOB_FAILED:
         yield job
@@ -80,7 +80,7 @@ async def follow(client: "ApiClient", job: pb.BulkJob) -> AsyncIterator[pb.BulkJ
     raise WorkflowError(message)
 
 
-async def finish_switches(client: "ApiClient") -> None:
+async def finish_switches(client: ApiClient) -> None:
     """Waits for the jobs that changes from now on have started. Raises WorkflowError like `follow`."""
     request = pb.SearchBulkJobRequest(status=pb.BULK_JOB_RUNNING)
     for id in await every_page(client, "SearchBulkJob", request, pb.BulkJobIdList):
@@ -89,7 +89,7 @@ async def finish_switches(client: "ApiClient") -> None:
                 pass
 
 
-async def _get(client: "ApiClient", id: BulkJobId) -> pb.BulkJob:
+async def _get(client: ApiClient, id: BulkJobId) -> pb.BulkJob:
     return await client.call("GetBulkJob", pb.GetBulkJobRequest(id=id), pb.BulkJob)
 
 

@@ -54,17 +54,17 @@ def as_timedelta(timeout: object) -> timedelta | None:
     return None if timeout >= timedelta.max.total_seconds() else timedelta(seconds=max(timeout, 0))
 
 
-def deadline_of(client: "ApiClient", timeout: timedelta | None) -> float:
+def deadline_of(client: ApiClient, timeout: timedelta | None) -> float:
     """Returns the monotonic time at which `timeout` ends. It is infinite for None."""
     return math.inf if timeout is None else client.clock.monotonic() + timeout.total_seconds()
 
 
-def _wait_s(client: "ApiClient") -> float:
+def _wait_s(client: ApiClient) -> float:
     return client._long_poll_s  # pyright: ignore[reportPrivateUsage]  # A public attribute would stay for ever.
 
 
 async def long_poll[Response: Message](
-    client: "ApiClient", name: str, request: Message, answer: type[Response], run: WfRunId, deadline: float
+    client: ApiClient, name: str, request: Message, answer: type[Response], run: WfRunId, deadline: float
 ) -> Response | None:
     """Calls a waiting method about a run until it answers. Returns None at the deadline.
 
@@ -101,7 +101,7 @@ def put_request[T](run: WfRunId, request: Request[T, Any], content: T, id: str |
     )
 
 
-async def send_request(client: "ApiClient", message: PutRequestRequest, timeout: timedelta | None) -> ThreadRun:
+async def send_request(client: ApiClient, message: PutRequestRequest, timeout: timedelta | None) -> ThreadRun:
     """Sends a request, and returns its handler's thread once that has finished. Raises TimeoutError."""
     deadline, run = deadline_of(client, timeout), message.wf_run_id
     await require_konik(client, "a request to a run")
@@ -137,11 +137,11 @@ def events_request(run: WfRunId, name: str, after: str | None) -> AwaitWorkflowE
     return AwaitWorkflowEventsRequest(wf_run_id=run, event_def_id=WorkflowEventDefId(name=name), after=after)
 
 
-def published[T](item: WorkflowEventBatch.Item, event: "WorkflowEvent[T]") -> Published[T]:
+def published[T](item: WorkflowEventBatch.Item, event: WorkflowEvent[T]) -> Published[T]:
     return Published(content_of(item.event.content, event), item.cursor, item.event.created_at.ToDatetime(UTC))
 
 
-def content_of[T](content: VariableValue, event: "WorkflowEvent[T]") -> T:
+def content_of[T](content: VariableValue, event: WorkflowEvent[T]) -> T:
     return cast(T, masked_values.read(content, event.content, f"the content of the event {event.name}", _REVEAL))
 
 
@@ -153,9 +153,9 @@ def on_missed(on_gap: OnGap | None, count: int, problem: str) -> None:
 
 
 async def stream[T](
-    client: "ApiClient",
+    client: ApiClient,
     run: WfRunId,
-    event: "WorkflowEvent[T]",
+    event: WorkflowEvent[T],
     after: str | None,
     timeout: timedelta | None,
     follow: bool,
@@ -180,7 +180,7 @@ async def stream[T](
 
 
 async def _next_batch(
-    client: "ApiClient", request: AwaitWorkflowEventsRequest, timeout: timedelta | None
+    client: ApiClient, request: AwaitWorkflowEventsRequest, timeout: timedelta | None
 ) -> WorkflowEventBatch:
     """Waits until the server has events or the run has finished. After `timeout`, the batch may be empty."""
     request.no_wait, deadline = False, deadline_of(client, timeout)

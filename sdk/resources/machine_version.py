@@ -26,11 +26,11 @@ _ACTIVATION_WAIT_S: Final = 10.0
 _POLL_S: Final = 0.05
 _UPGRADE_POLL_S_MAX: Final = 5.0
 
-_ACTIVE: "WeakKeyDictionary[Caller, int]" = WeakKeyDictionary()
+_ACTIVE: WeakKeyDictionary[Caller, int] = WeakKeyDictionary()
 """The version that each client has last seen. A cluster's version never decreases."""
 
 
-async def is_konik(client: "Caller", feature: str = "this SDK") -> bool:
+async def is_konik(client: Caller, feature: str = "this SDK") -> bool:
     """Returns False for LittleHorse. Raises WorkflowError for a cluster that is too old."""
     try:
         if await _activates(client, OLDEST):
@@ -43,7 +43,7 @@ async def is_konik(client: "Caller", feature: str = "this SDK") -> bool:
     )
 
 
-async def require_konik(client: "Caller", feature: str, alternative: str = "") -> None:
+async def require_konik(client: Caller, feature: str, alternative: str = "") -> None:
     """Raises WorkflowError for LittleHorse and for a cluster that is too old. The feature is the message's subject."""
     if not await is_konik(client, feature):
         raise WorkflowError(
@@ -52,20 +52,20 @@ async def require_konik(client: "Caller", feature: str, alternative: str = "") -
         )
 
 
-async def require_history(client: "Caller", reason: str) -> None:
+async def require_history(client: Caller, reason: str) -> None:
     """Raises WorkflowError if a reason is given, and the server would drop it."""
     if reason:
         await require_konik(client, "a reason", ", or give no reason")
 
 
-async def require_types(client: "Caller", task: PutTaskDefRequest) -> None:
+async def require_types(client: Caller, task: PutTaskDefRequest) -> None:
     """Raises WorkflowError if the server would register a type that `is_any` as a JSON object."""
     if task.return_type.return_type.is_any or any(each.type_def.is_any for each in task.input_vars):
         feature = f"the task {task.name}, which has an untyped parameter or a union such as `str | dict`,"
         await require_konik(client, feature, ", or declare a single type")
 
 
-async def require_language(client: "Caller") -> None:
+async def require_language(client: Caller) -> None:
     """Raises DeployError while the cluster cannot run what the compiler writes."""
     await require_konik(client, "a @workflow function", ", or write the workflow with the builder")
     if not await _activates(client, LANGUAGE):
@@ -76,7 +76,7 @@ async def require_language(client: "Caller") -> None:
         )
 
 
-async def require_latest(client: "Caller", feature: str) -> None:
+async def require_latest(client: Caller, feature: str) -> None:
     """Raises WorkflowError until every node runs this SDK's release. The feature is the message's subject."""
     await require_konik(client, feature)
     if not await _activates(client, LANGUAGE):
@@ -86,12 +86,12 @@ async def require_latest(client: "Caller", feature: str) -> None:
         )
 
 
-async def is_upgrading(client: "Caller") -> bool:
+async def is_upgrading(client: Caller) -> bool:
     """Returns whether `require_language` has to wait for an upgrade."""
     return await is_konik(client) and (await _ask(client)).active < LANGUAGE
 
 
-async def await_upgrade(client: "Caller") -> None:
+async def await_upgrade(client: Caller) -> None:
     """Waits until the cluster has the newest language version, through any outage."""
     pause_s = _POLL_S
     while True:
@@ -102,7 +102,7 @@ async def await_upgrade(client: "Caller") -> None:
         pause_s = min(2 * pause_s, _UPGRADE_POLL_S_MAX)
 
 
-async def _activates(client: "Caller", needed: int) -> bool:
+async def _activates(client: Caller, needed: int) -> bool:
     """Returns whether the version is active. If the answering node supports it, this waits a moment for it."""
     deadline = client.clock.monotonic() + _ACTIVATION_WAIT_S
     while _ACTIVE.get(client, 0) < needed and (version := await _ask(client)).active < needed:
@@ -112,14 +112,14 @@ async def _activates(client: "Caller", needed: int) -> bool:
     return True
 
 
-async def _ask(client: "Caller") -> MachineVersion:
+async def _ask(client: Caller) -> MachineVersion:
     version = await client.call("GetMachineVersion", Empty(), MachineVersion)
     _ACTIVE[client] = max(version.active, _ACTIVE.get(client, 0))
     return version
 
 
 async def demand_receiver(
-    client: "Caller", request: PutExternalEventRequest | PutCorrelatedEventRequest, is_needed: bool
+    client: Caller, request: PutExternalEventRequest | PutCorrelatedEventRequest, is_needed: bool
 ) -> None:
     """Sets `needs_receiver`. Raises WorkflowError for a cluster that would ignore it."""
     if is_needed:

@@ -49,7 +49,7 @@ class FoundRuns:
     """Sentences that say why the result is incomplete."""
 
 
-async def best_matches(client: "Caller", text: str, wf_spec: str, limit: int) -> RunMatchList:
+async def best_matches(client: Caller, text: str, wf_spec: str, limit: int) -> RunMatchList:
     """Returns the first match of each run. It has more than `limit` if there are more. Raises ValueError."""
     if limit < 1:
         raise ValueError(f"limit must be at least 1, but is {limit}")
@@ -67,7 +67,7 @@ async def best_matches(client: "Caller", text: str, wf_spec: str, limit: int) ->
     return RunMatchList(results=best.values(), incomplete=is_incomplete, unsearched=unsearched, reasons=reasons)
 
 
-async def find_runs(client: "Caller", text: str, wf_spec: str, limit: int) -> FoundRuns:
+async def find_runs(client: Caller, text: str, wf_spec: str, limit: int) -> FoundRuns:
     found = await best_matches(client, text, wf_spec, limit)
     runs = [_found(each) for each in found.results[:limit]]
     return FoundRuns(runs, len(found.results) > limit, found.incomplete, tuple(found.unsearched), tuple(found.reasons))

@@ -86,13 +86,13 @@ def consents(accept: str | Iterable[str]) -> list[str]:
     ]
 
 
-async def require_consents(client: "ApiClient", destinations: Iterable[Destination], accept: Sequence[str]) -> None:
+async def require_consents(client: ApiClient, destinations: Iterable[Destination], accept: Sequence[str]) -> None:
     """Raises DeployError if a change from now on lacks a consent that no run would wait for. It changes nothing."""
     for destination in destinations:
         await switches.require_consents(client, destination.request(accept, from_now_on=True))
 
 
-async def current(client: "ApiClient", name: str) -> Destination:
+async def current(client: ApiClient, name: str) -> Destination:
     """Returns the current version of a workflow. Raises WorkflowError if there is none."""
     try:
         return Destination((await client.call("GetLatestWfSpec", GetLatestWfSpecRequest(name=name), WfSpec)).id)
@@ -101,7 +101,7 @@ async def current(client: "ApiClient", name: str) -> Destination:
 
 
 async def migrate(
-    client: "ApiClient",
+    client: ApiClient,
     destinations: Iterable[Destination],
     accept: Sequence[str],
     *,
@@ -151,7 +151,7 @@ def advice_to_finish(left: Sequence[Destination], accept: Sequence[str], from_no
 
 
 async def migrate_run(
-    client: "ApiClient", run: WfRun, accept: Sequence[str], *, dry_run: bool, reason: str = ""
+    client: ApiClient, run: WfRun, accept: Sequence[str], *, dry_run: bool, reason: str = ""
 ) -> MigrationReport:
     """Migrates one run to the current version of its workflow, also if it has failed."""
     await require_konik(client, "migrating runs")
@@ -167,7 +167,7 @@ async def migrate_run(
 
 
 async def preview_runs(
-    client: "ApiClient", action: RepairAction.Migrate, runs: AsyncIterable[WfRunId]
+    client: ApiClient, action: RepairAction.Migrate, runs: AsyncIterable[WfRunId]
 ) -> MigrationReport:
     """Returns what the migration would do to these runs. It asks for each run in turn."""
     await require_konik(client, "migrating runs")
@@ -180,7 +180,7 @@ async def preview_runs(
 
 
 async def _follow_job(
-    client: "ApiClient", action: RepairAction.Migrate, show: Callable[[list[MigrationGroup]], None], reason: str
+    client: ApiClient, action: RepairAction.Migrate, show: Callable[[list[MigrationGroup]], None], reason: str
 ) -> list[MigrationGroup]:
     started = await client.call("MigrateWfRuns", pb.MigrateWfRunsRequest(migrate=action, reason=reason), BulkJob)
     groups = list[MigrationGroup]()
@@ -190,7 +190,7 @@ async def _follow_job(
 
 
 async def _preview(
-    client: "ApiClient",
+    client: ApiClient,
     request: pb.PreviewMigrationRequest,
     show: Callable[[list[MigrationGroup]], None],
     totals: _Totals | None = None,

@@ -24,12 +24,12 @@ _confirmed_s: Final = WeakKeyDictionary["ApiClient", float]()
 """When each client last looked for collectors."""
 
 
-def tenant_of(client: "ApiClient") -> str:
+def tenant_of(client: ApiClient) -> str:
     return client._tenant  # pyright: ignore[reportPrivateUsage]  # A public attribute would stay for ever.
 
 
 async def converted[T](
-    client: "ApiClient", convert: Callable[[], T], owner: Callable[[], Awaitable[Owner]] | None = None
+    client: ApiClient, convert: Callable[[], T], owner: Callable[[], Awaitable[Owner]] | None = None
 ) -> T:
     """Like `transfers.converted`. Without an `owner`, it can only read."""
 
@@ -43,7 +43,7 @@ async def converted[T](
     return await transfers.converted(convert, None if owner is None else before_upload, may_block=may_block)
 
 
-async def _confirm_location(client: "ApiClient") -> None:
+async def _confirm_location(client: ApiClient) -> None:
     """Tells the cluster's collectors that the cluster uses this location. Masks and seals can hide that from them."""
 
     def note(subscription: str) -> None:
@@ -59,7 +59,7 @@ async def _confirm_location(client: "ApiClient") -> None:
                 await converted(client, partial(note, each.subscription.name))
 
 
-async def for_key[T](client: "ApiClient", event: str, key: str, convert: Callable[[], T]) -> T:
+async def for_key[T](client: ApiClient, event: str, key: str, convert: Callable[[], T]) -> T:
     """Converts the content of an event that is sent by key. Its owner is known without a call."""
 
     async def owner() -> Owner:
@@ -68,12 +68,12 @@ async def for_key[T](client: "ApiClient", event: str, key: str, convert: Callabl
     return await converted(client, convert, owner)
 
 
-async def for_run[T](client: "ApiClient", run: WfRunId | str, convert: Callable[[], T]) -> T:
+async def for_run[T](client: ApiClient, run: WfRunId | str, convert: Callable[[], T]) -> T:
     """Converts values that are sent to a run."""
     return await converted(client, convert, partial(owner_of, client, run))
 
 
-async def owner_of(client: "ApiClient", run: WfRunId | str) -> Owner:
+async def owner_of(client: ApiClient, run: WfRunId | str) -> Owner:
     """Returns the root of a run, which need not exist yet.
 
     Only the cluster knows whether `order_17` is a child of `order`. In doubt the run itself is the owner, because the

@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final
 
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import NodeRun
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from konik.sdk.language.tasks import Task
     from konik.sdk.transport.interfaces import ApiClient
 
-Step: TypeAlias = "Task[Any] | Event[Any] | Callee | type | str | int"
+type Step = Task[Any] | Event[Any] | Callee | type | str | int
 
 _POSITION_MAX: Final = 2**31 - 1
 _PAGE: Final = 1_000
@@ -46,7 +46,7 @@ _TOO_LATE: Final = "`%s` is set, but run %s has passed the code that reads it. R
 log = logger(__name__)
 
 
-async def repair(client: "ApiClient", run: WfRunId, action: RepairAction, reason: str = "") -> RepairResult:
+async def repair(client: ApiClient, run: WfRunId, action: RepairAction, reason: str = "") -> RepairResult:
     """Repeats the request until the cluster has retraced the whole history."""
     await require_konik(client, "repairing a run")
     request = RepairWfRunRequest(wf_run_id=run, action=action, reason=reason)
@@ -58,7 +58,7 @@ async def repair(client: "ApiClient", run: WfRunId, action: RepairAction, reason
     return result
 
 
-async def rescue_after_cleanup(client: "ApiClient", run: WfRun, accept: Iterable[str], reason: str) -> None:
+async def rescue_after_cleanup(client: ApiClient, run: WfRun, accept: Iterable[str], reason: str) -> None:
     """Moves a failed run to its own version, which continues it. Raises FailedPrecondition if it stays."""
     import grpc  # Imported late, as below.
 
@@ -157,7 +157,7 @@ def as_registered(step: str) -> str:
     return step if step == "wait_until" else step.replace("_", "-")
 
 
-async def variables_at(client: "ApiClient", run: WfRunId, step: Step) -> tuple[NodeRunId, StepVariables]:
+async def variables_at(client: ApiClient, run: WfRunId, step: Step) -> tuple[NodeRunId, StepVariables]:
     """Returns the step, and the variables at it. Raises WorkflowError if the run has no step of that name."""
     wanted = _name_or_position(step)
     await require_konik(client, "reading the variables at a step")
@@ -171,7 +171,7 @@ def values_before(found: StepVariables, types: Mapping[str, Any]) -> dict[str, A
     return {each.name: value_of(each.before, each.masked, types.get(each.name, object)) for each in found.variables}
 
 
-async def _latest(client: "ApiClient", run: WfRunId, name: str) -> NodeRunId:
+async def _latest(client: ApiClient, run: WfRunId, name: str) -> NodeRunId:
     """Returns the latest step of any thread with this name or label."""
     specs, seen = dict[bytes, WfSpec](), dict[str, None]()
     latest: NodeRun | None = None

@@ -35,24 +35,24 @@ class Preview(NamedTuple):
     expired: int
 
 
-async def names(client: "ApiClient") -> list[str]:
+async def names(client: ApiClient) -> list[str]:
     """Returns the names of the tenant's workflows and jobs."""
     requests = SearchWfSpecRequest(), SearchWfSpecRequest(prefix=TASK_PREFIX)
     return sorted({id.name for each in requests for id in await every_page(client, "SearchWfSpec", each, WfSpecIdList)})
 
 
-async def get(client: "ApiClient", name: str) -> Retention:
+async def get(client: ApiClient, name: str) -> Retention:
     await require_konik(client, "reading a retention")
     return await client.call("GetRetention", GetRetentionRequest(wf_spec_name=name), Retention)
 
 
-async def put(client: "ApiClient", name: str, retention: Retention | None) -> None:
+async def put(client: ApiClient, name: str, retention: Retention | None) -> None:
     """The empty name stands for the tenant's default, and None removes what was set."""
     await require_konik(client, "setting a retention")
     await client.call("PutRetention", PutRetentionRequest(wf_spec_name=name, retention=retention), Empty)
 
 
-async def preview(client: "ApiClient", name: str, progress: OnProgress = no_progress) -> Preview:
+async def preview(client: ApiClient, name: str, progress: OnProgress = no_progress) -> Preview:
     operation = BulkRetention(wf_spec_name=name, retention=await get(client, name))
     request, changed, expired = ListRetentionChangesRequest(operation=operation, limit=_PAGE_RUNS), Timeline(), 0
     async for page in pages(client, "ListRetentionChanges", request, RetentionChangeList):
@@ -62,7 +62,7 @@ async def preview(client: "ApiClient", name: str, progress: OnProgress = no_prog
     return Preview(operation, changed, expired)
 
 
-async def apply(client: "ApiClient", previews: Sequence[Preview], progress: OnProgress = no_progress) -> None:
+async def apply(client: ApiClient, previews: Sequence[Preview], progress: OnProgress = no_progress) -> None:
     """Starts all jobs before it waits for them, so that none depends on the caller. Raises WorkflowError."""
     requests = [(CreateBulkJobRequest(bulk_retention=each.operation), each.changed) for each in previews]
     started = [(await client.call("CreateBulkJob", request, BulkJob), changed) for request, changed in requests]

@@ -62,7 +62,7 @@ class RunHistory:
     """It leaves out forms or child runs that the caller may not read."""
 
 
-async def read(client: "Caller", id: WfRunId) -> pb.RunActionList:
+async def read(client: Caller, id: WfRunId) -> pb.RunActionList:
     """Returns the actions on a run as one page."""
     found = pb.RunActionList()
     request = pb.ListRunActionsRequest(wf_run_id=id, limit=_PAGE, with_details=True, with_events=True)
@@ -72,7 +72,7 @@ async def read(client: "Caller", id: WfRunId) -> pb.RunActionList:
     return found
 
 
-async def add_children(client: "Caller", found: pb.RunActionList, children: Iterable[WfRunId]) -> None:
+async def add_children(client: Caller, found: pb.RunActionList, children: Iterable[WfRunId]) -> None:
     """Adds the actions on these children to those on their ancestor."""
     for child in children:
         try:

@@ -99,7 +99,7 @@ class Run[R]:
 
     def __init__(
         self,
-        client: "ApiClient",
+        client: ApiClient,
         id: WfRunId,
         returns: Any,
         workflow: TypedWorkflow | None = None,
@@ -198,7 +198,7 @@ class Run[R]:
     def _missing(self, error: NotFound) -> NotFound:
         return NotFound(error.request, error.code, f"there is no run {self.id}")
 
-    async def variables(self, *, at: "Step | None" = None) -> dict[str, Any]:
+    async def variables(self, *, at: Step | None = None) -> dict[str, Any]:
         """Returns the current inputs and variables of the workflow's body by name, as their Python types.
 
         A variable that has no value yet is None, and a masked one is `"*****"`. With `at`, they are the values with

@@ -64,7 +64,7 @@ def _is_rounded(old: Any, new: Any) -> bool:
     if is_dict(old) and is_dict(new):
         return old.keys() == new.keys() and all(_is_rounded(old[key], new[key]) for key in old)
     if is_list(old) and is_list(new):
-        return len(old) == len(new) and all(map(_is_rounded, old, new))
+        return len(old) == len(new) and all(map(_is_rounded, old, new, strict=True))
     if isinstance(old, float) and isinstance(new, str):
         with suppress(ValueError):
             return old == float(new)

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
 
 
-async def refusal(client: "ApiClient", request: ScheduleWfRequest) -> str | None:
+async def refusal(client: ApiClient, request: ScheduleWfRequest) -> str | None:
     """Says why the request must not create a schedule. It may still update one."""
     workflow, has_id = request.wf_spec_name, request.HasField("id")
     listing = ListSchedulesRequest(wf_spec_name=workflow)

@@ -271,14 +271,14 @@ class Repeated(Generic[P, R]):
             del run.variables[name]
         return self._timing.request(run, self._id, *timed)
 
-    async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> "Schedule[R]":
+    async def start(self, client: ApiClient, *args: P.args, **kwargs: P.kwargs) -> Schedule[R]:
         """Creates or updates the schedule with these arguments, like `client.start`."""
         return await start_schedule(client, self, *args, **kwargs)
 
 
 async def start_schedule[**P, T](
-    client: "ApiClient", repeated: Repeated[P, T], /, *args: P.args, **kwargs: P.kwargs
-) -> "Schedule[T]":
+    client: ApiClient, repeated: Repeated[P, T], /, *args: P.args, **kwargs: P.kwargs
+) -> Schedule[T]:
     """Like `Repeated.start`, but takes an argument of the runs that is named `client`."""
     request = await _in_thread(schedule_request, client, repeated, *args, **kwargs)
     await require_konik(client, f"the schedule of {request.wf_spec_name}")
@@ -286,7 +286,7 @@ async def start_schedule[**P, T](
 
 
 def schedule_request[**P](
-    client: "ApiClient", repeated: Repeated[P, Any], /, *args: P.args, **kwargs: P.kwargs
+    client: ApiClient, repeated: Repeated[P, Any], /, *args: P.args, **kwargs: P.kwargs
 ) -> ScheduleWfRequest:
     """Like `Repeated.request`. It also uploads the `Stored` inputs, and blocks meanwhile."""
     id = repeated._id  # pyright: ignore[reportPrivateUsage]
@@ -294,16 +294,14 @@ def schedule_request[**P](
         return repeated.request(*args, **kwargs)
 
 
-def schedule_owner(client: "ApiClient", id: str | None) -> Owner:
+def schedule_owner(client: ApiClient, id: str | None) -> Owner:
     """Raises WorkflowError for a schedule without an id."""
     if id is None:
         raise WorkflowError(_NEEDS_ID)
     return Owner(owners.tenant_of(client), "schedules", (id,))
 
 
-async def put_schedule(
-    client: "ApiClient", request: ScheduleWfRequest, workflow: TypedWorkflow | None
-) -> ScheduledWfRun:
+async def put_schedule(client: ApiClient, request: ScheduleWfRequest, workflow: TypedWorkflow | None) -> ScheduledWfRun:
     """Creates or updates a schedule. One with a derived id is also found after a class of its inputs has changed.
 
     Raises WorkflowError instead of creating a schedule that may be an edit of another one.
@@ -333,7 +331,7 @@ async def put_schedule(
     return stored
 
 
-async def require_workflow_of(client: "ApiClient", id: str, workflow: TypedWorkflow) -> None:
+async def require_workflow_of(client: ApiClient, id: str, workflow: TypedWorkflow) -> None:
     """Raises WorkflowError if the schedule starts another workflow."""
     with suppress(NotFound, PermissionDenied):
         stored = await client.call("GetScheduledWfRun", ScheduledWfRunId(id=id), ScheduledWfRun)
@@ -359,7 +357,7 @@ def backfill_request(id: ScheduledWfRunId, start: datetime, end: datetime | None
     return request
 
 
-async def list_schedules(client: "ApiClient", workflow: str = "") -> list[ScheduledWfRun]:
+async def list_schedules(client: ApiClient, workflow: str = "") -> list[ScheduledWfRun]:
     """Returns the schedules of one workflow, or of all, in the order of their ids."""
     found = await every_page(client, "ListSchedules", ListSchedulesRequest(wf_spec_name=workflow), ScheduleList)
     return [each.schedule for each in found]
@@ -369,7 +367,7 @@ class Schedule(Generic[R]):
     """The handle of a schedule. Its methods raise NotFound once it has been deleted."""
 
     def __init__(
-        self, client: "ApiClient", scheduled: ScheduledWfRun | str, workflow: TypedWorkflow | None = None
+        self, client: ApiClient, scheduled: ScheduledWfRun | str, workflow: TypedWorkflow | None = None
     ) -> None:
         """`scheduled` is the stored schedule or its id."""
         self._client, self._workflow = client, workflow

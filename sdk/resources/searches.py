@@ -70,7 +70,7 @@ class RunFilters(TypedDict, total=False):
 
 
 async def pages[Page: Message](
-    client: "Caller", method: str, request: Any, page_type: type[Page]
+    client: Caller, method: str, request: Any, page_type: type[Page]
 ) -> AsyncGenerator[Page]:
     """Yields each page. It starts at the first one, and overwrites `request.bookmark`."""
     request.ClearField("bookmark")
@@ -82,12 +82,12 @@ async def pages[Page: Message](
         request.bookmark = page.bookmark
 
 
-async def every_page(client: "Caller", method: str, request: Any, page_type: type[Any]) -> list[Any]:
+async def every_page(client: Caller, method: str, request: Any, page_type: type[Any]) -> list[Any]:
     """Returns the results of all `pages`."""
     return [result async for page in pages(client, method, request, page_type) for result in page.results]
 
 
-async def descendants(client: "Caller", run: WfRunId) -> AsyncIterator[WfRunId]:
+async def descendants(client: Caller, run: WfRunId) -> AsyncIterator[WfRunId]:
     """Yields a run's children at any depth, the nearest first, as far as the caller may read their parents.
 
     A search for the whole tree goes by the ids' text, and would take the run `order_17` for a child of `order`.
@@ -100,7 +100,7 @@ async def descendants(client: "Caller", run: WfRunId) -> AsyncIterator[WfRunId]:
                 yield child
 
 
-async def _children(client: "Caller", run: WfRunId) -> AsyncIterator[WfRunId]:
+async def _children(client: Caller, run: WfRunId) -> AsyncIterator[WfRunId]:
     try:
         request = SearchWfRunRequest(parent_wf_run_id=run, limit=_PAGE_IDS)
         async for page in pages(client, "SearchWfRun", request, WfRunIdList):
@@ -113,7 +113,7 @@ async def _children(client: "Caller", run: WfRunId) -> AsyncIterator[WfRunId]:
             yield child
 
 
-async def count_runs(client: "Caller", request: SearchWfRunRequest) -> int:
+async def count_runs(client: Caller, request: SearchWfRunRequest) -> int:
     """Returns how many runs match. It overwrites `request.limit`."""
     request.limit = _PAGE_IDS
     return sum([len(page.results) async for page in pages(client, "SearchWfRun", request, WfRunIdList)])
@@ -191,7 +191,7 @@ def _types_at(hint: Any, fields: Sequence[str]) -> Iterator[Any]:
         yield from _types_at(field.type, fields[1:])
 
 
-async def matching_ids(client: "SearchClient", request: SearchWfRunRequest) -> AsyncIterator[WfRunId]:
+async def matching_ids(client: SearchClient, request: SearchWfRunRequest) -> AsyncIterator[WfRunId]:
     """Yields the ids of the matching runs, the latest first. It asks for each page when the previous one is used up."""
     if request.input_filters or request.statuses or request.call_state:
         await require_konik(client, "a search by inputs, for failed runs, or by the state of a call")

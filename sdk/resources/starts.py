@@ -137,7 +137,7 @@ def _milliseconds(duration: timedelta) -> int:
     return whole + bool(rest)
 
 
-async def require_timing(client: "ApiClient", request: RunWfRequest) -> None:
+async def require_timing(client: ApiClient, request: RunWfRequest) -> None:
     """Raises WorkflowError if the cluster would drop an option that says when the run may start."""
     if request.match_times:
         await require_konik(client, "match_times=")
@@ -163,7 +163,7 @@ def set_id(request: RunWfRequest, id: str | UUID | None, if_exists: IfExists = "
         request.if_exists = _POLICIES[if_exists]
 
 
-async def for_start(client: "ApiClient", id: str | None, build: Callable[[], RunWfRequest]) -> RunWfRequest:
+async def for_start(client: ApiClient, id: str | None, build: Callable[[], RunWfRequest]) -> RunWfRequest:
     """Builds the request that starts a run. If it has objects and no `id`, it gets a random one to name them."""
     generated = RunWfRequest()
 
@@ -177,17 +177,17 @@ async def for_start(client: "ApiClient", id: str | None, build: Callable[[], Run
     return request
 
 
-async def serving_id(client: "ApiClient") -> str | None:
+async def serving_id(client: ApiClient) -> str | None:
     """Returns a random run id in a partition that serves, or None if all partitions do."""
     return await client._serving_run_id()  # pyright: ignore[reportPrivateUsage]
 
 
-def generated_id(client: "ApiClient") -> str:
+def generated_id(client: ApiClient) -> str:
     """Returns a new run id of the cluster's form. Call `serving_id` first, after which a node has answered."""
     return new_run_id(is_random=client._has_random_run_ids)  # pyright: ignore[reportPrivateUsage]
 
 
-async def start_run(client: "ApiClient", request: RunWfRequest) -> WfRun:
+async def start_run(client: ApiClient, request: RunWfRequest) -> WfRun:
     """Starts a run, within the client's interceptors."""
     async with starting(client, request):
         run = await client.call("RunWf", request, WfRun)
@@ -196,7 +196,7 @@ async def start_run(client: "ApiClient", request: RunWfRequest) -> WfRun:
 
 
 @asynccontextmanager
-async def starting(client: "ApiClient", request: RunWfRequest) -> AsyncGenerator[None]:
+async def starting(client: ApiClient, request: RunWfRequest) -> AsyncGenerator[None]:
     """Completes a request for the block, which runs inside the client's interceptors and an OpenTelemetry span."""
     with ExitStack() as stack:
         interceptors = client._interceptors  # pyright: ignore[reportPrivateUsage]
@@ -212,7 +212,7 @@ async def starting(client: "ApiClient", request: RunWfRequest) -> AsyncGenerator
         yield
 
 
-async def _require_features(client: "ApiClient", request: RunWfRequest) -> None:
+async def _require_features(client: ApiClient, request: RunWfRequest) -> None:
     if request.headers:
         await require_konik(client, "a start with headers")
     if request.if_exists != IF_EXISTS_FAIL:
@@ -235,12 +235,12 @@ class WithOptions(Generic[P, R]):  # noqa: UP046
         """The event and its content, which the outbox checks."""
 
     @overload
-    def with_event(self, event: "Event[None]", *, id: str | UUID | None = None) -> "WithOptions[P, R]": ...
+    def with_event(self, event: Event[None], *, id: str | UUID | None = None) -> WithOptions[P, R]: ...
     @overload
-    def with_event[T](self, event: "Event[T]", content: T, *, id: str | UUID | None = None) -> "WithOptions[P, R]": ...
+    def with_event[T](self, event: Event[T], content: T, *, id: str | UUID | None = None) -> WithOptions[P, R]: ...
     def with_event(
-        self, event: "Event[Any]", content: Any = NO_CONTENT, *, id: str | UUID | None = None
-    ) -> "WithOptions[P, R]":
+        self, event: Event[Any], content: Any = NO_CONTENT, *, id: str | UUID | None = None
+    ) -> WithOptions[P, R]:
         """Adds an event that is sent to the run atomically with its start, or to the existing run that is used.
 
         The run's `@interrupt` handler or its next `wait` takes the event. A run gets only one event with the same `id`.
@@ -272,7 +272,7 @@ class WithOptions(Generic[P, R]):  # noqa: UP046
             request.event_content.CopyFrom(self._stored_content())
         return request
 
-    async def start(self, client: "ApiClient", *args: P.args, **kwargs: P.kwargs) -> Run[R]:
+    async def start(self, client: ApiClient, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """Starts a run with these arguments, like `client.start`."""
         return await start_one(client, self, *args, **kwargs)
 
@@ -284,7 +284,7 @@ class _Workflow[**P](TypedWorkflow, Protocol):
 
 
 async def start_one[**P](
-    client: "ApiClient", given: _Workflow[P] | WithOptions[P, Any], /, *args: P.args, **kwargs: P.kwargs
+    client: ApiClient, given: _Workflow[P] | WithOptions[P, Any], /, *args: P.args, **kwargs: P.kwargs
 ) -> Run[Any]:
     """Starts a run. Unlike the `start` methods, it takes an argument of the run that is named `client`."""
     workflow, id = (given.workflow, given.id) if isinstance(given, WithOptions) else (given, None)

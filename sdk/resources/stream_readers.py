@@ -34,7 +34,7 @@ class StreamReader[T]:
 
     def __init__(
         self,
-        client: "ApiClient",
+        client: ApiClient,
         run: WfRunId,
         stream: Stream[T],
         after: str | None,
@@ -162,7 +162,7 @@ class SyncStreamReader[T]:
 
 
 async def signed_address(
-    client: "ApiClient", run: WfRunId, stream: Stream[Any], base_url: str, expires_in: timedelta | float
+    client: ApiClient, run: WfRunId, stream: Stream[Any], base_url: str, expires_in: timedelta | float
 ) -> str:
     """Implements `Run.stream_url`. A `base_url` that is only a path suits a proxy of the page's own site."""
     _require_stream(stream)

@@ -22,7 +22,7 @@ class _Pieces(NamedTuple):
     number: int = 0
     digest: bytes = b""
 
-    def extended(self, item: StreamPieces.Item) -> "_Pieces":
+    def extended(self, item: StreamPieces.Item) -> _Pieces:
         text = f"{item.missed} {item.json}\n{item.tags}"
         return _Pieces(self.number + 1, blake2b(self.digest + text.encode(), digest_size=16).digest())
 

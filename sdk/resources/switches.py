@@ -36,7 +36,7 @@ _KINDS: Final[dict[int, Literal["kept", "recomputed", "new", "dropped"]]] = {
 
 
 async def switch(
-    client: "ApiClient", migration: pb.PreviewMigrationRequest, renewed: set[str], *, dry_run: bool, reason: str = ""
+    client: ApiClient, migration: pb.PreviewMigrationRequest, renewed: set[str], *, dry_run: bool, reason: str = ""
 ) -> list[MigrationGroup]:
     """Sets the workflow's rule, and starts the job for the runs that can switch at once. It waits for no run.
 
@@ -54,14 +54,14 @@ async def switch(
     return [_group(each, renewed) for each in preview.switches]
 
 
-async def preview_of(client: "ApiClient", migration: pb.PreviewMigrationRequest) -> pb.MigrationPreview:
+async def preview_of(client: ApiClient, migration: pb.PreviewMigrationRequest) -> pb.MigrationPreview:
     """Returns the verdicts for the versions that have live runs, without counting those runs."""
     request = _from_now_on(migration)
     request.verdicts_only = True
     return await _preview(client, request)
 
 
-async def require_consents(client: "ApiClient", migration: pb.PreviewMigrationRequest) -> None:
+async def require_consents(client: ApiClient, migration: pb.PreviewMigrationRequest) -> None:
     """The cluster would refuse the rule too, but only after the registration, which restarts already follow."""
     _raise_refusals(await preview_of(client, migration))
 
@@ -78,7 +78,7 @@ def _raise_refusals(preview: pb.MigrationPreview) -> None:
 
 
 async def could_switch(
-    client: "ApiClient", migration: pb.PreviewMigrationRequest, groups: Iterable[MigrationGroup]
+    client: ApiClient, migration: pb.PreviewMigrationRequest, groups: Iterable[MigrationGroup]
 ) -> bool:
     """Whether one of the runs that the migration leaves behind could switch instead, perhaps with a consent."""
     staying = [each.samples[0] for each in groups if each.samples and not each.moves]
@@ -92,7 +92,7 @@ async def could_switch(
     return False
 
 
-async def outdated_rule(client: "ApiClient", migration: pb.PreviewMigrationRequest) -> list[str]:
+async def outdated_rule(client: ApiClient, migration: pb.PreviewMigrationRequest) -> list[str]:
     """Returns a warning if live runs have yet to switch to an earlier version than the migration's.
 
     A migration leaves the rule as it is. A new one would also cut the histories that the fix has yet to correct.
@@ -118,7 +118,7 @@ async def outdated_rule(client: "ApiClient", migration: pb.PreviewMigrationReque
     return []
 
 
-async def _preview(client: "ApiClient", request: pb.PreviewMigrationRequest) -> pb.MigrationPreview:
+async def _preview(client: ApiClient, request: pb.PreviewMigrationRequest) -> pb.MigrationPreview:
     """If the workflow's rule already has the request's code, this adds the rule's consents to the request.
 
     Otherwise a repeated deploy of the same code would stop the switches that an earlier consent has allowed.

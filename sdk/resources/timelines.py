@@ -29,7 +29,7 @@ class Timeline:
         self.total = 0
         self._marks: list[tuple[int, int]] = []
 
-    async def add(self, client: "ApiClient", page: Sequence[WfRunId]) -> None:
+    async def add(self, client: ApiClient, page: Sequence[WfRunId]) -> None:
         """Counts the next page of runs, at the cost of reading its last one."""
         if page and not self._marks:
             await self._mark(client, page[0])
@@ -37,7 +37,7 @@ class Timeline:
         if page:
             await self._mark(client, page[-1])
 
-    async def _mark(self, client: "ApiClient", id: WfRunId) -> None:
+    async def _mark(self, client: ApiClient, id: WfRunId) -> None:
         with suppress(NotFound):
             self._marks.append(((await client.call("GetWfRun", id, WfRun)).start_time.ToMilliseconds(), self.total))
 
@@ -65,7 +65,7 @@ class Timeline:
         return first + (last - first) * (time_ms - start_ms) // (end_ms - start_ms)
 
 
-async def follow(client: "ApiClient", started: Sequence[tuple[BulkJob, Timeline]], progress: OnProgress) -> None:
+async def follow(client: ApiClient, started: Sequence[tuple[BulkJob, Timeline]], progress: OnProgress) -> None:
     """Waits for the jobs in their order. Raises WorkflowError."""
     done, total = 0, sum(timeline.total for _, timeline in started)
     for job, timeline in started:

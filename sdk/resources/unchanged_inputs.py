@@ -35,7 +35,7 @@ log = logger(__name__)
 _UNFINISHED: Final = (TASK_SCHEDULED, TASK_RUNNING, TASK_PENDING)
 
 
-async def keep_envelopes(client: "ApiClient", run: WfRunId, assign: RepairAction.Assign) -> None:
+async def keep_envelopes(client: ApiClient, run: WfRunId, assign: RepairAction.Assign) -> None:
     """Gives the values the envelopes in which a call that may be rescued has the same content.
 
     Raises FailedPrecondition if a failed call has an unchanged value in an envelope that cannot be kept.
@@ -47,7 +47,7 @@ async def keep_envelopes(client: "ApiClient", run: WfRunId, assign: RepairAction
             value.CopyFrom(await owners.converted(client, partial(_with_kept, calls, name, value)))
 
 
-async def _open_calls(client: "ApiClient", id: WfRunId) -> list[TaskRun]:
+async def _open_calls(client: ApiClient, id: WfRunId) -> list[TaskRun]:
     run = await client.get_wf_run(id)
     has_failed = run.status == ERROR or bool(run.threads_held)  # Otherwise the workflow has caught each failure.
     return [

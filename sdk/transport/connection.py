@@ -107,7 +107,7 @@ class Connection:
         servers: str | Iterable[str] = "localhost:2023",
         *,
         tenant: str | None = None,
-        token: "Token | None" = None,
+        token: Token | None = None,
         credentials: grpc.ChannelCredentials | None = None,
         timeout_s: float | timedelta = TIMEOUT_S,
         clock: Clock | None = None,
@@ -346,7 +346,7 @@ class Connection:
 
     async def _invoke(
         self,
-        route: "_Route",
+        route: _Route,
         name: str,
         payload: bytes,
         metadata: Metadata,

@@ -35,7 +35,7 @@ def _cause(address: str, encrypted: bool, expired: str | None) -> str:
         connection = socket.create_connection((host, port), STEP_MAX_S)
     except ConnectionRefusedError:
         return "nothing listens on this port; is the cluster running? `konik dev` starts one on this machine"
-    except (socket.gaierror, UnicodeError):
+    except socket.gaierror, UnicodeError:
         return "the host name does not resolve; check the spelling"
     except OSError as error:
         return f"the host cannot be reached: {error.strerror or 'timed out'}; check the host and any firewall"
@@ -66,7 +66,7 @@ def _handshake(connection: socket.socket) -> tuple[bool, bytes | None]:
     try:
         with context.wrap_socket(connection) as secured:
             shown = secured.getpeercert(binary_form=True)
-    except (ssl.SSLEOFError, ssl.SSLZeroReturnError):
+    except ssl.SSLEOFError, ssl.SSLZeroReturnError:
         raise
     except ssl.SSLError as error:
         return "ALERT" in (error.reason or ""), None  # Only TLS can refuse a handshake with an alert.

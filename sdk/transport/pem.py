@@ -46,7 +46,7 @@ class TlsFiles:
         self.contents = self._roots, private_key, self._chain
         self.credentials = grpc.ssl_channel_credentials(*self.contents)
 
-    def require_renewal_of(self, previous: "TlsFiles") -> None:
+    def require_renewal_of(self, previous: TlsFiles) -> None:
         """Raises SettingError if a file is half-written, or if the client would become another principal."""
         for file, content in (self._ca, self._roots), (self._certificate, self._chain):
             if content and content.count(b"CERTIFICATE-----") % 2:
@@ -81,7 +81,7 @@ def validity_problems(pem: bytes | None) -> Iterator[str | None]:
             yield f"is not valid before {start:%Y-%m-%d %H:%M:%S} UTC; check the clocks"
 
 
-def _certificates(pem: bytes | None) -> list["Certificate"]:
+def _certificates(pem: bytes | None) -> list[Certificate]:
     """Returns none unless all can be parsed. gRPC's parser is more lenient, and may still accept them."""
     with suppress(PemError, ValueError):
         found = parse_certificates(pem, "it") if pem else []
@@ -112,7 +112,7 @@ def _check_pair(certificate: str, chain: bytes, key: str, private_key: bytes) ->
         raise SettingError(f"{key} is a key of type {kind}, which gRPC cannot use; use an RSA, P-256 or P-384 key")
     try:
         certified = parse_certificates(chain, certificate)[0].public_key()
-    except (PemError, UnsupportedAlgorithm, ValueError):
+    except PemError, UnsupportedAlgorithm, ValueError:
         return  # gRPC's parser is more lenient
     if certified != public_key:
         raise SettingError(f"{key} is not the key of the first certificate in {certificate}")

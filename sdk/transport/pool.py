@@ -158,7 +158,7 @@ class _Process:
         """The parent's channels. Closing them in the child would break the parent's connections."""
 
     @property
-    def lock(self) -> "threading.RLock":
+    def lock(self) -> threading.RLock:
         """Guards all pools. A fork holds it, so that no other thread opens a channel meanwhile."""
         if self._pid != os.getpid():  # uWSGI forks without Python's hooks.
             self.after_fork_in_child()

@@ -59,7 +59,7 @@ class _Caller:
     request: bytes
     identity: Metadata
     deadline: float
-    outcome: "asyncio.Future[Success | FailedTry | None]"
+    outcome: asyncio.Future[Success | FailedTry | None]
 
     def answer(self, outcome: Success | FailedTry | None) -> None:
         """None tells the caller to make a call of its own. Only the first answer counts."""
@@ -71,7 +71,7 @@ class _Caller:
 class _Batch:
     callers: list[_Caller] = field(default_factory=list[_Caller])
     departed: int = 0
-    work: "asyncio.Handle | asyncio.Task[None]" = field(init=False)
+    work: asyncio.Handle | asyncio.Task[None] = field(init=False)
     """First the timer until which callers may join, and then the call."""
 
 

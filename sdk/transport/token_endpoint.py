@@ -51,7 +51,7 @@ class TokenEndpoint:
             raise self._no_token(str(error), grpc.StatusCode.UNAUTHENTICATED) from None
         except httpx2.RequestError as error:
             message = f"{self._url} cannot be asked for a token: {failure_text(error)}"
-        except (httpx2.HTTPError, AttributeError, KeyError, TypeError, ValueError):
+        except httpx2.HTTPError, AttributeError, KeyError, TypeError, ValueError:
             message = f"{self._url} does not answer with a token; is it the URL of the provider's token endpoint?"
         raise TokenError(message, grpc.StatusCode.UNAVAILABLE)
 

@@ -47,8 +47,8 @@ def _labelled(value: Any, document: Document) -> Document:
     if is_record(kind := class_of(value)):
         return Tagged(document, "member", [kind.__name__, 0])
     if kind is dict and is_plain_dict(document):
-        return dict(zip(document, map(_labelled, value.values(), document.values()), strict=True))
-    return list(map(_labelled, value, document)) if kind in (list, tuple) else document
+        return dict(zip(document, map(_labelled, value.values(), document.values(), strict=False), strict=True))
+    return list(map(_labelled, value, document, strict=False)) if kind in (list, tuple) else document
 
 
 def within_struct(value: object) -> VariableValue:

@@ -23,11 +23,11 @@ class File:
     content: Annotated[bytes, FileContent()] = field(repr=False)
 
     @staticmethod
-    def of(name: str, content: bytes, media_type: str | None = None) -> "File":
+    def of(name: str, content: bytes, media_type: str | None = None) -> File:
         """The content, `media_type` or else the name gives the type. Raises ValueError for JSON named as a photo."""
         return File(name, media_type_of(name, content, media_type), len(content), content)
 
     @staticmethod
-    def read(path: str | os.PathLike[str]) -> "File":
+    def read(path: str | os.PathLike[str]) -> File:
         """Reads a local file."""
         return File.of(Path(path).name, Path(path).read_bytes())

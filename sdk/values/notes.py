@@ -58,7 +58,7 @@ class NoteReader:
         self._open.append(annotation)
         try:
             return self._read(resolved(annotation), place)
-        except (NameError, RecursionError, TaskSignatureError):  # The compiler refuses such a type where it matters.
+        except NameError, RecursionError, TaskSignatureError:  # The compiler refuses such a type where it matters.
             return Note()
         finally:
             self._open.pop()

@@ -94,7 +94,7 @@ def is_as_built(value: object, declared: Any, subject: str) -> bool:
             return (IS_PROBING.get() and is_record(class_of(value))) or bool(shape.write(built) == document)
     except ValueConversionError as error:
         raise ValueConversionError(f"{subject}: {error}") from None
-    except (RecursionError, NameError):  # The conversion itself explains these.
+    except RecursionError, NameError:  # The conversion itself explains these.
         return False
 
 

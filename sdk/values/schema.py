@@ -231,7 +231,7 @@ def _enum(kind: type[enum.Enum]) -> dict[str, Any]:
     }
 
 
-def _record(kind: Any, describer: "_Describer") -> dict[str, Any]:
+def _record(kind: Any, describer: _Describer) -> dict[str, Any]:
     record, library, shape = record_of(kind), library_of(kind), shape_of(kind, Dialect.JSON)
     assert isinstance(shape, RecordShape)
     options = {
@@ -278,7 +278,7 @@ def _without_checks(described: TypeJson, names: Container[str]) -> TypeJson:
             return described
 
 
-def _field(kind: type, slot: Slot, describer: "_Describer") -> dict[str, Any]:
+def _field(kind: type, slot: Slot, describer: _Describer) -> dict[str, Any]:
     field, shape = slot
     late = late_constraints.of_field(kind, field.name)
     described = _without_checks(describer(shape), late) if late else describer(shape)

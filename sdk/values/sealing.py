@@ -103,7 +103,7 @@ class Key:
         """A digest with which only the holders of the key can test a guess. It differs for each `purpose`."""
         return hmac.digest(self._derived(b"", f"digest {purpose}"), data, "sha256")
 
-    def _cipher(self, salt: bytes) -> "AESGCM":
+    def _cipher(self, salt: bytes) -> AESGCM:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
         return AESGCM(self._derived(salt, "cipher"))

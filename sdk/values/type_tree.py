@@ -15,10 +15,25 @@ UTF8_BYTES: Final = "utf-8 bytes"
 UNKNOWN: Final = "unknown"
 """The scalar for a type whose description was not stored."""
 
-Type: TypeAlias = """(
-    str | ArrayOf | TupleOf | DictOf | CounterOf | TypedDictOf | UnionOf | Checked | OneOf | RecordRef | Marked | Opaque
-    | Back | Recursive | EnumOf | LiteralOf | Unrecognized
-)"""
+type Type = (
+    str
+    | ArrayOf
+    | TupleOf
+    | DictOf
+    | CounterOf
+    | TypedDictOf
+    | UnionOf
+    | Checked
+    | OneOf
+    | RecordRef
+    | Marked
+    | Opaque
+    | Back
+    | Recursive
+    | EnumOf
+    | LiteralOf
+    | Unrecognized
+)
 
 
 @dataclass(frozen=True)
@@ -121,7 +136,7 @@ class Opaque:
     """A type whose values programs can only pass on."""
 
     name: str
-    carrier: "Type | None" = None
+    carrier: Type | None = None
     """The type as which its values travel, if that was stored."""
 
 
@@ -346,7 +361,7 @@ def type_text(type: Type) -> str:
             return "..."
 
 
-def _says_more(carrier: "Type | None") -> bool:
+def _says_more(carrier: Type | None) -> bool:
     """Whether the carrier adds to an opaque type's name, as `list[int]` does to `deque` and `list[Any]` does not."""
     if carrier is None or isinstance(carrier, str | RecordRef):
         return False

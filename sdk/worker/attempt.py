@@ -45,7 +45,7 @@ class Attempt:
         self,
         call: Call,
         execution: Execution,
-        on_report: Callable[["Attempt", ReportTaskRun], None],
+        on_report: Callable[[Attempt, ReportTaskRun], None],
         *,
         abandon_at_timeout: bool,
     ) -> None:

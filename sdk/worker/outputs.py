@@ -41,7 +41,7 @@ class _Piece(NamedTuple):
 class Output:
     """The pieces of one attempt. `write` is for any thread, and everything else for the worker's event loop."""
 
-    def __init__(self, scheduled: ScheduledTask, on_written: Callable[["Output"], None]) -> None:
+    def __init__(self, scheduled: ScheduledTask, on_written: Callable[[Output], None]) -> None:
         """`on_written` is called in the event loop when pieces are unsent, and not again until `take` has got them."""
         self._scheduled, self._on_written = scheduled, on_written
         self._loop, self._lock = asyncio.get_running_loop(), threading.Lock()

@@ -98,7 +98,7 @@ class Permits(Blocks):
         while True:
             try:
                 answer = await self._client.call(name, request, response)
-            except (Unavailable, DeadlineExceeded, OutcomeUnknown, Throttled):
+            except Unavailable, DeadlineExceeded, OutcomeUnknown, Throttled:
                 await asyncio.sleep(RETRY_S)
             else:
                 self._lease.renew()

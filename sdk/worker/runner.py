@@ -58,7 +58,7 @@ class Runner:
         outputs: OutputRoutes,
         on_free: Callable[[WorkStream | None], None],
         abandon_at_timeout: bool,
-        carrier: "Runner | None" = None,
+        carrier: Runner | None = None,
     ) -> None:
         self.task, self.queues = task, queues
         self._code: Task[Any] = carrier.task if carrier else task

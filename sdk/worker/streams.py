@@ -62,9 +62,9 @@ class StreamOwner(Protocol):
     def on_stream_change(self) -> None:
         """A stream has opened or broken. A broken stream loses its polls."""
 
-    def on_task(self, scheduled: ScheduledTask, timeout_s: float, stream: "WorkStream") -> None: ...
+    def on_task(self, scheduled: ScheduledTask, timeout_s: float, stream: WorkStream) -> None: ...
 
-    def on_response(self, answer: WorkResponse, stream: "WorkStream") -> None:
+    def on_response(self, answer: WorkResponse, stream: WorkStream) -> None:
         """Follows the calls of `on_task` for the response."""
 
 
@@ -282,7 +282,7 @@ class WorkStream:
                 else:
                     self._wakeup.clear()
                     await self._wakeup.wait()
-        except (grpc.aio.AioRpcError, asyncio.InvalidStateError):
+        except grpc.aio.AioRpcError, asyncio.InvalidStateError:
             pass  # The reader gets the same error.
 
     def _add_polls(self, request: WorkRequest) -> None:

@@ -121,5 +121,5 @@ def _key_types(file: Path) -> list[str]:
 def _key_type(certificate: x509.Certificate) -> str:
     try:
         return key_type(certificate.public_key())
-    except (UnsupportedAlgorithm, ValueError):
+    except UnsupportedAlgorithm, ValueError:
         return certificate.public_key_algorithm_oid.dotted_string

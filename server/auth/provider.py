@@ -79,7 +79,7 @@ def _signing_key(entry: dict[str, Any]) -> SigningKey | None:
         return None
     try:
         key = PyJWK(entry)
-    except (PyJWTError, ValueError):
+    except PyJWTError, ValueError:
         return None
     if key.key_type == "RSA" and not entry.get("alg"):  # PyJWT would allow only RS256
         return SigningKey(key.key, RSA_ALGORITHMS)
@@ -193,7 +193,7 @@ class Provider:
             return dict(await self._oauth().fetch_token(endpoint, auth=PUBLIC_CLIENT, **form))
         except OAuth2Error as error:  # Some providers report errors with status 200.
             raise RequestRefused(f"{endpoint} gives no token: {error}", error.error) from None
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise self._failed(f"{endpoint} does not answer with a token") from None
 
     def _oauth(self) -> Any:

@@ -35,7 +35,7 @@ class PulseHandler(grpc.GenericRpcHandler):  # type: ignore[type-arg]  # generic
     def __init__(self, partitions: ClusterPartitions) -> None:
         self._partitions = partitions
 
-    def service(self, call: grpc.HandlerCallDetails) -> "grpc.RpcMethodHandler[Any, Any] | None":
+    def service(self, call: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler[Any, Any] | None:
         agent = _AGENT.match(str(dict(call.invocation_metadata).get("user-agent")))
         if call.method != HEALTH_WATCH or agent is None:
             return None

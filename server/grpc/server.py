@@ -70,7 +70,7 @@ class HandlerTable(grpc.GenericRpcHandler):  # type: ignore[type-arg]  # generic
         self.calls = 0
         """The number of calls received."""
 
-    def service(self, call: grpc.HandlerCallDetails) -> "grpc.RpcMethodHandler[bytes, bytes] | None":
+    def service(self, call: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler[bytes, bytes] | None:
         self.calls += 1
         return self._handlers.get(call.method) or self._handlers.get(wire_path(call.method))
 
@@ -166,6 +166,6 @@ class Port:
             if self._table.calls == before:
                 return
 
-    async def _set_health(self, status: "health_pb2.HealthCheckResponse.ServingStatus.ValueType") -> None:
+    async def _set_health(self, status: health_pb2.HealthCheckResponse.ServingStatus.ValueType) -> None:
         for service in ("", WIRE_SERVICE):
             await self._health.set(service, status)

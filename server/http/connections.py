@@ -55,7 +55,7 @@ class Connections:
         self._unused: dict[HttpConnection, None] = {}
         """Those without a request in progress, the oldest first."""
 
-    def add(self, new: "HttpConnection") -> None:
+    def add(self, new: HttpConnection) -> None:
         while len(self.phases) >= self._count_max:
             unread = (connection for connection, phase in self.phases.items() if phase is _Phase.READER)
             if (oldest := next(iter(self._unused), None) or next(unread, None)) is None:
@@ -63,13 +63,13 @@ class Connections:
                 return
             oldest.evict()
 
-    def on_phase(self, connection: "HttpConnection", phase: _Phase) -> None:
+    def on_phase(self, connection: HttpConnection, phase: _Phase) -> None:
         self.phases[connection] = phase
         self._unused.pop(connection, None)
         if phase not in (_Phase.APPLICATION, _Phase.READER):
             self._unused[connection] = None
 
-    def remove(self, connection: "HttpConnection") -> None:
+    def remove(self, connection: HttpConnection) -> None:
         self.phases.pop(connection, None)
         self._unused.pop(connection, None)
 

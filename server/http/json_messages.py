@@ -131,7 +131,7 @@ def _wrong_field(document: dict[str, Any], descriptor: Any) -> str | None:
 def _parses(document: dict[str, Any], descriptor: Any) -> bool:
     try:
         json_format.ParseDict(document, GetMessageClass(descriptor)())
-    except (json_format.ParseError, TypeError, ValueError, OverflowError):
+    except json_format.ParseError, TypeError, ValueError, OverflowError:
         return False
     return True
 

@@ -43,7 +43,7 @@ def route(partitions: ClusterPartitions, identify: Identify, origins: Origins, c
     async def is_authenticated(request: Request) -> bool:
         try:
             await identify(cast(RpcContext, HttpContext(request)))
-        except (Rejection, CallRefused):
+        except Rejection, CallRefused:
             return False
         return not origins.refusal(request.headers)
 

@@ -94,7 +94,7 @@ class TenantFilters:
         self._is_covered: dict[str, bool] = {}
 
     @classmethod
-    def of(cls, context: Context) -> "TenantFilters":
+    def of(cls, context: Context) -> TenantFilters:
         known: TenantFilters | None = context.plans.links.get(key := ("feed", context.tenant))
         if known is None:
             known = context.plans.links[key] = cls(context)

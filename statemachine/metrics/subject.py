@@ -18,7 +18,7 @@ class Subject(NamedTuple):
     revision: int = 0
 
     @property
-    def total(self) -> "Subject":
+    def total(self) -> Subject:
         """The tenant's total that includes this subject."""
         return Subject(self.tenant, self.type)
 

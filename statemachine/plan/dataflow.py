@@ -55,7 +55,7 @@ class _Point:
     passed_on: set[str] = field(default_factory=set)
     """The names that it reads other than for a log line or an unused variable. Only those can reach its writes."""
     writes: list[NameWrite] = field(default_factory=list)
-    successors: list["_Point"] = field(default_factory=list)
+    successors: list[_Point] = field(default_factory=list)
     statement: tree.Assign | None = None
     """Set for a plain assignment to an unnamed temporary, as are its source location and its mask."""
     place: list[str] = field(default_factory=list)

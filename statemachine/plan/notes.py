@@ -22,6 +22,6 @@ def checked_notes(module: Json) -> Notes:
             every += note.parts.values()
             if note.content is not None:
                 codec.link(note.content)
-    except (InvalidProgram, ValueError):
+    except InvalidProgram, ValueError:
         return Notes()
     return notes

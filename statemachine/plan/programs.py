@@ -107,20 +107,20 @@ class Programs:
         return checked_notes(self.document)
 
     @property
-    def typed(self) -> "Programs":
+    def typed(self) -> Programs:
         """The programs whose module has the types of the inputs. A job keeps those outside the module that it runs."""
         return self._of_job_types or self
 
     @cached_property
-    def checking(self) -> "Programs":
+    def checking(self) -> Programs:
         """Like `typed`. A job's types are in the language version that reads every value which its worker reads."""
         return self._job_types_in(version.CHECKED_JOBS.version) or self
 
     @cached_property
-    def _of_job_types(self) -> "Programs | None":
+    def _of_job_types(self) -> Programs | None:
         return self._job_types_in(version.JOB_TYPES.version)
 
-    def _job_types_in(self, language: int) -> "Programs | None":
+    def _job_types_in(self, language: int) -> Programs | None:
         """Types that are malformed or exceed the limits of a module count as none."""
         if self._spec.job.types:
             with suppress(InvalidProgram):

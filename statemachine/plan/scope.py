@@ -27,8 +27,8 @@ class NodeRules:
     the node.
     """
 
-    check: Callable[[Node, "ThreadScope"], None]
-    output: Callable[[Node, "ThreadScope"], StaticType] = lambda node, scope: VOID
+    check: Callable[[Node, ThreadScope], None]
+    output: Callable[[Node, ThreadScope], StaticType] = lambda node, scope: VOID
     normalise: Callable[[Node, Definitions], None] = lambda node, definitions: None
 
 

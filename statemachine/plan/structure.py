@@ -137,11 +137,11 @@ class WorkflowStructure(Structure):
         declared = (it.var_def for _, each in sorted(spec.thread_specs.items()) for it in each.variable_defs)
         self._masked |= {self.temporaries.get(each.name) for each in declared if each.type_def.masked}
 
-    def keeps_masks_in(self, new: "WorkflowStructure") -> bool:
+    def keeps_masks_in(self, new: WorkflowStructure) -> bool:
         """The masks of programs and arguments are part of the code. Those of variables and options are not."""
         return self.is_kept_by(new) and self._masked <= new._masked
 
-    def is_kept_by(self, new: "WorkflowStructure") -> bool:
+    def is_kept_by(self, new: WorkflowStructure) -> bool:
         """Returns whether the new code is the same, except that its calls may have further default arguments."""
         return self.parts == new.parts and all(
             has[: len(had)] == had and len(has) - len(had) <= defaults

@@ -37,7 +37,7 @@ class Usages:
     def is_used(self, name: str) -> bool:
         return bool(self._uses.get(name))
 
-    def name_in(self, other: "Usages", name: str) -> str:
+    def name_in(self, other: Usages, name: str) -> str:
         """Returns the name that another version has for the variable. In doubt, that is the same name."""
         if (uses := self._uses.get(name)) == other._uses.get(name):
             return name

@@ -129,7 +129,7 @@ def _output(spec: WfSpec, definitions: Definitions) -> StaticType:
     by_name = {scope.name: scope for scope in scopes(spec, definitions, RULES)}
     try:
         return thread_output(by_name[spec.entrypoint_thread_name])
-    except (Rejection, InvalidValue):
+    except Rejection, InvalidValue:
         return UNKNOWN
 
 

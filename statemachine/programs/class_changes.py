@@ -165,7 +165,7 @@ def includes(wider: Any, narrower: Any) -> bool:
         case ["record", class_id, *_], ["record", other, *_]:
             return bool(class_id == other)
         case [str(kind), *parts], [other, *others] if kind in _CONTAINERS:
-            return kind == other and len(parts) == len(others) and all(map(includes, parts, others))
+            return kind == other and len(parts) == len(others) and all(map(includes, parts, others, strict=True))
     return bool(wider == narrower)
 
 

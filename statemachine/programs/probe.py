@@ -105,7 +105,7 @@ class _Watcher:
         try:
             value = runtime.read(runtime.slots[0, name])
             return runtime.definitions.any_type.encode(value, meter) if isinstance(value, HeapObject) else None
-        except (Raised, LimitExceeded):
+        except Raised, LimitExceeded:
             return None
         finally:
             self.fuel -= meter.used
@@ -259,5 +259,5 @@ class ProbingSession(Session):
             with decimal.localcontext(DECIMAL_CONTEXT):
                 value = runtime.read(runtime.slot(thread, name))
                 return None if value is UNBOUND else use(value)
-        except (Raised, LimitExceeded):
+        except Raised, LimitExceeded:
             return None

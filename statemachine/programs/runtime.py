@@ -110,7 +110,7 @@ class Runtime(Meter):
         "visible_slots",
     )
 
-    frame: "Frame"
+    frame: Frame
     """The frame of the running program. Functions take their thread from it."""
 
     def __init__(self, definitions: Definitions, host: Host) -> None:
@@ -139,7 +139,7 @@ class Runtime(Meter):
             self.heap = Heap(self.host, self, self.definitions.codec)
         return self.heap
 
-    def start(self, thread: int, places: HostSequence[str], stack: int) -> "Frame":
+    def start(self, thread: int, places: HostSequence[str], stack: int) -> Frame:
         """Charges the start of a program or an expression, and returns its frame."""
         self.frame = frame = Frame(self, thread, places, self.visible_slots.setdefault(thread, {}), {})
         self.place, self.stack = places[0] if places else "", stack
@@ -276,7 +276,7 @@ class Runtime(Meter):
         return int.from_bytes(blake2b(f"{header.draws} {self.host.run_id()}".encode(), key=key).digest())
 
 
-def _bind(function: Function, frame: "Frame", arguments: list[Value], keywords: dict[str, Value]) -> None:
+def _bind(function: Function, frame: Frame, arguments: list[Value], keywords: dict[str, Value]) -> None:
     name, parameters = function.name, function.parameters
     if len(arguments) > len(parameters):
         raise type_error(f"{name}() takes {len(parameters)} positional arguments but {len(arguments)} were given")

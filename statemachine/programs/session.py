@@ -157,7 +157,7 @@ class Session:
             with runtime.reserve(_REPORT_FUEL):
                 value = default_decimals().run(runtime.read, runtime.slot(thread, name))
                 return value is not UNBOUND and default_decimals().run(truth, value)
-        except (Raised, LimitExceeded):
+        except Raised, LimitExceeded:
             return False
 
     def forget(self, thread: int, names: Iterable[str]) -> None:

@@ -46,5 +46,5 @@ def claimed_by(path: str) -> StreamGrant | None:
     """Returns what an address claims, or None if it is malformed. It is not verified."""
     try:
         return StreamGrant.FromString(base64.urlsafe_b64decode(path.removeprefix(PATH) + "==")[signatures.BYTES :])
-    except (ValueError, DecodeError):
+    except ValueError, DecodeError:
         return None

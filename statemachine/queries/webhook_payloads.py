@@ -63,7 +63,7 @@ def _union(first: Json, second: Json) -> Json:
     if isinstance(first, dict) and isinstance(second, dict):
         return second | {key: _union(part, second.get(key)) for key, part in first.items()}
     if isinstance(first, list) and isinstance(second, list):
-        return list(map(_union, first, second))
+        return list(map(_union, first, second, strict=False))
     return first
 
 

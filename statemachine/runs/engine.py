@@ -27,7 +27,7 @@ from konik.statemachine.rejection import Rejection, failed_precondition
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import wf_spec_key
 
-_ENGINES: "dict[Semantics, Engine]" = {}
+_ENGINES: dict[Semantics, Engine] = {}
 
 
 class Engine(ABC):

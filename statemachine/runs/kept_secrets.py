@@ -28,7 +28,7 @@ def restored(
         shown = document_of(readable_parts.shown(stored, readable), meter)
         _restore(bare(document), shown, bare(document_of(stored, meter, with_tags=True)))
         value = message_of(document, meter)
-    except (Raised, LimitExceeded):
+    except Raised, LimitExceeded:
         raise invalid(f"the value for {name} is malformed, or too large together with its masked fields") from None
     context.fuel += meter.used
     return value

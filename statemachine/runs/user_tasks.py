@@ -328,7 +328,7 @@ def _start_task(at: At, task: UserTaskRun, action: UTActionTrigger, caller: str 
         reminder.masked = True  # Its errors and its log could quote the link.
     try:
         creation.create(at.run, reminder, call, Scope(at.run, at.thread), may_be_paused=True)
-    except (NodeFailure, EvaluationError, Rejection):
+    except NodeFailure, EvaluationError, Rejection:
         return
     executed = add_event(at.run.context, task).task_executed
     executed.task_run.CopyFrom(reminder.id)

@@ -47,7 +47,7 @@ class Scope:
         self._left_output = left_output
         self._found: dict[str, Binding] = {}
 
-    def binding(self, name: str) -> "Binding":
+    def binding(self, name: str) -> Binding:
         """Resolves a variable name. Raises EvaluationError if it is not in the thread's scope."""
         known = self._found.get(name)
         if known is None:

@@ -22,7 +22,7 @@ class BatchSize(NamedTuple):
     def is_spent(self) -> bool:
         return self.keys <= 0 or self.bytes <= 0
 
-    def take(self, pairs: Iterable[Pair]) -> tuple[list[Pair], "BatchSize"]:
+    def take(self, pairs: Iterable[Pair]) -> tuple[list[Pair], BatchSize]:
         """Returns the pairs up to the one that spends the allowance, and what is left of it."""
         batch, size = [], 0
         for pair in pairs:

@@ -86,7 +86,7 @@ class Table[M: Message]:
             PARTS[part] = self
 
 
-PARTS: "dict[bytes, Table[Any]]" = {}
+PARTS: dict[bytes, Table[Any]] = {}
 """The tables inside a WfRun, by their key byte."""
 
 

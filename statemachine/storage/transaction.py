@@ -163,7 +163,7 @@ class Transaction:
             self._gaps.add(start, found[0])
         return next(_present(found), None)
 
-    def sibling(self) -> "Transaction":
+    def sibling(self) -> Transaction:
         """Returns a new transaction over the same view."""
         return Transaction(self._view)
 

@@ -123,7 +123,7 @@ def times_of(schedule: ScheduledWfRun, *, has_places: bool = True, has_offsets: 
     return calendars.Narrowed(times.next_on_clock_ms, schedule.options, follows_clock=times.follows_clock)
 
 
-def series_of(schedule: ScheduledWfRun, *, has_places: bool = True, has_offsets: bool = True) -> "Interval | Cron":
+def series_of(schedule: ScheduledWfRun, *, has_places: bool = True, has_offsets: bool = True) -> Interval | Cron:
     """Like `times_of`, without the schedule's calendar."""
     zone = schedule.options.time_zone if schedule.options.HasField("time_zone") else None
     if schedule.interval_seconds:
@@ -140,7 +140,7 @@ def is_daily(schedule: ScheduledWfRun) -> bool:
 
 
 @lru_cache(maxsize=256)
-def _parsed(expression: str, has_places: bool, has_offsets: bool) -> "Cron":
+def _parsed(expression: str, has_places: bool, has_offsets: bool) -> Cron:
     """Many schedules share an expression, and parsing it would be half of the work of listing one."""
     return Cron(expression, has_places=has_places, has_offsets=has_offsets)
 
@@ -209,7 +209,7 @@ class Cron:
         if self._needs_both_days and shortest_needed > longest:
             raise ValueError("Bad day-of-month")
 
-    def in_zone(self, zone: TimeZone | None) -> "Cron":
+    def in_zone(self, zone: TimeZone | None) -> Cron:
         """Returns the same expression on another wall clock."""
         moved = copy(self)
         moved._zone = zone

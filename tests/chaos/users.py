@@ -56,7 +56,7 @@ class KonikUser:
                 if is_first:
                     self.violations.append(f"{what}: the first attempt was refused with ALREADY_EXISTS")
                 return
-            except (Unavailable, DeadlineExceeded, OutcomeUnknown):
+            except Unavailable, DeadlineExceeded, OutcomeUnknown:
                 is_first = False
                 await asyncio.sleep(RETRY_SECONDS)
             else:

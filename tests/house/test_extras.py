@@ -39,7 +39,6 @@ INTEGRATIONS = {
 """For each extra that adds one integration: the module that it makes importable, and the packages that it brings."""
 
 OPTIONAL = {
-    "annotationlib": ("", "testing", "metrics", "server"),  # Part of Python from 3.14 on, and imported only there.
     "attr": ("", "testing", "metrics", "server"),  # Imported only for a user's class that was made with it.
     "prometheus_client": ("", "testing"),  # A worker without it has no metrics.
     "pyrage": ("", "testing", "metrics"),  # Only encrypted backups need it.

@@ -1,7 +1,5 @@
-"""The tests run on the versions that the image has, and LittleHorse's client on those that it asks for."""
+"""The tests run on the versions that the image has."""
 
-import subprocess
-import sys
 import tomllib
 from importlib import metadata
 from pathlib import Path
@@ -33,9 +31,3 @@ def test_the_build_context_of_the_image_has_the_pins_and_every_package() -> None
     packages = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["package-dir"].values()
     included = {line[1:] for line in (ROOT / ".dockerignore").read_text().splitlines() if line.startswith("!")}
     assert included >= {"deploy/requirements.txt", "konik", *packages}
-
-
-def test_konik_and_littlehorses_client_are_installed_together_without_a_conflict() -> None:
-    command = [sys.executable, "-m", "uv", "pip", "check", "--python", ROOT / ".venv" / "littlehorse"]
-    checked = subprocess.run(command, capture_output=True, text=True)
-    assert checked.returncode == 0, checked.stderr

@@ -96,7 +96,7 @@ def test_what_users_import_and_copy_passes_pyright_too(names: list[str], tmp_pat
         "include": [str(each) for each in (*packages, *examples)],
         "extraPaths": [str(each) for each in (ROOT, ROOT / ".mypy", *examples)],
         "typeCheckingMode": "strict",
-        "pythonVersion": "3.13",
+        "pythonVersion": "3.15",
     }
     (tmp_path / "pyrightconfig.json").write_text(json.dumps(configuration))
     pyright = [sys.executable, "-m", "basedpyright", "--pythonpath", sys.executable, "--outputjson"]

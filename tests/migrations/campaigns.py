@@ -248,7 +248,7 @@ def _versions(author, active_version, kind, size):
             try:
                 if comparison.add(version):
                     programs[version] = program
-            except (KonikError, SyntaxError):
+            except KonikError, SyntaxError:
                 comparison.counts[f"edits are refused: {edit.name}"] += 1
         base = author.pick(first, first, author.pick(*programs))
         change = edits.edited(programs[base], author, edits.drawn_kind(author.random))

@@ -33,9 +33,7 @@ from typing import Any
 ROOT = Path(__file__).parents[2]
 POLL_SECONDS = 0.02
 QUESTION_BYTES_MAX = 200_000
-NODE_PYTHON = os.environ.get("KONIK_TEST_PYTHON", sys.executable)
-"""The nodes' interpreter. It differs when the tests run in the environment of LittleHorse's client."""
-KONIK = (NODE_PYTHON, "-m", "konik.sdk.cli")
+KONIK = (sys.executable, "-m", "konik.sdk.cli")
 IN_NAMESPACE = ("ip", "netns", "exec")
 
 _servers: dict[str, tuple[socket.socket, subprocess.Popen[bytes]]] = {}
@@ -49,7 +47,7 @@ def fork_server(name: str) -> socket.socket:
             ours, theirs = socket.socketpair()
             with theirs:
                 ends, pipe = (theirs.fileno(), ours.fileno()), subprocess.PIPE
-                command = (NODE_PYTHON, "-m", __name__, *map(str, ends))
+                command = (sys.executable, "-m", __name__, *map(str, ends))
                 _servers[name] = ours, subprocess.Popen(command, cwd=ROOT, stdin=pipe, stdout=pipe, pass_fds=ends)
         return _servers[name][0]
 

@@ -7,6 +7,7 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
@@ -16,7 +17,7 @@ import grpc
 from konik.api.pb.cluster_pb2 import LEADER, NodeStatus, StatusRequest
 from tests.polling import eventually
 from tests.ports import PORTS, free_ports
-from tests.processes.fork_server import IN_NAMESPACE, KONIK, NODE_PYTHON, ForkedProcess, fork_server
+from tests.processes.fork_server import IN_NAMESPACE, KONIK, ForkedProcess, fork_server
 
 SERVER = (*KONIK, "server")
 NOT_FORKED = ("env", *SERVER)
@@ -32,7 +33,7 @@ def is_forked(command: Sequence[str]) -> bool:
     """Whether `fork_server.py` starts the node: `SERVER`, also in a network namespace, or a script `*_server.py`."""
     if command[:3] == IN_NAMESPACE:
         return command[4:] == SERVER
-    return command == SERVER or (command[0] == NODE_PYTHON and str(command[1]).endswith("_server.py"))
+    return command == SERVER or (command[0] == sys.executable and str(command[1]).endswith("_server.py"))
 
 
 def status_of(address: str, seconds: float = STATUS_SECONDS_MAX) -> NodeStatus | None:

@@ -1,12 +1,10 @@
 """Backups and snapshots that are large enough for a child process, and for many chunks."""
 
-import re
 import secrets
-from contextlib import suppress
+from compression import zstd
 from datetime import timedelta
 
 import pytest
-import zstandard
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.ids_pb2 import WfRunId
@@ -15,6 +13,7 @@ from konik.cluster.recovery import backup_file
 from konik.cluster.recovery.base import unpack_state
 from konik.sdk import SyncClient, task
 from konik.sdk.admin.backup import take_backup
+from tests.compressed import frames_in
 from tests.polling import eventually
 from tests.processes.relay import Relay
 from tests.processes.server_processes import Cluster
@@ -59,20 +58,13 @@ def test_a_backup_resumes_after_a_broken_connection(cluster, tmp_path):
     eventually(lambda: not cluster.nodes[0].figures.transfers, "the node deletes its copy")
 
 
-def blocks_in(pages):
-    """Yields the content of every compressed block, also of one in a free page."""
-    for start in re.finditer(re.escape(zstandard.FRAME_HEADER), pages):
-        with suppress(zstandard.ZstdError):
-            yield zstandard.ZstdDecompressor().decompressobj().decompress(pages[start.start() : start.end() + 2**18])
-
-
 def test_a_backup_holds_no_argument_of_a_deleted_job(cluster, tmp_path):
     def is_in_backup():
         client.wait_for(take_backup(client.client, tmp_path / "backup", replace=True))
         with (tmp_path / "backup").open("rb") as file:
             backup_file.read_head(file)
-            pages = zstandard.ZstdDecompressor().stream_reader(file).read()
-        return any(b"forget me" in each for each in (pages, *blocks_in(pages)))
+            pages = zstd.ZstdDecompressor().decompress(file.read())
+        return any(b"forget me" in each for each in (pages, *frames_in(pages)))
 
     with SyncClient(cluster.nodes[0].client) as client:
         jobs = client.start_many(tomorrow, [("forget me" * count,) for count in (1, 10, 1_000) * 5])

@@ -215,10 +215,10 @@ def test_of_two_claims_or_answers_through_a_failover_one_wins_and_the_other_is_t
                 for call, person in zip(calls, people, strict=True)
             }
 
-        races = list(map(race, ids[:-2], actions))
+        races = list(map(race, ids[:-2], actions, strict=False))
         races[0]["sam"].result()
         leader.signal(signal.SIGSTOP)  # The other calls are at every stage now, and the last four must fail over.
-        races += map(race, ids[-2:], actions)
+        races += map(race, ids[-2:], actions, strict=False)
         leader.kill()
         for id, futures in zip(ids, races, strict=True):
             outcomes = {name: future.result() for name, future in futures.items()}

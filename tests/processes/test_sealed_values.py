@@ -1,16 +1,16 @@
 """The marker search against a real node: its log, its state, its own log lines, a backup and the feed."""
 
 import asyncio
-import re
 import subprocess
 import sys
-from contextlib import contextmanager, suppress
+from compression import zstd
+from contextlib import contextmanager
 
 import pytest
-import zstandard
 
 from konik.cluster.recovery import backup_file
 from konik.sdk import Client, Interceptor, RunFailed, Worker, configure_values, task, task_context, workflow
+from tests.compressed import frames_in
 from tests.processes.client_clusters import client_cluster
 from tests.shared_lists import SharedList
 from tests.workflows.envelopes.clinic import KEY, files
@@ -58,16 +58,12 @@ def unpacked(backup):
     with backup.open("rb") as file:
         snapshots = backup_file.snapshots(backup_file.read_head(file))
         copies = [b"".join(backup_file.read_copy(file, each)) for each in snapshots]
-    return backup.read_bytes() + b"".join(zstandard.ZstdDecompressor().stream_reader(each).read() for each in copies)
+    return backup.read_bytes() + b"".join(map(zstd.decompress, copies))
 
 
 def with_blocks(content):
     """Appends the content of every compressed block, also of those in free pages."""
-    opened = [content]
-    for frame in re.finditer(re.escape(zstandard.FRAME_HEADER), content):
-        with suppress(zstandard.ZstdError):
-            opened.append(zstandard.decompress(memoryview(content)[frame.start() :]))
-    return b"".join(opened)
+    return b"".join([content, *frames_in(content)])
 
 
 @pytest.mark.sampled(1)

@@ -173,6 +173,6 @@ def _starts(node: Node, cluster: bytes) -> bool:
         path = str(node.directory / LOG_DIRECTORY)
         LmdbJournal.open(path, node.name, cluster, lambda work: None, lambda error: None).close()
         open_store(node.state, cluster, node.name).close()
-    except (DirectoryRefused, StoreError):
+    except DirectoryRefused, StoreError:
         return False
     return True

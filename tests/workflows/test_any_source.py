@@ -1,6 +1,5 @@
 """The compiler never crashes: any function gives a WfSpec, or a refusal with its line."""
 
-import sys
 from itertools import islice
 
 import pydantic
@@ -16,10 +15,7 @@ pytestmark = pytest.mark.slow
 
 PACKAGES = ["email", "asyncio", "rich", "httpx2", "pydantic"]
 
-# Before Python 3.14, such annotations need the import from `__future__`.
-PROGRAM = (
-    ("" if sys.version_info >= (3, 14) else "from __future__ import annotations")
-    + """
+PROGRAM = """
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 from konik.sdk import Failure, workflow
@@ -59,7 +55,6 @@ agent, lazy = Agent(), Lazy()
 def flow(n: int) -> int:
     {}
 """
-)
 
 
 def flow_of(body):

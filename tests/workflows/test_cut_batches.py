@@ -107,7 +107,7 @@ def stores_in_except() -> None:
         with timeout(MINUTE):
             rows += row.collect("k", quiet=HOUR)
             sleep(HOUR)
-    except (Aborted, TimeoutError):
+    except Aborted, TimeoutError:
         store(rows)
 
 

@@ -243,7 +243,7 @@ def test_classes_without_distinct_paths_are_refused():
     def confuses() -> None:
         try:
             raises("csv.Error")
-        except (one, other):
+        except one, other:
             pass
 
     with pytest.raises(WorkflowSyntaxError, match="cannot tell them apart"):

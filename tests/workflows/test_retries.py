@@ -69,7 +69,7 @@ async def insisting(failures: int, retries: int | None = None) -> int:
 def looking_up(key: str) -> str:
     try:
         return look_up(key)
-    except (KeyError, ConnectionError):
+    except KeyError, ConnectionError:
         return "missing"
 
 

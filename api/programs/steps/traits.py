@@ -19,7 +19,7 @@ class StepTraits:
 
     since: int
     """The version of the state machine that added the kind."""
-    shown_as: "Step.Kind"
+    shown_as: Step.Kind
     """Its kind in incidents and in lists of steps."""
     word: str
     """Names the step in consents, unless a field with the role SUBJECT does."""

@@ -9,7 +9,7 @@ class ProblemKind(NamedTuple):
     """One kind of problem. `runbook` is a section of docs/operations/runbooks.md."""
 
     name: str
-    severity: "Problem.Severity"
+    severity: Problem.Severity
     runbook: str
 
     def __call__(

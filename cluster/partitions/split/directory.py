@@ -75,7 +75,7 @@ class ForkDirectory:
         self._identity = Identity(layout.partition_config(config, child).cluster_bytes, config.node, self.id)
 
     @classmethod
-    def find(cls, config: Config, parent: int) -> "ForkDirectory | None":
+    def find(cls, config: Config, parent: int) -> ForkDirectory | None:
         """Returns the directory that an earlier process of the parent has left, or None."""
         for path in layout.data_directory(config, parent).glob("fork-*-*"):
             _, child, id = path.name.split("-")

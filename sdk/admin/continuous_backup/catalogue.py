@@ -131,7 +131,7 @@ class Catalogue:
             reached_ms = end_ms
         return found
 
-    def before(self, time_ms: int) -> "Catalogue":
+    def before(self, time_ms: int) -> Catalogue:
         """Returns the files that end before a time."""
         bases = [each for each in self.bases if each < time_ms]
         return Catalogue(bases, [each for each in self.segments if each.end_ms < time_ms])

@@ -54,7 +54,7 @@ class SegmentFile:
             if is_encrypted(self.path):
                 return self.cut.time_ms == end_ms
             return [part.cut.time_ms for part in self._parts() if part.HasField("cut")] == [end_ms]
-        except (gzip.BadGzipFile, zlib.error, EOFError, DecodeError, Damaged):
+        except gzip.BadGzipFile, zlib.error, EOFError, DecodeError, Damaged:
             return False
 
     @property

@@ -144,7 +144,7 @@ def backup(
 
 
 def _taking(
-    file: Path, recipients: Sequence[str], transfers: "Transfers", **options: bool
+    file: Path, recipients: Sequence[str], transfers: Transfers, **options: bool
 ) -> Callable[[Client], Awaitable[BackupDescription]]:
     copying, receiving = transfers.phase("copying the state"), transfers.phase("receiving")
     return lambda client: take_backup(

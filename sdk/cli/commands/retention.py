@@ -44,7 +44,7 @@ def list_(output: Output = Format.TABLE, server: Server = None, certificates: Ce
     found = ask_cluster(server, certificates, read)
     if found[""].source == Retention.BUILT_IN:
         del found[""]
-    print_all(output, map(_as_dict, found, found.values()), lambda: _table(found))
+    print_all(output, map(_as_dict, found, found.values(), strict=True), lambda: _table(found))
 
 
 @app.command("set")

@@ -142,7 +142,7 @@ async def _read_child(client: Client, step: NodeRun) -> History | None:
         return None
     try:
         return await read_history(client, await client.get_wf_run(step.wait_for_child_wf.child_wf_run_id))
-    except (NotFound, PermissionDenied):
+    except NotFound, PermissionDenied:
         return None
 
 

@@ -189,7 +189,7 @@ async def _read_actions(client: Client, run: WfRun, children: list[WfRunId]) -> 
     try:
         found = await run_history.read(client, run.id)
         await run_history.add_children(client, found, children)
-    except (NotFound, Unimplemented):  # The run was deleted meanwhile, or the server is LittleHorse.
+    except NotFound, Unimplemented:  # The run was deleted meanwhile, or the server is LittleHorse.
         return RunActionList()
     shown = [action for action in found.results if action.HasField("form") or action.wf_run_id not in children]
     return RunActionList(results=shown, has_hidden_forms=found.has_hidden_forms)
@@ -225,7 +225,7 @@ class _Reader:
             self._calls[key] = asyncio.create_task(self._client.call(method, request, answer))
         try:
             found: M = await self._calls[key]
-        except (NotFound, PermissionDenied):
+        except NotFound, PermissionDenied:
             return None
         return found
 

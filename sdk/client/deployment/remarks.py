@@ -23,7 +23,7 @@ log = logger(__name__)
 _EXCHANGED: Final = ("input", "event", "form", "result", "reply", "failure")
 
 
-def warn_of_workflow(new: "Compiled", current: WfSpec | None) -> None:
+def warn_of_workflow(new: Compiled, current: WfSpec | None) -> None:
     name = new.request.name
     _warn_of_validators(new)
     for place in new.redundant_validations:
@@ -51,7 +51,7 @@ def place_of(definition: Any) -> str:
     return ""
 
 
-def _warn_of_validators(new: "Compiled") -> None:
+def _warn_of_validators(new: Compiled) -> None:
     steps = {node.task.task_def_id.name: node for node in nodes_of(new.request)}
     for task in (each for each in new.tasks if isinstance(each, AutomaticValidation) and each.name in steps):
         reader = NoteReader(str, opens_envelopes=False)

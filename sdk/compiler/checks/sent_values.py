@@ -45,7 +45,7 @@ def check(to: Translator) -> None:
         _check_returns(thread, values, sent, to)
 
 
-def _check_returns(thread: ir.Thread, values: "Values", sent: "_SentValues", to: Translator) -> None:
+def _check_returns(thread: ir.Thread, values: Values, sent: _SentValues, to: Translator) -> None:
     returns = to.context.calls[0].returns
     for code, refuse in thread.returned:
         described = thread.result[1] if thread.result else to.describe(returns, to.context.scope.source.tree)

@@ -35,7 +35,7 @@ class _Line:
 
     code: walker.Code
     """A simple statement, or the `_head` of another one."""
-    parents: dict["_Line", int]
+    parents: dict[_Line, int]
     """The enclosing statements, the outermost first, each with the number of its block."""
     statement: tree.Statement | None = None
     reads: set[object] = field(default_factory=set)
@@ -60,7 +60,7 @@ def restart_digests(to: Translator, request: PutWfSpecRequest) -> dict[str, obje
 
 
 def _digests(
-    to: Translator, slicer: "_Slicer", defaults: Mapping[Variable, bytes], context: walker.Code
+    to: Translator, slicer: _Slicer, defaults: Mapping[Variable, bytes], context: walker.Code
 ) -> dict[str, object]:
     found: dict[str, object] = {}
     for variable, default in defaults.items():

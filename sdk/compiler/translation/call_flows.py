@@ -43,12 +43,12 @@ class Value:
     """What one assignment has put into a variable."""
 
     regions: Regions
-    parts: list["Value"]
+    parts: list[Value]
     """The values that it was computed from, or that were stored in its object."""
     site: Site | None = None
     replaces: bool = False
     """Whether the rest of its region cannot see the variable's earlier values."""
-    owners: list["Value"] = field(default_factory=list)
+    owners: list[Value] = field(default_factory=list)
     """The values whose object it is, or is a part of."""
     read_in: set[Region] = field(default_factory=set)
     """The loops after the assignment that read it."""

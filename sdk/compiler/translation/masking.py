@@ -319,7 +319,7 @@ def holds_mask(kind: type) -> bool:
         if issubclass(kind, Failure):
             annotation = content_type(kind)
         return annotation is not None and schema.is_masked(annotation)
-    except (NameError, TaskSignatureError):  # No value of it can be sent.
+    except NameError, TaskSignatureError:  # No value of it can be sent.
         return False
 
 

@@ -95,7 +95,7 @@ class Module:
                     self.classes[id] = self._exception(kind)
                 else:
                     self.classes[id] = schema.describe_class(kind, self.class_id, self.added)
-            except (TaskSignatureError, UnreadableAnnotation):
+            except TaskSignatureError, UnreadableAnnotation:
                 del self.class_ids[kind]
                 raise
         return self.class_ids[kind]
@@ -171,7 +171,7 @@ class Module:
                 raise NotData(problem)
             encoded = self.message(value).SerializeToString(deterministic=True)
             return tree.EncodedConstant(encoded.hex(), self.describe(type(value)))
-        except (TaskSignatureError, ValueConversionError):
+        except TaskSignatureError, ValueConversionError:
             raise NotData(problem) from None
 
     def message(self, value: object, declared: Annotation = object) -> VariableValue:
@@ -281,7 +281,7 @@ def is_same(one: Any, other: Any) -> bool:
         one, other = list(one.items()), list(other.items())
     elif kind not in (list, tuple):
         return one is other or bool(one == other)
-    return len(one) == len(other) and all(map(is_same, one, other))
+    return len(one) == len(other) and all(map(is_same, one, other, strict=True))
 
 
 def _clock_fields(value: time | datetime) -> tuple[Any, ...]:
@@ -331,7 +331,7 @@ def is_by_user(owner: Any) -> bool:
     return str(owner.__module__).partition(".")[0] not in _LIBRARIES | {"collections", "reprlib"}
 
 
-def _is_method_wrapper(member: object) -> TypeGuard["staticmethod[..., Any] | classmethod[Any, ..., Any]"]:
+def _is_method_wrapper(member: object) -> TypeGuard[staticmethod[..., Any] | classmethod[Any, ..., Any]]:
     return isinstance(member, staticmethod | classmethod)
 
 

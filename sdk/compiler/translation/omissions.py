@@ -25,7 +25,7 @@ class Span(NamedTuple):
     start: tuple[int, int]
     end: tuple[int, int]
 
-    def contains(self, other: "Span") -> bool:
+    def contains(self, other: Span) -> bool:
         return self.file == other.file and self.start <= other.start and other.end <= self.end
 
 

@@ -60,7 +60,7 @@ class Scope:
     source: Source
     bindings: Counter[str]
     """Its own names, each with the number of places that bind it."""
-    parent: "Scope | None" = None
+    parent: Scope | None = None
     """The enclosing scope. Names that no scope binds are the module's."""
     thread: Thread | None = None
     """The thread that stores its variables. None if they are locals of one program."""
@@ -70,7 +70,7 @@ class Scope:
     expired: dict[str, str] = field(default_factory=dict)
     """Names that cannot be read until they are assigned again, each with the reason."""
 
-    def owner_of(self, name: str) -> "Scope | None":
+    def owner_of(self, name: str) -> Scope | None:
         return self if name in self.bindings else self.parent and self.parent.owner_of(name)
 
     def variable(self, name: str) -> Variable:

@@ -83,7 +83,7 @@ def _declared(owner: object, name: str) -> Annotation:
 
 
 def _annotation(namespace: dict[str, Any], name: str) -> Annotation:
-    """From Python 3.14 on, a module has a function that computes its annotations."""
+    """A module has a function that computes its annotations, unless it imports `annotations` from `__future__`."""
     with suppress(Exception):  # An annotation can be any expression.
         written = namespace["__annotate__"](1) if namespace.get("__annotate__") else namespace["__annotations__"]
         return _evaluated(written[name], namespace)

@@ -245,7 +245,7 @@ class Translator:
     name: str = ""
     """The workflow's."""
     steps: int = 0
-    numbers: "count[int]" = field(default_factory=lambda: count(1))
+    numbers: count[int] = field(default_factory=lambda: count(1))
 
     @contextmanager
     def within(self, **changes: Any) -> Generator[None]:
@@ -338,7 +338,7 @@ class Translator:
                 raise self.refuse(node, f"{message}, or use the class only in a @task") from None
             except TaskSignatureError as error:
                 raise self.refuse(node, str(error)) from None
-            except (WorkflowError, NeedsInlining, Crash):
+            except WorkflowError, NeedsInlining, Crash:
                 raise
             except Exception as error:
                 raise Crash(self.context.scope.source, node) from error
@@ -660,7 +660,7 @@ class Translator:
         return step
 
     def request_permits(
-        self, step: ir.Step, requests: "RepeatedCompositeFieldContainer[PermitRequest]", permits: Sequence[ir.Permit]
+        self, step: ir.Step, requests: RepeatedCompositeFieldContainer[PermitRequest], permits: Sequence[ir.Permit]
     ) -> None:
         for permit in permits:
             request = requests.add(limit=permit.limit)

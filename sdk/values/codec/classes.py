@@ -108,7 +108,7 @@ class RecordShape(Shape):
         return {} if self.kind in STRUCTS else {each.__qualname__: each for each in _descendants(self.kind)}
 
     @cached_property
-    def added(self) -> dict[type, "RecordShape"]:
+    def added(self) -> dict[type, RecordShape]:
         """The shapes of this class's `ADDED_SUBCLASSES`, with its type arguments."""
         arguments = typing.get_args(self.annotation)
         kinds: list[Any] = [each for each in ADDED_SUBCLASSES if each.__base__ is self.kind]

@@ -230,7 +230,7 @@ class Dictionary(Shape):
         self.key, self.item = compile(key, dialect.inner), compile(item, dialect.inner)
 
     def dump(self, value: dict[Any, Any]) -> Document:
-        document = dict(map(self._write_entry, value, value.values()))
+        document = dict(map(self._write_entry, value, value.values(), strict=True))
         if len(document) < len(value):
             raise ValueConversionError("two keys of the dict are the same in JSON; use keys of one type")
         return document
@@ -294,7 +294,7 @@ class Dictionary(Shape):
 def _is_json_text(document: Document) -> bool:
     try:
         json.loads(document)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return False
     return True
 

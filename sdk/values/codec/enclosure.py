@@ -82,7 +82,7 @@ def content_of(envelope: Document, *, with_tags: bool = False) -> Document:
         return _parsed(parts["form"], data, with_tags)
     except SettingError:
         raise
-    except (ValueError, DecodeError):
+    except ValueError, DecodeError:
         raise _malformed(marking) from None
 
 
@@ -106,7 +106,7 @@ def _adopted(marking: Marking, text: str) -> str:
         return str(enclose(marking, lambda: content_of(envelope, with_tags=True), is_file=name.is_file)[marking.key])
     try:
         content = message_of(content_of(envelope, with_tags=True), is_in_struct=False) if can_nest(text) else None
-    except (SettingError, ValueAccessError):  # A process without the key can only pass the value on.
+    except SettingError, ValueAccessError:  # A process without the key can only pass the value on.
         return text
     if content is None or (copy := adopted(content)).SerializeToString() == content.SerializeToString():
         return text

@@ -82,7 +82,7 @@ def _text_of(shape: Shape, value: object, deferred: list[Document]) -> str:
     document = shape.write(value)
     try:
         return _encode(document)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return _defer(document, deferred)
 
 
@@ -121,7 +121,7 @@ def record_reader(
         names[f"slot_of_{item}"] = slot
         test = " or ".join(_has_class(item, each) for each in slot[1].verbatim) or False
         lines.append(f"if not ({test}): {item} = read_field(slot_of_{item}, {item}, exact)")
-    arguments = items if _takes_in_order(record.kind, keywords) else map("{}={}".format, keywords, items)
+    arguments = items if _takes_in_order(record.kind, keywords) else map("{}={}".format, keywords, items, strict=False)
     lines += [
         f"try: return kind({', '.join(arguments)})",
         "except (TypeError, ValueError) as error: raise refusal(error) from error",

@@ -368,7 +368,7 @@ class ModelShape(RecordShape):
                 decoded[slot.field.name] = untagged(item)  # pydantic converts it, or reports it with other errors.
         try:
             return self._validated(decoded, document)
-        except (ValueConversionError, TypeError, AttributeError):
+        except ValueConversionError, TypeError, AttributeError:
             # A validator that runs before pydantic's own may expect JSON data.
             if record_of(self.kind).validator is not None:
                 with suppress(ValueConversionError):

@@ -112,7 +112,7 @@ def document_of(value: VariableValue, *, with_tags: bool = False) -> Document:
     document = _document(value, with_tags)
     try:
         return join(document, _tags_of(value)) if with_tags and (value.tags or value.unset) else document
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise ValueConversionError("the tags of the value are malformed") from None
 
 
@@ -139,7 +139,7 @@ def _document(value: VariableValue, with_tags: bool) -> Document:
             since_epoch = timedelta(seconds=value.utc_timestamp.seconds, microseconds=value.utc_timestamp.nanos // 1000)
             try:
                 return times.at_zone(since_epoch, value.time_zone)
-            except (ValueError, OverflowError):
+            except ValueError, OverflowError:
                 raise ValueConversionError("the TIMESTAMP or its time zone is malformed") from None
         case "struct":
             return {

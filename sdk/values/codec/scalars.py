@@ -59,7 +59,7 @@ class Scalar(Shape):
                 value = self.read(document.document, exact)
                 return times.restored(value, document) if self.kind in (datetime, time) else value
             value = self.parse(document)
-        except (ValueError, ArithmeticError):
+        except ValueError, ArithmeticError:
             raise self.malformed(document) from None
         if exact and not self.is_canonical(document, value):
             raise self.misfit(document)

@@ -11,13 +11,13 @@ import ast
 import inspect
 import sys
 import typing
+from annotationlib import Format, get_annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import lru_cache, partial
-from importlib import import_module
 from types import NoneType
 from typing import Annotated, Any, Final, ForwardRef, Literal, cast
 
@@ -121,11 +121,10 @@ def written_annotations(owner: Any) -> dict[str, Any]:
     """The annotations of one class or function, which may be strings."""
     try:
         if not isinstance(owner, type) and not hasattr(owner, "__annotations__"):
-            owner = inspect.unwrap(owner)  # From Python 3.14 on, `wraps` gives only a function the annotations.
+            owner = inspect.unwrap(owner)  # `wraps` gives only a function the annotations.
         return inspect.get_annotations(owner) if isinstance(owner, type) else getattr(owner, "__annotations__", {})
-    except NameError:  # Python 3.14 evaluates them only now.
-        library = import_module("annotationlib")
-        return dict(library.get_annotations(owner, format=library.Format.STRING))
+    except NameError:
+        return get_annotations(owner, format=Format.STRING)
 
 
 def return_annotation(function: Any) -> Any:

@@ -18,7 +18,7 @@ from konik.sdk.values.records import is_record, library_of, record_of
 def marked(whole: Document, given: Document) -> Document:
     """Tags the keys that `given`, the dump with `exclude_unset`, lacks."""
     if is_plain_list(whole) and is_plain_list(given) and len(whole) == len(given):
-        return list(map(marked, whole, given))
+        return list(map(marked, whole, given, strict=False))
     if is_plain_dict(whole) and is_plain_dict(given):
         return {key: marked(it, given[key]) if key in given else Tagged(it, UNSET, None) for key, it in whole.items()}
     return whole

@@ -41,7 +41,7 @@ class Dialect(enum.Enum):
         self.is_library = self.name in ("PYDANTIC", "MSGSPEC")
 
     @property
-    def inner(self) -> "Dialect":
+    def inner(self) -> Dialect:
         """The dialect of a collection's items."""
         return Dialect.JSON if self is Dialect.VARIABLE else self
 
@@ -52,7 +52,7 @@ class Describer(Protocol):
     added: Iterable[type]
     """Those of `ADDED_SUBCLASSES` that it describes."""
 
-    def __call__(self, shape: "Shape") -> TypeJson: ...
+    def __call__(self, shape: Shape) -> TypeJson: ...
 
     def class_id(self, kind: type) -> str: ...
 
@@ -120,12 +120,12 @@ class Shape(ABC):
             )
         return own.dump(value)
 
-    def _is_kept_by(self, own: "Shape") -> bool:
+    def _is_kept_by(self, own: Shape) -> bool:
         if self.holds_envelope and not own.holds_envelope:
             return False
         return not self.holds_sealed or IS_ENCRYPTED.get() or self.is_sealed_by(own)
 
-    def is_sealed_by(self, other: "Shape") -> bool:
+    def is_sealed_by(self, other: Shape) -> bool:
         """Whether the shape of another class seals each part that this one seals."""
         return self in (other, getattr(other, "carrier", None))
 
@@ -160,7 +160,7 @@ class Shape(ABC):
     def describe(self, describer: Describer) -> TypeJson:
         """The type JSON."""
 
-    def parts(self) -> Iterable["Shape"]:
+    def parts(self) -> Iterable[Shape]:
         """The shapes directly inside this one. Raises NameError if their annotations cannot be resolved."""
         return ()
 

@@ -104,7 +104,7 @@ def join(document: Any, tags: Any) -> Any:
     try:
         for position, name, detail in tags:
             by_position[position].append((name, detail))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise ValueConversionError("the tags of the value are malformed") from None
 
     def visit(part: Any) -> Any:

@@ -85,7 +85,7 @@ def restored(value: datetime | time, tag: Tagged) -> datetime | time:
 def _named_zone(key: str) -> ZoneInfo:
     try:
         return ZoneInfo(key)
-    except (KeyError, OSError):
+    except KeyError, OSError:
         raise ValueConversionError("the datetime's time zone is unknown on this machine; install tzdata") from None
 
 

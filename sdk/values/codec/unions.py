@@ -273,7 +273,7 @@ class _Comparison:
             if isinstance(first, Array):
                 return _all_of(self.overlap(first.item, item) for item in second.parts())
         items = list(one.parts()), list(other.parts())
-        return _all_of(map(self.overlap, *items)) if len(items[0]) == len(items[1]) else Overlap.NONE
+        return _all_of(map(self.overlap, *items, strict=True)) if len(items[0]) == len(items[1]) else Overlap.NONE
 
     def _objects(self, one: Shape, other: Shape) -> Overlap:
         if isinstance(one, Dictionary) and isinstance(other, Dictionary):

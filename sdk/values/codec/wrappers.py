@@ -124,7 +124,7 @@ class Converted(Shape):
             raise self.misfit(document) from None
         try:
             return self._from_carrier(carried)
-        except (ValueError, KeyError, ArithmeticError):
+        except ValueError, KeyError, ArithmeticError:
             raise self.malformed(document) from None
 
     def describe(self, describer: Describer) -> TypeJson:

@@ -45,7 +45,7 @@ class InChild:
 
     stop_s = STOP_GRACE_S + 2  # A killed process needs time to free its memory.
 
-    def __init__(self, call: Call, child: "Child") -> None:
+    def __init__(self, call: Call, child: Child) -> None:
         self.call, self._child, self.ended = call, child, asyncio.Future[ReportTaskRun]()
         self.relay: Relay | None = None
         self.report: ReportTaskRun | None = None
@@ -61,7 +61,7 @@ class InChild:
 class Child:
     """One child process. It calls `on_change` when it becomes idle, is killed or has ended. Raises OSError."""
 
-    def __init__(self, handlers: list[logging.Handler], on_change: Callable[["Child"], None]) -> None:
+    def __init__(self, handlers: list[logging.Handler], on_change: Callable[[Child], None]) -> None:
         self.state, self._handlers, self._on_change = State.STARTING, handlers, on_change
         self.pid = self.attempts = self.memory_bytes = 0
         self.stack = ""

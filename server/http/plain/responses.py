@@ -36,11 +36,11 @@ class Problem(Exception):
         self.result, self.status, self._headers = result, status or _status_of(result), headers
 
     @classmethod
-    def of(cls, code: Code, message: str, status: HTTPStatus | None = None, **headers: str) -> "Problem":
+    def of(cls, code: Code, message: str, status: HTTPStatus | None = None, **headers: str) -> Problem:
         return cls(refused(code, message), status, **headers)
 
     @classmethod
-    def of_call(cls, call: CallRefused) -> "Problem":
+    def of_call(cls, call: CallRefused) -> Problem:
         return cls.of(Code[call.code.name], call.message, call.status, **call.headers)
 
     @property

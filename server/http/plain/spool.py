@@ -38,7 +38,7 @@ class Spooled:
     size: int = 0
     """It includes the bytes that are being written."""
     written: int = 0
-    sha256: "hashlib._Hash" = field(default_factory=hashlib.sha256)
+    sha256: hashlib._Hash = field(default_factory=hashlib.sha256)
 
     def append(self, data: bytearray) -> None:
         self.sha256.update(data)

@@ -38,20 +38,20 @@ class RestartArguments:
             early, module | _definitions(early, module) | {"inputs": self._parameters}, search
         )
 
-    def _is_kept_by(self, new: "RestartArguments") -> bool:
+    def _is_kept_by(self, new: RestartArguments) -> bool:
         """The structure knows parameters by position, but a value stays with a name that both versions have."""
         pairs = zip(self._parameters, new._parameters, strict=False)
         is_displaced = any(old != name and (name in self._inputs or old in new._inputs) for old, name in pairs)
         return not is_displaced and self._code.is_kept_by(new._code)
 
-    def may_differ_in_time(self, new: "RestartArguments") -> bool:
+    def may_differ_in_time(self, new: RestartArguments) -> bool:
         if self._is_kept_by(new):
             return False
         before, after = self._digests, new._digests
         # A version without digests cannot be compared, so it counts as different.
         return type(before) is not dict or type(after) is not dict or before.get("") != after.get("")
 
-    def may_differ(self, new: "RestartArguments", name: str) -> bool:
+    def may_differ(self, new: RestartArguments, name: str) -> bool:
         if self._is_kept_by(new):
             return False
         before, after = self._digests, new._digests

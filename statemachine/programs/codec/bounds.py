@@ -38,7 +38,7 @@ def test_of(checked: WireType, meter: Meter) -> Test | None:
             if not is_number or relation.endswith("_length") != is_sized:
                 return None
             relations.append((RELATIONS[relation][0], like(0 if is_sized else kind(0), bound)))
-        except (Raised, OverflowError):
+        except Raised, OverflowError:
             return None
 
     def test(document: Document) -> bool:

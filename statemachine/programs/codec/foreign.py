@@ -36,7 +36,7 @@ class Part(NamedTuple):
     path: str
     dialect: Dialect
 
-    def inside(self, key: str | int, shown: str | int, dialect: Dialect) -> "Part":
+    def inside(self, key: str | int, shown: str | int, dialect: Dialect) -> Part:
         return Part(self.document[key], self.written[key], pointer(self.path, shown), dialect)
 
 

@@ -151,7 +151,7 @@ class _BoundedForm(PartForm):
 
 
 class _AnyForm(PartForm):
-    def __init__(self, container: Callable[[bool], "ContainerForm"], untyped: WireType, dialect: Dialect) -> None:
+    def __init__(self, container: Callable[[bool], ContainerForm], untyped: WireType, dialect: Dialect) -> None:
         super().__init__(patterns.ANY)
         self._untyped = untyped
         self._dialect = dialect
@@ -212,7 +212,7 @@ class ContainerForm(PartForm):
         return re.compile(self.pattern.replace(patterns.STRING, patterns.PLAIN_STRING))
 
     @cached_property
-    def variants(self) -> dict[str, "ContainerForm"]:
+    def variants(self) -> dict[str, ContainerForm]:
         """The forms of the other classes that a tag can name. The document of such a value keeps that tag."""
         digest, dialect, described = self.name.split(" ", 2)
         found = {}
@@ -551,7 +551,7 @@ class ModuleForms:
                 raise _NoForm
             return _RecordForm(rf"\[{','.join(each.pattern for each in parts)}\]", of, parts, self._current)
         members = [re.escape(json_text.write({key: tag})[1:-1]) for key, tag in format.tag.items()]
-        members += map(_member, format.fields, parts)
+        members += map(_member, format.fields, parts, strict=False)
         final = f"(?:,{re.escape(_FINAL[1:-1])})?" if format.has_validator else ""
         return _RecordForm(rf"\{{{','.join(members)}{final}\}}", of, parts, self._current)
 
@@ -571,7 +571,7 @@ class ModuleForms:
                     and json_text.write(of.write(value, _meter(), dialect)) == text
                 ):
                     texts.append(text)
-            except (Raised, EvaluationError):
+            except Raised, EvaluationError:
                 continue
         return texts
 

@@ -110,7 +110,7 @@ def _document(value: VariableValue, meter: Meter, with_tags: bool) -> Document:
             stamp = value.utc_timestamp
             try:
                 return times.at_zone(timedelta(0, stamp.seconds, stamp.nanos // 1000), value.time_zone)
-            except (ValueError, OverflowError):
+            except ValueError, OverflowError:
                 raise value_error("the TIMESTAMP or its time zone is malformed") from None
         case "wf_run_id":
             meter.spend(20 + value.wf_run_id.ByteSize())

@@ -251,7 +251,7 @@ def _from_string(of: ScalarType, text: str, meter: Meter) -> Value:
         return _TRUTHS[text.lower()]
     try:
         return text.encode() if of.kind is bytes else of.from_text(text, meter)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         meter.spend(len(text))
         # Plain letters are certainly invalid, except that a duration can start with one. pydantic may parse the rest.
         is_word = text.isascii() and (text.isalpha() or not text) and of.kind is not timedelta

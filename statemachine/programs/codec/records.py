@@ -85,7 +85,7 @@ class RecordType(WireType):
     """
 
     def __init__(
-        self, untyped: WireType, format: RecordFormat, types: dict[str, WireType], subclasses: dict[str, "RecordType"]
+        self, untyped: WireType, format: RecordFormat, types: dict[str, WireType], subclasses: dict[str, RecordType]
     ) -> None:
         super().__init__(untyped)
         self.format, self.cls, self.name = format, format.cls, format.cls.name
@@ -165,7 +165,7 @@ class RecordType(WireType):
         subclass = self.labelled_subclass(document.detail, meter) if is_labelled else None
         return WireType.read_other(subclass or self, document, meter, dialect, tolerance)
 
-    def labelled_subclass(self, label: object, meter: Meter) -> "RecordType | None":
+    def labelled_subclass(self, label: object, meter: Meter) -> RecordType | None:
         """A sender that does not know the declared type names a subclass by a tag, instead of `CLASS_KEY`."""
         meter.spend(len(self.subclasses))
         return next((each for each in self.subclasses.values() if label == [each.name, 0] != [self.name, 0]), None)

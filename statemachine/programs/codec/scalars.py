@@ -83,7 +83,7 @@ class ScalarType(WireType):
             return times.restored(value, document) if self.kind in (datetime, time) else value
         try:
             value = self.convert(document, meter, dialect)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             raise self.malformed(meter) from None
         if tolerance == EXACT and not self.is_canonical(document, value, meter, dialect):
             raise self.misfit(document, meter)

@@ -92,7 +92,7 @@ class WireType(ABC):
     description: Any = None
     """The type's JSON, for a type that can have packed values."""
 
-    def __init__(self, untyped: "WireType") -> None:
+    def __init__(self, untyped: WireType) -> None:
         self.untyped = untyped
         """The type `any` of the same module."""
 

@@ -387,7 +387,7 @@ def _constant(linking: Linking, digits: Node, described: Node) -> Code:
     declared = linking.definitions.codec.link(described)
     try:
         value = VariableValue.FromString(bytes.fromhex(expect(str, digits, "a constant")))
-    except (ValueError, DecodeError):
+    except ValueError, DecodeError:
         raise InvalidProgram("a constant must be a VariableValue in hexadecimal") from None
     linking.cost += 30
     return lambda frame: declared.decode(value, frame.runtime)

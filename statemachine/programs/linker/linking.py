@@ -46,7 +46,7 @@ class Forms[T]:
 
         return register
 
-    def link(self, linking: "Linking", node: Node) -> T:
+    def link(self, linking: Linking, node: Node) -> T:
         if type(node) is not list or not node or type(node[0]) is not str:
             raise InvalidProgram(f"{self._noun} must be a list that starts with its kind")
         linkers = self.linkers[linking.definitions.language]
@@ -71,7 +71,7 @@ class Measure:
 
     __slots__ = ("_linking", "_outer", "cost", "frames")
 
-    def __init__(self, linking: "Linking") -> None:
+    def __init__(self, linking: Linking) -> None:
         self._linking = linking
         self._outer = linking.depth, linking.cost, linking.deepest
         self.cost = 0
@@ -79,7 +79,7 @@ class Measure:
         self.frames = 0
         """The most stack that the code itself needs."""
 
-    def __enter__(self) -> "Measure":
+    def __enter__(self) -> Measure:
         self._linking.cost, self._linking.deepest = 0, self._linking.depth
         return self
 

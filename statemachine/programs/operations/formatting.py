@@ -76,7 +76,7 @@ def format_simply(runtime: Runtime, value: Value, specification: str) -> str | N
         return None
     try:
         text = format(value, specification)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     runtime.spend(8 + (_magnitude(value) if is_number else 0))
     return text

@@ -124,7 +124,7 @@ def _payload(cell: bytes) -> Any:
     text = cell.partition(b"|")[2]
     try:
         return _decode(text)
-    except (msgspec.DecodeError, UnicodeDecodeError):  # It has a lone surrogate, or a float that is not finite.
+    except msgspec.DecodeError, UnicodeDecodeError:  # It has a lone surrogate, or a float that is not finite.
         return json.loads(text.decode(errors="surrogatepass"))
 
 

@@ -462,10 +462,10 @@ class Heap:
 def _has_items(value: Record | List, items: list[Value]) -> bool:
     """Compares by identity, because 1, 1.0 and True are stored differently."""
     if isinstance(value, Record):
-        return not value.unset and all(map(is_, value.fields.values(), items))
+        return not value.unset and all(map(is_, value.fields.values(), items, strict=False))
     if isinstance(current := value.items, PagedList):
-        return (current.start, current.stop) == (0, len(items)) and all(map(is_, current.pages[0], items))
-    return len(current) == len(items) and all(map(is_, current, items))
+        return (current.start, current.stop) == (0, len(items)) and all(map(is_, current.pages[0], items, strict=False))
+    return len(current) == len(items) and all(map(is_, current, items, strict=True))
 
 
 def _parts(value: Value) -> list[Value]:

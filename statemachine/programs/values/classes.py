@@ -75,18 +75,18 @@ class EnumClass(UserClass):
     mixin: str | None
     plain_str: bool
     flag: bool
-    members: dict[str, "EnumMember"] = field(default_factory=dict)
+    members: dict[str, EnumMember] = field(default_factory=dict)
     """By name, in the order of definition. An alias maps to the member that it repeats."""
-    by_value: dict[str, "EnumMember"] = field(default_factory=dict)
+    by_value: dict[str, EnumMember] = field(default_factory=dict)
     """By the value's text, because the host's hashes of numbers can be made to collide."""
     mask: int = 0
     """All bits that the members of a flag class define."""
 
-    def canonical(self) -> list["EnumMember"]:
+    def canonical(self) -> list[EnumMember]:
         """Returns the members that iteration yields: no aliases, and of flags only the single bits."""
         return [each for each in self.by_value.values() if not self.flag or each.value.bit_count() == 1]
 
-    def find(self, value: Value) -> "EnumMember | None":
+    def find(self, value: Value) -> EnumMember | None:
         """Returns the member with this scalar value, or the combination of flags."""
         if value is not None and type(value) not in (str, int, float, bool):
             return None

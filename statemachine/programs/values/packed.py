@@ -56,7 +56,7 @@ class Form(Protocol):
     def write(self, document: Any, meter: Meter) -> str:
         """Reverses `parse`."""
 
-    def open(self, value: Any, packed: "Packed") -> None:
+    def open(self, value: Any, packed: Packed) -> None:
         """Sets all attributes for the value's content, or raises before it has set one."""
 
 
@@ -74,7 +74,7 @@ class Packed(Struct, eq=False):
     openings: int = 0
     """How many earlier sessions have opened the value."""
 
-    def open(self, value: "Packable") -> None:
+    def open(self, value: Packable) -> None:
         self.meter.spend(10)
         self.form.open(value, self)
 

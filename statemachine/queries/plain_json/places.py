@@ -40,7 +40,7 @@ class Place:
         self._inner: dict[str | int | None, Place] = {}
 
     @classmethod
-    def of_value(cls, meter: WorkMeter, plan: Plan | None, described: Json) -> "Place":
+    def of_value(cls, meter: WorkMeter, plan: Plan | None, described: Json) -> Place:
         if plan is None or not plan.semantics.has_codec:
             return cls(meter)
         codec = plan.programs.typed.module.definitions.codec
@@ -118,7 +118,7 @@ class Place:
                     found.add(missing)
         return list(found.pop()) if len(found) == 1 else []
 
-    def inner(self, key: str | int) -> "Place":
+    def inner(self, key: str | int) -> Place:
         """Returns the place of an object's member or of an array's item. One that no type knows has the type `any`."""
         # The items of a list share one place, and so do those of a dict.
         if isinstance(key, int):

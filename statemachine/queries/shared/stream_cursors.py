@@ -43,7 +43,7 @@ class StreamPosition:
         self._name = name
         try:
             self._at = StreamCursor.FromString(base64.b64decode(text + "==" * bool(text), b"-_", validate=False))
-        except (ValueError, DecodeError):
+        except ValueError, DecodeError:
             raise invalid("this is not the cursor of a stream; pass that of a piece unchanged") from None
         self._at.DiscardUnknownFields()
         del self._at.retries[:-RETRIES_MAX]

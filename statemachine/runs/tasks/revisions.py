@@ -94,7 +94,7 @@ def called(task_def: TaskDef, pinned: int, arguments: Sequence[VariableValue]) -
         if len(revision.input_vars) == len(arguments)
     ]
     for number, declared in same_length:
-        if not any(map(_is_of_other_type, arguments, declared)):
+        if not any(map(_is_of_other_type, arguments, declared, strict=False)):
             return number
     return same_length[0][0] if same_length else FIRST
 

@@ -101,7 +101,7 @@ def write_tree(document: Json) -> str:
     """Like `write`, but many times faster. No object or list may occur so often that the text could fill the memory."""
     try:
         text = _encode(document)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return write(document)
     return write(document) if _has_scientific_float(text) else _finished(text)
 
@@ -136,7 +136,7 @@ def _read_quickly(text: str) -> tuple[Json, str] | None:
             return None
         document = _PLAIN_LONG_DECODER.decode(text) if _LONG_NUMBER in outline else _PLAIN_DECODER.decode(given)
         written = _encode_quickly(document)  # Raises for a lone surrogate.
-    except (ValueError, msgspec.DecodeError):
+    except ValueError, msgspec.DecodeError:
         return None
     if written != given:
         if written.count(b'"') != given.count(b'"'):  # A repeated key is lost.

@@ -12,7 +12,6 @@ import pytest
 from tests.house.test_wheel import wheel as wheel
 from tests.integrations.commands import Project
 from tests.polling import eventually
-from tests.programs import require
 
 pytestmark = pytest.mark.slow
 
@@ -52,7 +51,7 @@ def test_the_promises_of_the_framework_hold(framework, installed, options, tmp_p
     project = project_in(tmp_path, konik_server, framework)
     if installed:
         uv, programs = [sys.executable, "-m", "uv", "--quiet", "--system-certs"], tmp_path / "environment" / "bin"
-        subprocess.run([*uv, "venv", "--python", require("python3.13"), programs.parent], check=True)
+        subprocess.run([*uv, "venv", "--python", sys.executable, programs.parent], check=True)
         packages = (request.getfixturevalue("wheel"), *installed.split())
         subprocess.run([*uv, "pip", "install", "--python", programs / "python", *packages], check=True)
         project.environment["PATH"] = f"{programs}{os.pathsep}{project.environment['PATH']}"

@@ -232,7 +232,7 @@ class Run:
             while self.number == 0 and self.world.sleeping_handlers:
                 self.world.advance()
             return result
-        except (Exception, Aborted, _Cancelled):
+        except Exception, Aborted, _Cancelled:
             self._check_exception()
             for task, arguments in reversed(self._owed):
                 self.world.features.update(["compensations after the switch"] * self.switches)

@@ -191,5 +191,5 @@ def drawn(random, depth):
     inner = drawn(random, depth - 1)
     try:
         return random.choice(list(NESTINGS.values()))(inner)
-    except (TypeError, pydantic.PydanticUserError, pydantic.ValidationError):  # Not hashable, or unknown to pydantic.
+    except TypeError, pydantic.PydanticUserError, pydantic.ValidationError:  # Not hashable, or unknown to pydantic.
         return inner

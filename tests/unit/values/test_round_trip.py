@@ -118,7 +118,7 @@ def check(sample, data):
         type_definition(annotation)
         assume(round_trip_problem(annotation) is None)
         values = data.draw(st.lists(sample.values, min_size=1, max_size=3))
-    except (TaskSignatureError, pydantic.ValidationError):
+    except TaskSignatureError, pydantic.ValidationError:
         assume(False)
     assert_arrives(annotation, values)
 

@@ -128,7 +128,7 @@ def assert_fills_a_form(specimen):
         return ask(Form, group="all")
 
     cluster = Cluster(asks, retries=False)
-    for form in map(Form, specimen.values, reversed(specimen.values)):
+    for form in map(Form, specimen.values, reversed(specimen.values), strict=False):
         run = cluster.start(asks)
         cluster.answer(form)
         assert details(run.result) == details(form), f"{form!r} arrives as {run.result!r}"

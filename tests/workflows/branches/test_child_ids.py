@@ -186,7 +186,7 @@ def test_except_exception_does_not_take_an_invalid_id_for_a_failed_child(id):
 def skipping(row: dict) -> str:
     try:
         return leaf.options(id=row["id"])()
-    except (Exception, InvalidChildId):
+    except Exception, InvalidChildId:
         return "skipped"
 
 

@@ -324,7 +324,7 @@ def apply_one(holder, author):
         if not (places := [each for each in descendants(holder) if isinstance(each[0], kinds) and each[1]]):
             continue
         node, above = author.random.choice(places)
-        is_promised = not any(map(_is_special, (*above, node), (*above[1:], node, None)))
+        is_promised = not any(map(_is_special, (*above, node), (*above[1:], node, None), strict=False))
         if (directions := function(node, above[-1], author)) is not None:
             return function.__name__, directions if is_promised else NEITHER
 

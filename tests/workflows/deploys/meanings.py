@@ -75,7 +75,7 @@ class Meanings:
     def _items_agree(self, sent, got):
         if isinstance(sent, set | frozenset) or isinstance(got, set | frozenset):
             return all(any(self.agree(each, item) for item in got) for each in sent)
-        return len(sent) == len(got) and all(map(self.agree, sent, got))
+        return len(sent) == len(got) and all(map(self.agree, sent, got, strict=True))
 
 
 def _members(value):

@@ -213,6 +213,6 @@ def sendable(values, annotation):
 def is_readable(linked, value):
     try:
         linked.decode(value, Meter())
-    except (Raised, LimitExceeded):
+    except Raised, LimitExceeded:
         return False
     return True

@@ -235,7 +235,7 @@ class Cell:
                 self.kit.skip(timedelta(seconds=9))
             run = self.kit.runs(self.taker)[0] if route == "schedule" else self.kit.run(self.taker, self.id)
             return shown(run.result)
-        except (KonikError, Refused, UsageError, ValueError):
+        except KonikError, Refused, UsageError, ValueError:
             if self.subject is not None:
                 self.kit.terminate(self.kit.run(self.taker, self.id))
             return REFUSED

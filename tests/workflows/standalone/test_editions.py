@@ -83,7 +83,7 @@ def check_start(site, caller, workers, chance):
             revision, seconds, values = site.call_of(run_blocking(schedule.trigger()).id)
         else:
             revision, seconds, values = site.start(caller.task, **arguments)
-    except (AlreadyExists, InvalidArgument, NotFound):
+    except AlreadyExists, InvalidArgument, NotFound:
         assert caller not in workers
         return
     task_def, lane = site.engine.get("GetTaskDef", TaskDefId(name="send"), TaskDef), Lane(revision, is_job=True)

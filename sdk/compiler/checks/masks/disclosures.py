@@ -114,7 +114,7 @@ class _Workflow:
         related = [each for each in records if class_of(owner) in each.__mro__]
         return [_level_of_field(record_of(each).fields[name].type) for each in related or records]
 
-    def inside(self, id: str, records: frozenset[str]) -> "_Levels":
+    def inside(self, id: str, records: frozenset[str]) -> _Levels:
         """The levels in a function of the module, if these parameters have masked fields."""
         if (id, records) not in self._functions:
             body, masking = self.to.module.functions[id].body, self.to.masking
@@ -230,7 +230,7 @@ class _Levels:
                     for changed in self._masking.changed_by(given[variable.name]):
                         self._change(changed, level)
 
-    def _inside(self, id: str, given: Mapping[str, tree.Expression]) -> "_Levels":
+    def _inside(self, id: str, given: Mapping[str, tree.Expression]) -> _Levels:
         return self._workflow.inside(id, frozenset(name for name, code in given.items() if self.of(code)))
 
     def of(self, code: walker.Code) -> Level:

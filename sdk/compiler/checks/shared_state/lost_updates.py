@@ -44,13 +44,13 @@ class _Value(NamedTuple):
     """The shared objects that it can be."""
     reads: frozenset[_Read] = frozenset()
 
-    def joined(self, other: "_Value") -> "_Value":
+    def joined(self, other: _Value) -> _Value:
         return _Value(self.paths | other.paths, self.reads | other.reads)
 
     def used(self) -> frozenset[_Read]:
         return self.reads | {_Read(path, is_deep=True) for path in self.paths}
 
-    def after_step(self) -> "_Value":
+    def after_step(self) -> _Value:
         return _Value(self.paths, frozenset(each._replace(is_stale=True) for each in self.reads))
 
 
@@ -74,7 +74,7 @@ def _changes(written: Path, read: _Read) -> bool:
     # A write deep inside an object leaves a mere reference to that object valid.
     if written[0] is not read.path[0] or (len(written) > len(read.path) and not read.is_deep):
         return False
-    return all(map(_may_be_equal, written[1:], read.path[1:]))
+    return all(map(_may_be_equal, written[1:], read.path[1:], strict=False))
 
 
 def _may_be_equal(one: object, other: object) -> bool:

@@ -84,16 +84,16 @@ class _Value(NamedTuple):
     aliases: frozenset[Path] = frozenset()
     reads: frozenset[Read] = frozenset()
 
-    def joined(self, other: "_Value") -> "_Value":
+    def joined(self, other: _Value) -> _Value:
         aliases = self.aliases | other.aliases if len(self.aliases) < _PATHS_MAX else self.aliases
         return _Value(self.path if self.path == other.path else (), aliases, self.reads | other.reads)
 
-    def after_step(self) -> "_Value":
+    def after_step(self) -> _Value:
         if not self.path and all(each.is_stale for each in self.reads):
             return self
         return _Value((), self.aliases, frozenset(each._replace(is_stale=True) for each in self.reads))
 
-    def after_yield(self) -> "_Value":
+    def after_yield(self) -> _Value:
         return self._replace(reads=frozenset(each._replace(has_yielded=True) for each in self.reads))
 
 

@@ -86,7 +86,7 @@ class TaskSite(CallSite):
     returns: Annotation = None
     result: Variable = field(default_factory=lambda: Variable("%result", None))
     """Stands for what its tasks return, in the analysis of masks."""
-    waits: list["TaskWait"] = field(default_factory=list)
+    waits: list[TaskWait] = field(default_factory=list)
     borrowed: list[Variable] = field(default_factory=list)
     """The variables outside its thread that it uses."""
 

@@ -108,7 +108,9 @@ def _built(value: Any, kind: type, node: ast.AST, to: Translator) -> tuple[Expre
     if form in (list, tuple):
         return ir.DISPLAYS[form.__name__](codes), generic(form, _common(types))
     keys = [to.code(Known(each), node) for each in value]
-    return tree.DictDisplay(list(map(tree.Pair, keys, codes))), generic(dict, common(map(type, value)), _common(types))
+    return tree.DictDisplay(list(map(tree.Pair, keys, codes, strict=False))), generic(
+        dict, common(map(type, value)), _common(types)
+    )
 
 
 def _common(types: list[Annotation]) -> Annotation:

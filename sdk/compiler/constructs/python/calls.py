@@ -335,7 +335,7 @@ def _folded(called: Any, node: ast.Call, to: Translator) -> Known | None:
         result = called(*given[: len(node.args)], **keywords)
     except TypeError as error:
         raise to.refuse(node, f"TypeError: {error}") from None
-    except (ValueError, ArithmeticError, LookupError):
+    except ValueError, ArithmeticError, LookupError:
         return None  # the run raises it, if it gets here
     # A mutable result, such as the list of `"a b".split()`, must be a new object each time the code runs.
     return Known(result) if is_pure or isinstance(result, IMMUTABLE) else None

@@ -198,7 +198,7 @@ def _pydantic_dataclass(
     if validation.validator is not None:
         try:
             made = tree.FunctionCall(_add_validators(kind, list(given), node, to), [], {"given": made})
-        except (WorkflowError, NeedsInlining):
+        except WorkflowError, NeedsInlining:
             raise refusal from None
     return Computed(ir.last_of(*first, made), kind)
 
@@ -316,9 +316,9 @@ def _is_common_conversion(given: Any, made: Any) -> bool:
         is_plain = library_of(kind) == "pydantic" and record.validator is None and given.keys() <= record.fields.keys()
         return is_plain and all(_is_common_conversion(item, getattr(made, name)) for name, item in given.items())
     if is_dict(given) and is_dict(made):
-        return all(map(_is_common_conversion, given.values(), made.values()))
+        return all(map(_is_common_conversion, given.values(), made.values(), strict=False))
     if class_of(given) in (list, tuple) and kind in (list, tuple):
-        return all(map(_is_common_conversion, given, made))
+        return all(map(_is_common_conversion, given, made, strict=False))
     if kind is class_of(given) or kind.__name__ in ("SecretStr", "SecretBytes"):
         return True
     if issubclass(kind, date | time | timedelta | UUID):

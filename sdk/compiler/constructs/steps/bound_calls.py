@@ -34,7 +34,7 @@ class Calls(ast.expr):
     """Stands for `*(fetch(x) for x in items if wanted(x))` once that has been evaluated."""
 
     call: ast.expr
-    binder: "Binder"
+    binder: Binder
     columns: list[Name]
     """A list for each of the binder's values. A tuple for each call would cost far more fuel."""
     rows: Name

@@ -280,7 +280,7 @@ def _step(call: TaskCall, node: ast.Call, to: Translator) -> Operand:
     step = to.step(task.name, Node(task=TaskNode()), node)
     fill(step, step.node.task, call, node, to)
     step.node.defaults = call.defaults
-    given = map(marked, call.arguments, _annotations(task).values())
+    given = map(marked, call.arguments, _annotations(task).values(), strict=False)
     return output(hints_of(task.function).get("return"), node, to, list(given), isinstance(task, validation.Validation))
 
 

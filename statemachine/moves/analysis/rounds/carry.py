@@ -95,7 +95,7 @@ class Carry:
     overrides: dict[str, Override]
     """By the variable's old name."""
 
-    def with_override(self, override: Override) -> "Carry":
+    def with_override(self, override: Override) -> Carry:
         statements = [override.statements.get(*each) for each in enumerate(self.setup.statements)]
         if temporaries := [*override.renamed, *override.originals]:
             statements.append(dump(tree.Forget(temporaries)))
@@ -118,7 +118,7 @@ class LoopVerdict:
     carry: Carry | None
     obstacles: tuple[Remark, ...] = ()
 
-    def after_set(self, names: Iterable[str]) -> "LoopVerdict":
+    def after_set(self, names: Iterable[str]) -> LoopVerdict:
         """Returns the verdict for a run in which operators have set these variables."""
         if self.carry is None:
             return self

@@ -44,7 +44,7 @@ class SwitchPlanner:
     def result(self, old: Plan, new: Plan) -> LoopComparison:
         try:
             return self._compare(old, new)
-        except (TooComplex, Rejection, InvalidProgram):
+        except TooComplex, Rejection, InvalidProgram:
             return TOO_COMPLEX
 
     def _compare(self, old_plan: Plan, new_plan: Plan) -> LoopComparison:

@@ -42,15 +42,15 @@ class Point:
     writes: set[str] = field(default_factory=set)
     certain: set[str] = field(default_factory=set)
     """The names that it assigns whenever it succeeds."""
-    following: list["Point"] = field(default_factory=list)
+    following: list[Point] = field(default_factory=list)
     """A test has two: the first for a true condition or an exhausted iterator."""
-    failing: list["Point"] = field(default_factory=list)
-    branches: list["Graph"] = field(default_factory=list)
+    failing: list[Point] = field(default_factory=list)
+    branches: list[Graph] = field(default_factory=list)
     number: int = 0
     """Every edge leads to a higher number, unless it starts the next round of a loop."""
 
     @property
-    def successors(self) -> list["Point"]:
+    def successors(self) -> list[Point]:
         return self.following + self.failing
 
     @property
@@ -98,7 +98,7 @@ class Graph:
         self.reads = self.live[self.points[0]] - {OUTCOME}
         self.writes = {name for point in self.points for name in point.writes} - {OUTCOME}
 
-    def charging(self, budget: VisitBudget) -> "Graph":
+    def charging(self, budget: VisitBudget) -> Graph:
         view = copy(self)
         view._budget = budget
         return view
@@ -291,5 +291,5 @@ def _separate_assignments(statement: tree.Statement) -> tree.Block:
             is_plain = all(isinstance(each, tree.Var) for each in targets)
             if is_plain and not contains(values, tree.Star, tree.StarTarget):
                 if set(names_in(targets)).isdisjoint(names_in(values)):
-                    return list(map(tree.Assign, targets, values))
+                    return list(map(tree.Assign, targets, values, strict=False))
     return [statement]

@@ -90,7 +90,7 @@ def fits(old: Any, new: Any) -> bool:
             *others,
         ]:
             has_same_length = kind != "tuple" or len(parts) == len(others)
-            return kind == other and has_same_length and all(map(fits, parts, others))
+            return kind == other and has_same_length and all(map(fits, parts, others, strict=True))
     return class_changes.includes(new, old)
 
 

@@ -215,7 +215,7 @@ class Loop:
         return found[::-1]
 
     @cached_property
-    def enclosing(self) -> list["Loop"]:
+    def enclosing(self) -> list[Loop]:
         """The outermost is first."""
         self.version.budget.spend(len(self.version.cycles))
         return [each for each in self.version.cycles.values() if each is not self and self.head in each.body]

@@ -97,7 +97,7 @@ class Objects:
                 mutated = {x for each in with_branches([point]) for x in self.mutated[each]}
                 self.mutated[point] = mutated - self._immutable
 
-    def charging(self, budget: VisitBudget) -> "Objects":
+    def charging(self, budget: VisitBudget) -> Objects:
         """Returns a view whose costs do not depend on what other views have been asked."""
         view = copy(self)
         view._budget, view._reached = budget, {}

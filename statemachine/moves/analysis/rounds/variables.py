@@ -310,7 +310,7 @@ class Variables:
         """Konik 0.2.0 has not recorded which time limit is the workflow's. An unchanged outermost one is."""
         if "locals" in self.old.version.module:
             return self.old.version.plan.entrypoint.spec.HasField("deadline")
-        return not all(map(self.differs, self.new.deadlines[:1], self.old.deadlines))
+        return not all(map(self.differs, self.new.deadlines[:1], self.old.deadlines, strict=False))
 
     def _keep_deadlines(self) -> None:
         olds, news = self.old.deadlines, self.new.deadlines
@@ -322,7 +322,7 @@ class Variables:
         elif len(news) > len(olds):
             text = "the time limit around the loop is new, and live runs have not started it"
             self._refuse(news[-1], f"{text}. Put it inside the loop, or test the time there")
-        elif len(news) < len(olds) and any(map(self.differs, news, olds)):
+        elif len(news) < len(olds) and any(map(self.differs, news, olds, strict=False)):
             text = "a live run has merged this time limit with an outer one that the new code lacks"
             self._refuse(news[-1], f"{text}. Keep both, or remove both")
         for name, source in zip(news, olds, strict=False):

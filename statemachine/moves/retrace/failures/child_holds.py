@@ -25,7 +25,7 @@ from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 class _Nested(NamedTuple):
     step: PastStep
-    wait: "_Nested | None" = None
+    wait: _Nested | None = None
     """The step that has awaited its run. None in the run that moves."""
 
 

@@ -205,7 +205,7 @@ class FieldChanges:
             return
         try:
             pending = [document_of(load(), meter := Meter())]
-        except (Raised, LimitExceeded, Incomplete):
+        except Raised, LimitExceeded, Incomplete:
             yield from (_finding(each.name, each.text) for each in self._doubts[key])  # It may have any of them.
             return
         self._run.context.fuel += meter.used

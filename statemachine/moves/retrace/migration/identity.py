@@ -175,7 +175,7 @@ class _Purpose:
     firsts: list[int] = field(default_factory=list)
     checksum: int = 0
 
-    def is_kept_by(self, new: "_Purpose", dropped: set[str]) -> bool:
+    def is_kept_by(self, new: _Purpose, dropped: set[str]) -> bool:
         """If a statement is gone, or other steps get the values, a draw may have taken the place of another."""
         is_one_value = self.is_variable and self.statements == 1  # Such as an order's id, which several steps share.
         if not is_one_value and self.steps & dropped:

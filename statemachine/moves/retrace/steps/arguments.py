@@ -125,5 +125,5 @@ def _is_part(old: object, new: object) -> bool:
     if isinstance(old, dict) and isinstance(new, dict):
         return all(name in new and _is_part(each, new[name]) for name, each in old.items())
     if isinstance(old, list) and isinstance(new, list):
-        return len(old) == len(new) and all(map(_is_part, old, new))
+        return len(old) == len(new) and all(map(_is_part, old, new, strict=True))
     return old == new

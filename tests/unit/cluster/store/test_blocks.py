@@ -1,11 +1,11 @@
 """Blocks: their sizes, what a change rewrites, their cache, and what becomes of damaged and deleted data."""
 
+from compression import zstd
 from contextlib import closing
 from random import Random
 
 import lmdb
 import pytest
-import zstandard
 
 from konik.cluster.store import blocks
 from konik.cluster.store.compaction import Compaction, Phase
@@ -38,7 +38,7 @@ def records(image, table=b"r"):
 
 def readable(image):
     """Returns the file's bytes, followed by the content of its blocks."""
-    contents = (zstandard.decompress(record[:-4]) for key, record in records(image).items() if is_block(image, key))
+    contents = (zstd.decompress(record[:-4]) for key, record in records(image).items() if is_block(image, key))
     return (image.path / DATA_FILE).read_bytes() + b"".join(contents)
 
 

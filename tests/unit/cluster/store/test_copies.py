@@ -3,13 +3,13 @@
 import errno
 import os
 import shutil
+from compression import zstd
 from contextlib import closing
 from random import Random
 from types import SimpleNamespace
 
 import lmdb.verify
 import pytest
-import zstandard
 
 from konik.cluster.store import copier, pacing, pages, prefetch
 from konik.cluster.store.checkpoint_record import Checkpoint
@@ -53,7 +53,7 @@ def exported(bench, store):
     if isinstance(outcome, BaseException):
         return outcome
     with closing(outcome):
-        return zstandard.ZstdDecompressor().decompressobj().decompress(b"".join(outcome.chunks()))
+        return zstd.decompress(b"".join(outcome.chunks()))
 
 
 def check(bench, content: bytes, pairs: dict) -> None:

@@ -142,7 +142,7 @@ async def test_callers_with_different_tokens_share_no_call(nodes):
 
     async with Client(nodes[0].address, token=token) as client:
         await serve(client, nodes)
-        await asyncio.gather(*map(start_as, ["ada", "bob"] * 2, "abcd"))
+        await asyncio.gather(*map(start_as, ["ada", "bob"] * 2, "abcd", strict=False))
     assert batches(nodes[0]) == ["ac", "bd"]
 
 

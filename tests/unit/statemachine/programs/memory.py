@@ -1,4 +1,4 @@
-"""A run whose heap is a dict. It imports only the evaluator, so other interpreters can use it too."""
+"""A run whose heap is a dict."""
 
 import json
 

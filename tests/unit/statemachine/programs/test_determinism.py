@@ -1,18 +1,17 @@
-"""Results, fuel and stored bytes are the same for every interpreter and hash seed."""
+"""Results, fuel and stored bytes are the same for every hash seed, time zone and version of Unicode."""
 
 import ast
 import json
 import os
 import subprocess
+import sys
 from functools import cache
+from hashlib import sha256
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
-from tests.platforms import interpreters
-from tests.programs import PYTHONS
-from tests.samples import sample
 from tests.unit.statemachine.programs import cases, fingerprint
 from tests.unit.statemachine.programs.harness import MODULE_TEXT
 from tests.unit.statemachine.programs.hostile import HOSTILE
@@ -45,29 +44,29 @@ def expectation(size):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("version", sample(PYTHONS[:-1], every=2))
-def test_other_interpreters_agree_on_a_sample(version):
-    assert_agrees(version, Size(random_cases=600, hostile=(), unicode_step=31))
+def test_another_process_agrees_on_a_sample():
+    assert_agrees(1, Size(random_cases=600, hostile=(), unicode_step=31))
 
 
 @pytest.mark.slow
-def test_the_oldest_interpreter_agrees_on_every_character():
-    assert_agrees(PYTHONS[0], Size(random_cases=0, hostile=(), unicode_step=1))
+def test_every_character_is_treated_as_by_a_node_of_0_8_0_on_python_3_13():
+    """That Python has Unicode 15.1, and such a node can share a cluster with this one."""
+    digests = list(fingerprint.unicode_digests())
+    recorded = "6583ced9f359dbb72e84bd5d6e09e8acdaef97e213d3cbb28c1e358332f1e06b"
+    assert sha256(repr(digests).encode()).hexdigest() == recorded
 
 
 @pytest.mark.fuzz
-@pytest.mark.parametrize("version", PYTHONS)
-def test_other_interpreters_and_hash_seeds_agree(version):
-    assert_agrees(version, Size(random_cases=20_000, hostile=tuple(HOSTILE.values()), unicode_step=1))
+@pytest.mark.parametrize("hash_seed", [2, 3])
+def test_other_hash_seeds_agree(hash_seed):
+    assert_agrees(hash_seed, Size(random_cases=20_000, hostile=tuple(HOSTILE.values()), unicode_step=1))
 
 
-def assert_agrees(version, size):
+def assert_agrees(hash_seed, size):
     listed, document, expected = expectation(size)
-    # Apart from msgspec, the evaluator needs only protobuf, whose extension module works with every version.
-    code = f"import runpy; runpy.run_module({fingerprint.__name__!r}, run_name='__main__')"
-    environment = os.environ | {"PYTHONHASHSEED": version.replace(".", ""), "TZ": "Asia/Kolkata"}
+    environment = os.environ | {"PYTHONHASHSEED": str(hash_seed), "TZ": "Asia/Kolkata"}
     child = subprocess.run(
-        [*interpreters.command(version, code, ("msgspec",)), str(size.unicode_step)],
+        [sys.executable, "-m", fingerprint.__name__, str(size.unicode_step)],
         input=document,
         capture_output=True,
         text=True,

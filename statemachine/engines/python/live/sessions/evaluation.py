@@ -62,11 +62,11 @@ class Evaluator:
         """Whether an outer `with` block may have used it."""
         return self._blocks > 1
 
-    def with_host(self, host: Host) -> "Evaluator":
+    def with_host(self, host: Host) -> Evaluator:
         """Returns a new evaluator for this thread, whose programs see the run through `host`."""
         return Evaluator(self._run, self._thread, (self._programs, self.host, Session(self._programs.module, host)))
 
-    def for_trial(self, caught: Failure) -> "Evaluator":
+    def for_trial(self, caught: Failure) -> Evaluator:
         """Returns an evaluator that continues from here with a failure. It must not be committed."""
         self._commit()
         host = RunHost(self._run)
@@ -78,7 +78,7 @@ class Evaluator:
         self._commit()
         return ProbingSession(self._programs.module, RunHost(self._run))
 
-    def adopt(self, other: "Evaluator") -> None:
+    def adopt(self, other: Evaluator) -> None:
         """Takes over the session of an evaluator from `with_host`, which may have begun in an earlier transaction."""
         other._run = self._run
         self._session, self.meter, self.logs = other._session, other.meter, other.logs

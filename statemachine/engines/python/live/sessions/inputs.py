@@ -103,7 +103,7 @@ def reads_alike(context: Context, plan: Plan, pairs: Mapping[str, tuple[Variable
     try:
         with decimal.localcontext(DECIMAL_CONTEXT):
             return all(normal(name, one) == normal(name, other) for name, (one, other) in pairs.items())
-    except (Raised, LimitExceeded):
+    except Raised, LimitExceeded:
         return False
 
 

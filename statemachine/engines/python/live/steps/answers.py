@@ -77,7 +77,7 @@ def _well_formed(at: At, sent: VariableValue) -> VariableValue | None:
         value = ingest(sent, None, "the field", at.run.context)
         at.run.context.spend(work.of_walking(value))
         _joined({"": value}, is_exact=True)
-    except (InvalidValue, EvaluationError):
+    except InvalidValue, EvaluationError:
         return None
     return value
 
@@ -129,6 +129,6 @@ def _as_json(result: VariableValue, is_exact: bool) -> Json:
         moment = times.at_zone(
             timedelta(0, result.utc_timestamp.seconds, result.utc_timestamp.nanos // 1000), result.time_zone
         )
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise EvaluationError("a timestamp in the form has a malformed time zone") from None
     return times.clock_text(moment, False)
