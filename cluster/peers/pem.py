@@ -45,6 +45,17 @@ def require_peer_certificate(context: ssl.SSLContext, ca: Path) -> None:
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
 
 
+def client_context(ca: Path) -> ssl.SSLContext:
+    """Returns a context that verifies a server's host name and chain, and trusts only the file's CAs. Raises OSError.
+
+    Unlike Python's default context, it does not set VERIFY_X509_STRICT. That flag refuses a CA without a key usage
+    extension, which many Kubernetes clusters have and kubectl accepts.
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    require_peer_certificate(context, ca)
+    return context
+
+
 @contextmanager
 def _piped(pem: bytes) -> Iterator[str]:
     """Yields a path from which the PEM can be read once. `ssl` takes only paths, and a key must not reach a disk."""

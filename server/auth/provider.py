@@ -22,7 +22,7 @@ from jwt import PyJWK, PyJWTError
 
 from konik.api.inputs.documents import read_text
 from konik.cluster.config import OAuth
-from konik.cluster.peers.pem import require_peer_certificate
+from konik.cluster.peers.pem import client_context
 from konik.httpclient.client_secrets import ClientSecret, rejects_client
 from konik.httpclient.proxies import proxy_for
 from konik.httpclient.responses import error_text, failure_text, json_object
@@ -309,8 +309,4 @@ _system_tls = cache(ssl.create_default_context)
 
 def _tls(ca: Path | None) -> ssl.SSLContext:
     """Trusts the CAs in the file, which may be renewed while the node runs, or else those of the system. It blocks."""
-    if ca is None:
-        return _system_tls()
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    require_peer_certificate(context, ca)
-    return context
+    return _system_tls() if ca is None else client_context(ca)

@@ -15,6 +15,7 @@ from typing import Final, Protocol
 import httpx2
 
 from konik.api.inputs.documents import read_text
+from konik.cluster.peers.pem import client_context
 from konik.httpclient.proxies import proxy_for
 from konik.httpclient.responses import error_text, failure_text
 from konik.server.pki.ca import issue_for_client, issue_for_nodes
@@ -85,8 +86,7 @@ def in_cluster() -> InCluster:
     namespace = read_text(ACCOUNT / "namespace")
     written = f"[{host}]" if ":" in host else host
     url = f"https://{written}:{port}/api/v1/namespaces/{namespace}/secrets"
-    trusted = ssl.create_default_context(cafile=str(ACCOUNT / "ca.crt"))
-    return InCluster(url, read_text(ACCOUNT / "token").strip(), trusted)
+    return InCluster(url, read_text(ACCOUNT / "token").strip(), client_context(ACCOUNT / "ca.crt"))
 
 
 def renew(secrets: Secrets, name: str, nodes: Sequence[str], hosts: Sequence[str], client: str) -> Iterator[str]:

@@ -5,15 +5,18 @@ from pathlib import Path
 
 import grpc
 import trustme
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
 
 
 class Authority:
     """Gives nodes and clients the files that their configurations name."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, *, has_key_usage: bool = True) -> None:
+        """The CAs of many Kubernetes clusters have no key usage extension."""
         directory.mkdir()
         self._directory = directory
-        self._ca = trustme.CA()
+        self._ca = trustme.CA() if has_key_usage else _without_key_usage(trustme.CA())
         self.root = directory / "ca.pem"
         self._ca.cert_pem.write_to_path(str(self.root))
 
@@ -37,3 +40,19 @@ class Authority:
             return grpc.ssl_channel_credentials(self.root.read_bytes())
         certificate, key = self.issue("client", "client", common_name=common_name or None)
         return grpc.ssl_channel_credentials(self.root.read_bytes(), key.read_bytes(), certificate.read_bytes())
+
+
+def _without_key_usage(ca: trustme.CA) -> trustme.CA:
+    full = x509.load_pem_x509_certificate(ca.cert_pem.bytes())
+    builder = x509.CertificateBuilder(
+        issuer_name=full.issuer,
+        subject_name=full.subject,
+        public_key=full.public_key(),
+        serial_number=full.serial_number,
+        not_valid_before=full.not_valid_before_utc,
+        not_valid_after=full.not_valid_after_utc,
+        extensions=[extension for extension in full.extensions if extension.oid != x509.KeyUsage.oid],
+    )
+    key = ca.private_key_pem.bytes()
+    certificate = builder.sign(serialization.load_pem_private_key(key, None), hashes.SHA256())
+    return trustme.CA.from_pem(certificate.public_bytes(serialization.Encoding.PEM), key)

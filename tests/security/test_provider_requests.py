@@ -185,6 +185,17 @@ async def test_discovery_can_require_a_token_as_on_kubernetes(provider, tmp_path
     assert await tokens.identify(call_with(token)) == BILLING
 
 
+@pytest.mark.parametrize(("name", "is_trusted"), [("127.0.0.1", True), ("other.test", False)])
+async def test_a_private_ca_needs_no_key_usage_but_the_host_name_must_match(tmp_path, name, is_trusted):
+    ca = Authority(tmp_path / "ca", has_key_usage=False)
+    with mock_provider(files=ca.issue("api", name)) as provider:
+        tokens, token = Tokens(provider.settings(ca=ca.root)), provider.sign(SERVICE)
+        if is_trusted:
+            assert await tokens.identify(call_with(token)) == BILLING
+        else:
+            assert "IP address mismatch" in (await refusal(tokens, token)).message
+
+
 async def test_the_console_is_told_the_scope_and_the_providers_reason_for_a_failed_login(provider):
     settings = provider.settings(login_client="console", login_scope="openid k", login_parameters={"audience": "a"})
     start, finish, _ = (route.endpoint for route in Login(settings).routes())
