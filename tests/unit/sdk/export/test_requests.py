@@ -125,7 +125,16 @@ def test_a_proxy_that_refuses_the_tunnel_is_named_without_its_password(remote, m
 
 @pytest.mark.parametrize(
     ("host", "exempt", "is_direct"),
-    [("a.example", ".example", True), ("a:81", "a:81", True), ("a:81", "a:82", False), ("[::1]:81", "::1", True)],
+    [
+        ("a.example", ".example", True),
+        ("a:81", "a:81", True),
+        ("a:81", "a:82", False),
+        ("[::1]:81", "::1", True),
+        ("10.96.0.1:443", ".svc, 10.96.0.0/12", True),
+        ("[fd00::1]:443", "10.96.0.0/12,fd00::/108", True),
+        ("10.112.0.1", "10.96.0.0/12", False),
+        ("a.example", "10.96.0.0/12,a/b", False),
+    ],
 )
 def test_no_proxy_exempts_hosts(monkeypatch, host, exempt, is_direct):
     monkeypatch.setenv("https_proxy", "https://proxy.example")
