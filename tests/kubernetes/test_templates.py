@@ -220,6 +220,20 @@ def test_the_backup_pods_have_resources_of_their_own():
     assert limits(resources="1Gi", verifyResources="3Gi") == ["1Gi", "1Gi", "3Gi"]
 
 
+def test_every_job_that_fails_leaves_its_reason():
+    objects = render(backup=NIGHTLY)
+    jobs = {key: job for key, job in objects.items() if key[0] in ("Job", "CronJob", "Pod")}
+    assert len(jobs) == 6
+    for (kind, name), job in jobs.items():
+        spec = pod(job)["spec"]
+        assert spec["restartPolicy"] == "Never", f"Kubernetes would delete the pod of {name} with its log"
+        assert {container["terminationMessagePolicy"] for container in spec["containers"]} == {"FallbackToLogsOnError"}
+        if kind != "CronJob":
+            hook = job["metadata"]["annotations"]
+            assert hook["helm.sh/hook-output-log-policy"] == "hook-failed"
+            assert "hook-failed" not in hook["helm.sh/hook-delete-policy"]
+
+
 def test_the_longest_name_fits_every_kind_of_object():
     for kind, name in render(fullnameOverride="k" * 60, backup=NIGHTLY):
         assert len(name) <= (52 if kind in ("CronJob", "StatefulSet") else 63)

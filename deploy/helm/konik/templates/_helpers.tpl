@@ -156,9 +156,15 @@ capabilities:
   drop: [ALL]
 {{- end }}
 
-{{/* The pod that signs certificates and keeps them as Secrets. */}}
+{{/* The annotations of a hook that runs a pod. If it fails, Helm prints its log, and keeps it until the next attempt. */}}
+{{- define "konik.hookPolicies" -}}
+helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+helm.sh/hook-output-log-policy: hook-failed
+{{- end }}
+
+{{/* The pod that signs certificates and keeps them as Secrets. With OnFailure, a failed job would delete its pod's log. */}}
 {{- define "konik.signs" -}}
-restartPolicy: OnFailure
+restartPolicy: Never
 serviceAccountName: {{ include "konik.fullname" . }}-certificates
 enableServiceLinks: false
 securityContext: {{- include "konik.podSecurity" . | nindent 2 }}
@@ -167,6 +173,7 @@ containers:
   - name: certificates
     image: {{ include "konik.image" . }}
     imagePullPolicy: {{ .Values.image.pullPolicy }}
+    terminationMessagePolicy: FallbackToLogsOnError
     command: [konik, certs, secrets]
     args:
       - {{ include "konik.fullname" . }}

@@ -14,6 +14,7 @@ containers:
   - name: backup
     image: {{ include "konik.image" . }}
     imagePullPolicy: {{ .Values.image.pullPolicy }}
+    terminationMessagePolicy: FallbackToLogsOnError
     command: {{- toYaml $.command | nindent 6 }}
     args:
       - {{ required "backup.place says where backups go" .Values.backup.place | quote }}

@@ -42,9 +42,12 @@ kind: Job
 metadata:
   name: {{ $name }}
   labels: {{- $labels | nindent 4 }}
-  annotations: {helm.sh/hook: "pre-install,pre-upgrade", helm.sh/hook-weight: "-1", helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded"}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-weight: "-1"
+    {{- include "konik.hookPolicies" . | nindent 4 }}
 spec:
-  backoffLimit: 5
+  backoffLimit: 3  # The pauses between more attempts would use up most of Helm's timeout.
   template:
     metadata:
       labels: {{- $labels | nindent 8 }}

@@ -10,8 +10,7 @@ metadata:
   labels: {{- include "konik.jobLabels" . | nindent 4 }}
   annotations:
     helm.sh/hook: {{ ternary "pre-upgrade,pre-rollback" "pre-rollback" $mayShrink }}
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    {{- include "konik.hookPolicies" . | nindent 4 }}
 spec:
   backoffLimit: 0
   template:
@@ -27,6 +26,7 @@ spec:
         - name: scale-down
           image: {{ include "konik.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          terminationMessagePolicy: FallbackToLogsOnError
           command:
             - /opt/konik/bin/python
             - -c
