@@ -17,6 +17,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+import yaml
+
 from tests.chaos import report
 from tests.kubernetes import readme
 from tests.kubernetes.clients import Watch, in_a_pod
@@ -24,6 +26,7 @@ from tests.kubernetes.outside import CLIENT, Outside
 from tests.kubernetes.pods import (
     NAME,
     NAMESPACE,
+    SECONDS_MAX,
     all_ready,
     described,
     is_ready,
@@ -77,12 +80,17 @@ class Release:
         self._values = [*_of(before or image), "resources.requests.cpu=50m"]
 
     def install(self) -> None:
-        self.change("install")
+        if self._chart == history.ROOT / CHART:
+            self.change("install")
+            return
+        # The certificate job of 0.8.0 refuses a Kubernetes whose CA has no key usage extension.
+        _sign_certificates(self._image)
+        self.change("install", flags=["--no-hooks"])
 
-    def change(self, command: str, *values: str) -> None:
+    def change(self, command: str, *values: str, flags: Sequence[str] = ()) -> None:
         """Installs or upgrades it, with these values besides those before, and waits until it is ready."""
         self._values += values
-        helm(command, str(self._chart), *(word for value in self._values for word in ("--set", value)))
+        helm(command, str(self._chart), *flags, *(f"--set={value}" for value in self._values))
 
     def uninstall(self) -> None:
         """Leaves the volumes."""
@@ -222,6 +230,15 @@ class Release:
         self.change("upgrade", "restore.name=")
         all_ready(self._nodes, but=before)
         self.check_replicas()
+
+
+def _sign_certificates(image: str) -> None:
+    """Runs the certificate job of today's chart, without installing the chart."""
+    command = ["helm", "template", NAME, str(history.ROOT / CHART), "--namespace", NAMESPACE]
+    command += ["--show-only=templates/certificates-signed-here.yaml", *(f"--set={value}" for value in _of(image))]
+    hooks = [found for found in yaml.safe_load_all(subprocess.check_output(command)) if found["kind"] != "CronJob"]
+    kubectl("create", "--filename", "-", given=yaml.safe_dump_all(hooks))
+    kubectl("wait", "--for=condition=Complete", f"job/{NAME}-certificates", f"--timeout={SECONDS_MAX}s")
 
 
 def _type_step(number: int) -> str:
