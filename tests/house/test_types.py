@@ -68,7 +68,7 @@ def program(wf: ThreadBuilder) -> None:
 """
 
 UNTYPED = 'Stub file not found for "littlehorse'
-"""The client of others, which a quickstart uses, says nothing about its types."""
+"""LittleHorse's client, which one example uses, says nothing about its types."""
 
 RENAMED = "Use `ge` instead of `min` and `le` instead of `max`."
 """The oldest Typer that pyproject.toml allows has only the old names."""
@@ -90,7 +90,8 @@ def test_users_may_check_their_programs_strictly(tmp_path: Path) -> None:
 def test_what_users_import_and_copy_passes_pyright_too(names: list[str], tmp_path: Path) -> None:
     packages = [ROOT / ".mypy" / "konik" / name for name in names]
     examples = [
-        ROOT / "examples" / name for name in ("chat", "claims", "orders", "quickstart", "services", "workflows")
+        ROOT / "examples" / name
+        for name in ("chat", "claims", "littlehorse", "orders", "quickstart", "services", "workflows")
     ]
     configuration = {
         "include": [str(each) for each in (*packages, *examples)],

@@ -23,7 +23,7 @@ from tests.samples import sample
 pytestmark = pytest.mark.slow
 
 KONIK = (sys.executable, "-m", "konik.sdk.cli")
-EXAMPLE = Path(__file__).parents[2] / "examples" / "quickstart" / "with_konik_sdk.py"
+EXAMPLE = Path(__file__).parents[2] / "examples" / "littlehorse" / "with_konik_builder.py"
 NOBODY = "http://127.0.0.1:1"
 
 

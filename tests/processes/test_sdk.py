@@ -19,7 +19,7 @@ from tests.processes.client_clusters import PARTITIONS
 from tests.processes.server_processes import Cluster, Node
 from tests.samples import sample
 
-EXAMPLE = Path(__file__).parents[2] / "examples" / "quickstart" / "with_konik_sdk.py"
+EXAMPLE = Path(__file__).parents[2] / "examples" / "littlehorse" / "with_konik_builder.py"
 SECONDS_MAX = 60.0
 TASK_TIMEOUT_DEFAULT_S = 60
 RUNS = 30

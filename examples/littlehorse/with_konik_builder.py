@@ -1,7 +1,7 @@
 """The same customer check with Konik's builder, client and worker, which fail over between servers.
 
-konik dev --nodes 3                             # in one terminal
-python examples/quickstart/with_konik_sdk.py    # in another; stop any node meanwhile
+konik dev --nodes 3                                  # in one terminal
+python examples/littlehorse/with_konik_builder.py    # in another; stop any node meanwhile
 """
 
 import asyncio
