@@ -53,7 +53,9 @@ JSON_ELEMENTS_MAX: Final = 600_000
 _RUN_ID: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
 
 P = ParamSpec("P")
-type Startable = WorkflowFunction[P, Any] | WithOptions[P, Any] | Task[Callable[P, Any]] | TaskStart[Callable[P, Any]]
+type Startable[**P] = (
+    WorkflowFunction[P, Any] | WithOptions[P, Any] | Task[Callable[P, Any]] | TaskStart[Callable[P, Any]]
+)
 Columns = dict[str, Any]
 
 
