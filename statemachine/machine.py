@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 
 from konik.statemachine import commands, dedup, engines, limits, meta, metrics, queries, runs, version
 from konik.statemachine.commands import security
-from konik.statemachine.commands.reviews import rounds
+from konik.statemachine.commands.recovery_reviews import rounds
 from konik.statemachine.context import Analyser, Reader
 from konik.statemachine.entry import (
     Batch,

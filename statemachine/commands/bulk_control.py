@@ -10,7 +10,7 @@ from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.context import Context
 from konik.statemachine.registry import Traits, command
 from konik.statemachine.rejection import invalid
-from konik.statemachine.runs.jobs import selections
+from konik.statemachine.runs.bulk_jobs import selections
 from konik.statemachine.storage import keys
 
 

@@ -1,6 +1,6 @@
 """Bulk jobs, which control, delete, repair or migrate WfRuns, or change their retention, in background batches.
 
-`runs/jobs/` has their order and their progress, and `timing/batches.py` their pace.
+`runs/bulk_jobs/` has their order and their progress, and `timing/batches.py` their pace.
 """
 
 from typing import Final
@@ -38,9 +38,9 @@ from konik.statemachine.runs import (
     run_actions,
     wf_runs,
 )
+from konik.statemachine.runs.bulk_jobs import progress, queue
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import bulk_repair, resolution
-from konik.statemachine.runs.jobs import progress, queue
 from konik.statemachine.runs.queues import actions
 from konik.statemachine.security import carriers
 from konik.statemachine.security.subject import wf_spec_of_job

@@ -36,8 +36,8 @@ from konik.statemachine.partitions import backup_records, restores
 from konik.statemachine.registry import internal
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import ids, sibling_backfill
+from konik.statemachine.runs.bulk_jobs import queue as job_queue
 from konik.statemachine.runs.incidents import backfill as incident_backfill
-from konik.statemachine.runs.jobs import queue as job_queue
 from konik.statemachine.runs.queues import backfill as call_backfill
 from konik.statemachine.runs.tasks import attempts, queue
 from konik.statemachine.storage import keys

@@ -18,9 +18,9 @@ from konik.statemachine.queries import webhook_payloads, webhooks
 from konik.statemachine.registry import StoredAnswer, Traits, command
 from konik.statemachine.rejection import Code, Rejection, already_exists, failed_precondition, invalid
 from konik.statemachine.runs import entrances, ownership
+from konik.statemachine.runs.bulk_jobs import progress
 from konik.statemachine.runs.events import uuid_keys, webhook_deliveries
 from konik.statemachine.runs.incidents import records, resolution
-from konik.statemachine.runs.jobs import progress
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.encoding import set_timestamp
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS, WEBHOOK_DELIVERIES, webhook_delivery_key

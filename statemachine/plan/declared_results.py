@@ -16,7 +16,7 @@ _PLAIN_SCALARS: Final = ("str", "int", "bool")
 
 class DeclaredResult:
     def __init__(self, task: DeclaredTask, codec: Codec, notes: Notes, language: int) -> None:
-        self.task, self.type, self._forms, self._language = task, codec.link(task.result), codec.forms, language
+        self.task, self.type, self._shapes, self._language = task, codec.link(task.result), codec.shapes, language
         names = _names_in(task.result, codec)
         every = [task.note, *map(notes.on_record, names)] if task.is_strict else []
         for note in every:
@@ -36,8 +36,10 @@ class DeclaredResult:
         if not (text := output.json_obj or output.json_arr):
             is_plain = version.PLAIN_INPUTS.is_in(self._language) and self.is_plain_scalar(output)
             return self.task.is_strict and not is_plain
-        form = self._forms.of_whole(self.type, text[0] == "[", self._language) if self._is_decided_by_pattern else None
-        return form is None or not form.matches(text)
+        shape = (
+            self._shapes.of_whole(self.type, text[0] == "[", self._language) if self._is_decided_by_pattern else None
+        )
+        return shape is None or not shape.matches(text)
 
 
 def _names_in(described: Json, codec: Codec) -> set[str]:

@@ -12,7 +12,7 @@ line below is a layer, which imports only the lines under it.
     operations/                   what Python's syntax does with values: operators, subscripts, `str` and formatting
     runtime.py                    the state of running code, through which an operation calls a program's function
     storage/                      the heap: values as stored cells
-    codec/                        values to and from VariableValues, and the forms of those that stay text
+    codec/                        values to and from VariableValues, and the shapes of those that stay text
     values/ strings/              the values themselves; string handling that is the same on every Python version
     documents.py                  checks the JSON that programs arrive in
     meter.py language.py          fuel and limits; the language version

@@ -233,19 +233,21 @@ class Runtime(Meter):
             tags = ""
         if self.open_heap().cells.header.size > HEAP_BYTES_PACKING_MAX:
             return None
-        if (form := self.definitions.codec.forms.of_whole(declared, text[0] == "[", self.language)) is None:
+        if (shape := self.definitions.codec.shapes.of_whole(declared, text[0] == "[", self.language)) is None:
             return None
         # The command that has brought a value has counted the work for its size.
         per_unit = TAGGED_PER_UNIT if tags else JSON_PER_UNIT
         self.spend(40 + (len(text) + len(tags)) // (per_unit if self._has_packed_whole else COPIED_PER_UNIT))
         self._has_packed_whole = True
-        if not form.matches(text):
+        if not shape.matches(text):
             return None
         unset = value.unset if version.UNSET_FIELDS.is_in(self.language) else b""
         if unset or tags:
             text = text_of(text, unset[: len(text) // 8 + 1], tags)  # A text has no more parts than characters.
         is_untyped = declared is declared.untyped
-        packed: Packable | None = form.tagged(text, self, is_untyped) if tags else form.packed(Packed(form, self, text))
+        packed: Packable | None = (
+            shape.tagged(text, self, is_untyped) if tags else shape.packed(Packed(shape, self, text))
+        )
         return packed
 
     def _ignores(self, tags: str) -> bool:

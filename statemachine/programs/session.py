@@ -230,7 +230,7 @@ class Session:
         """Prepares the heap for the module of a migration."""
         definitions = self._runtime.definitions
         if version.PACKED_VALUES.is_in(definitions.language):
-            if definitions.codec.forms.digest != successor.definitions.codec.forms.digest:
+            if definitions.codec.shapes.digest != successor.definitions.codec.shapes.digest:
                 self._runtime.open_heap().packing.keep_classes()
 
     @property

@@ -34,7 +34,7 @@ from konik.statemachine.queries.wf_runs import find
 from konik.statemachine.registry import query
 from konik.statemachine.rejection import invalid
 from konik.statemachine.runs import stages
-from konik.statemachine.runs.jobs import selections
+from konik.statemachine.runs.bulk_jobs import selections
 from konik.statemachine.security import access, carriers
 from konik.statemachine.storage import counts, keys
 from konik.statemachine.storage.encoding import milliseconds, set_timestamp

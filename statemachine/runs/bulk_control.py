@@ -15,9 +15,9 @@ from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import deletion, run_actions, termination, wf_runs
+from konik.statemachine.runs.bulk_jobs import progress, queue, rescues, selections
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import cut
-from konik.statemachine.runs.jobs import progress, queue, rescues, selections
 from konik.statemachine.runs.wf_runs import FAILED, TERMINAL, Run
 from konik.statemachine.storage.tables import BULK_JOBS, bulk_job_key
 from konik.statemachine.topology import routing

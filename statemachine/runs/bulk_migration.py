@@ -16,7 +16,7 @@ from konik.statemachine.definitions import is_latest
 from konik.statemachine.moves.switch import rules as switch_rules
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import migration_reports, run_actions, wf_runs
-from konik.statemachine.runs.jobs import progress
+from konik.statemachine.runs.bulk_jobs import progress
 from konik.statemachine.storage import keys
 
 

@@ -4,7 +4,7 @@ from konik.api.pb.bulk_control_pb2 import ControlWfRunsRequest
 from konik.api.pb.bulk_job_pb2 import BulkJob, GetBulkJobRequest
 from konik.api.pb.runs_pb2 import StartedBulkJobs
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.statemachine.runs.jobs.selections import instance_of
+from konik.statemachine.runs.bulk_jobs.selections import instance_of
 from tests.explorer.clusters import OnePartition
 
 _ACTIONS = {"StopWfRun": "PAUSE", "ResumeWfRun": "RESUME", "AbortWfRun": "ABORT", "TerminateWfRun": "TERMINATE"}

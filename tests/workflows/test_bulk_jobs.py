@@ -17,8 +17,8 @@ from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
 from konik.statemachine.runs import deletion
+from konik.statemachine.runs.bulk_jobs import progress
 from konik.statemachine.runs.incidents import backfill
-from konik.statemachine.runs.jobs import progress
 from konik.statemachine.runs.permits import sweeps
 from konik.statemachine.storage import keys
 from konik.testing import Cluster

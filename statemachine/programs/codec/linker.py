@@ -22,10 +22,10 @@ from typing import Any, Final
 from konik.statemachine.programs.codec import models
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
 from konik.statemachine.programs.codec.containers import ArrayType, DictType, FixedTupleType, TypedDictType
-from konik.statemachine.programs.codec.forms import ModuleForms
 from konik.statemachine.programs.codec.models import RELATIONS, CheckedType, Constraint
 from konik.statemachine.programs.codec.records import NO_DEFAULT, RecordFormat, RecordType, WireField
 from konik.statemachine.programs.codec.scalars import ScalarType
+from konik.statemachine.programs.codec.shapes import ModuleShapes
 from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
 from konik.statemachine.programs.codec.wire_type import WireType
 from konik.statemachine.programs.documents import expect, expect_name, expect_names
@@ -67,14 +67,14 @@ class Codec:
         for record in self._records.values():
             self._add_fields(record.format)
             record.description = ["record", record.cls.id]
-        self.forms = ModuleForms(self, self)
-        self._foreign_forms: dict[str, ModuleForms] = {}
+        self.shapes = ModuleShapes(self, self)
+        self._foreign_shapes: dict[str, ModuleShapes] = {}
 
-    def foreign_forms(self, class_table: str) -> ModuleForms:
-        """Returns the forms of the texts that another version of the workflow has written to a heap."""
-        if class_table not in self._foreign_forms:
-            self._foreign_forms[class_table] = ModuleForms(Codec(link_classes(json.loads(class_table))), self)
-        return self._foreign_forms[class_table]
+    def foreign_shapes(self, class_table: str) -> ModuleShapes:
+        """Returns the shapes of the texts that another version of the workflow has written to a heap."""
+        if class_table not in self._foreign_shapes:
+            self._foreign_shapes[class_table] = ModuleShapes(Codec(link_classes(json.loads(class_table))), self)
+        return self._foreign_shapes[class_table]
 
     def link(self, description: Any) -> WireType:
         return self._link(description, {}, 0)

@@ -151,9 +151,9 @@ class WireType(ABC):
     def source_of(self, value: Packable, dialect: Dialect) -> Packed | None:
         """Returns the JSON that a value came from, if this type would write just that."""
         packed = value.packed
-        if packed is None or self.description is None or packed.form.description != self.description:
+        if packed is None or self.description is None or packed.shape.description != self.description:
             return None
-        if packed.form.dialect != self.inner_dialect(dialect):
+        if packed.shape.dialect != self.inner_dialect(dialect):
             return None
         return packed if packed.content is None or is_unchanged(value) else None
 

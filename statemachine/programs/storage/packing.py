@@ -1,7 +1,7 @@
 """Decides how a commit stores packed values, and loads them again.
 
 A packed value stays text while it is unchanged and nothing else refers to one of its parts. A short one with a single
-holder is stored inside that holder, as `{form: text}`. Any other has a head cell, and a long one also a cell for its
+holder is stored inside that holder, as `{shape: text}`. Any other has a head cell, and a long one also a cell for its
 text. Each session that opens a long value parses all of it, so it is stored as ordinary cells after a few of those.
 """
 
@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any, Final
 
 from konik.statemachine.programs.codec import Codec
-from konik.statemachine.programs.codec.forms import PART_COST, ContainerForm
+from konik.statemachine.programs.codec.shapes import PART_COST, ContainerShape
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.storage.cells import PACKED, Cells, object_key
@@ -30,20 +30,20 @@ class Packing:
         self._texts: dict[int, tuple[str, int]] = {}
         """For each loaded value with a long text: the name of the text's cell, and its size."""
         self._heads: dict[int, tuple[str, int]] = {}
-        """The form and the openings in each head that was loaded. Nothing else in a head can change."""
-        self._foreign_forms: dict[str, ContainerForm] = {}
+        """The shape and the openings in each head that was loaded. Nothing else in a head can change."""
+        self._foreign_shapes: dict[str, ContainerShape] = {}
 
     # Loading
 
     def load_item(self, item: dict[str, str]) -> Value:
         ((name, text),) = item.items()
-        form = self._codec.forms.by_name.get(name) or self._foreign_forms.get(name) or self._form(name)
-        return form.packed(Packed(form, self._meter, text))
+        shape = self._codec.shapes.by_name.get(name) or self._foreign_shapes.get(name) or self._shape(name)
+        return shape.packed(Packed(shape, self._meter, text))
 
     def postpone_item(self, item: dict[str, str]) -> Value:
         """Charges `load_item`, but returns the item itself if a commit would store its value as just that item."""
         (name,) = item
-        if name not in self._codec.forms.by_name:
+        if name not in self._codec.shapes.by_name:
             return self.load_item(item)
         self._meter.fuel -= PART_COST
         self._meter.has_packed_values = True
@@ -54,31 +54,31 @@ class Packing:
         return self.load_item(item)
 
     def load_head(self, address: int, head: list[Any]) -> Value:
-        """A head is `[PACKED, null, form, openings, text]`, or has the name and size of the text's cell instead."""
+        """A head is `[PACKED, null, shape, openings, text]`, or has the name and size of the text's cell instead."""
         _, _, name, openings, text = head
         self._heads[address] = name, openings
-        form = self._codec.forms.by_name.get(name) or self._form(name)
+        shape = self._codec.shapes.by_name.get(name) or self._shape(name)
         if isinstance(text, list):
             cell, _ = self._texts[address] = text[0], text[1]
             text = partial(self._cells.read_text, cell)
-        packed = Packed(form, self._meter, text)
+        packed = Packed(shape, self._meter, text)
         packed.openings = openings
-        return form.packed(packed)
+        return shape.packed(packed)
 
-    def _form(self, name: str) -> ContainerForm:
-        digest, forms = name.partition(" ")[0], self._codec.forms
-        if digest == forms.digest:
-            return forms.named(name)
+    def _shape(self, name: str) -> ContainerShape:
+        digest, shapes = name.partition(" ")[0], self._codec.shapes
+        if digest == shapes.digest:
+            return shapes.named(name)
         table = self._cells.read_class_table(digest)
         self._meter.count(len(table))
-        form = self._foreign_forms[name] = self._codec.foreign_forms(table).named(name)
-        return form
+        shape = self._foreign_shapes[name] = self._codec.foreign_shapes(table).named(name)
+        return shape
 
     # Storing
 
     def keep_classes(self) -> None:
         """Stores the class table, without which another module could not read this one's texts."""
-        self._cells.write_class_table(self._codec.forms.digest, self._codec.forms.class_table)
+        self._cells.write_class_table(self._codec.shapes.digest, self._codec.shapes.class_table)
 
     def count_holders(
         self, values: Iterable[Value], loaded: list[Value], parts: Callable[[HeapObject], Iterable[Value]]
@@ -110,7 +110,7 @@ class Packing:
             return None
         if packed.content is not None and not is_unchanged(value, self._is_private):
             return None
-        return {packed.form.name: text} if len(text := packed.text) <= SHORT_MAX else None
+        return {packed.shape.name: text} if len(text := packed.text) <= SHORT_MAX else None
 
     def store_head(self, value: Packable) -> bool:
         """Stores a value that has an address as text. Returns False if it needs ordinary cells instead."""
@@ -120,11 +120,11 @@ class Packing:
             is_long = cell is not None or len(packed.text) > SHORT_MAX
             openings = packed.openings + (is_long and packed.content is not None)
             if openings <= OPENINGS_MAX:
-                if self._heads.get(address) == (packed.form.name, openings):
+                if self._heads.get(address) == (packed.shape.name, openings):
                     return True
                 if is_long and cell is None:
                     cell = self._cells.write_text(address, packed.text, packed.lender)
-                head = [PACKED, None, packed.form.name, openings, cell or packed.text]
+                head = [PACKED, None, packed.shape.name, openings, cell or packed.text]
                 self._cells.write(object_key(address), head, [], self._cells.is_new(address))
                 return True
         if cell is not None:

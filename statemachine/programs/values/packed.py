@@ -41,11 +41,11 @@ _CONTENT: Final = frozenset(("items", "fields", "extra", "unset", "entries", "in
 _is_object: Final = HeapObject.__instancecheck__
 
 
-class Form(Protocol):
-    """The type of a packed value. `codec/forms.py` has the forms."""
+class Shape(Protocol):
+    """The type of a packed value. `codec/shapes.py` has the shapes."""
 
     name: str
-    """Identifies the form in the heap."""
+    """Identifies the shape in the heap."""
     description: Any
     """The type's JSON, or None if its classes are those of another version of the workflow."""
     dialect: int
@@ -63,7 +63,7 @@ class Form(Protocol):
 class Packed(Struct, eq=False):
     """The JSON that a value came from. It starts with the text or the document, and computes the other on demand."""
 
-    form: Form
+    shape: Shape
     meter: Meter
     _text: str | Callable[[], str] | None
     _document: Any = None
@@ -76,14 +76,14 @@ class Packed(Struct, eq=False):
 
     def open(self, value: Packable) -> None:
         self.meter.spend(10)
-        self.form.open(value, self)
+        self.shape.open(value, self)
 
     @property
     def text(self) -> str:
         if isinstance(text := self._text, str):
             return text
         if text is None:
-            text = self._text = self.form.write(self._document, self.meter)
+            text = self._text = self.shape.write(self._document, self.meter)
             self.meter.fuel -= 20 + len(text) // JSON_PER_UNIT
         else:
             text = self._text = text()
@@ -94,7 +94,7 @@ class Packed(Struct, eq=False):
         """It is shared, so do not change it."""
         if self._document is None:
             self.meter.count(10 + len(text := self.text) // JSON_PER_UNIT)
-            self._document = self.form.parse(text, self.meter)
+            self._document = self.shape.parse(text, self.meter)
         return self._document
 
 

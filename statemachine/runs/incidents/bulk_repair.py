@@ -13,9 +13,9 @@ from konik.statemachine.context import Context
 from konik.statemachine.moves.switch import rules as switch_rules
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import bulk_migration, repairs, run_actions, wf_runs
+from konik.statemachine.runs.bulk_jobs import progress
 from konik.statemachine.runs.failures import cut
 from konik.statemachine.runs.incidents import records, resolution
-from konik.statemachine.runs.jobs import progress
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage.tables import INCIDENT_MEMBERSHIPS
 

@@ -19,8 +19,8 @@ from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import repairs, wf_runs
+from konik.statemachine.runs.bulk_jobs import rescues
 from konik.statemachine.runs.incidents import patterns, records, steps
-from konik.statemachine.runs.jobs import rescues
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.tasks.task_runs import OPEN, Task

@@ -14,9 +14,9 @@ from konik.statemachine import limits, messages
 from konik.statemachine.context import Context
 from konik.statemachine.rejection import Rejection
 from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.bulk_jobs import rescues
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import patterns, records, steps
-from konik.statemachine.runs.jobs import rescues
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import Run
 from konik.statemachine.storage import keys

@@ -10,9 +10,9 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import messages
 from konik.statemachine.context import Context
 from konik.statemachine.runs import wf_runs
+from konik.statemachine.runs.bulk_jobs import rescues
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.incidents import compensations, patterns, records, steps
-from konik.statemachine.runs.jobs import rescues
 from konik.statemachine.runs.tasks import task_runs
 from konik.statemachine.runs.wf_runs import FAILED, Run
 from konik.statemachine.storage import keys

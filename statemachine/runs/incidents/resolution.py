@@ -18,10 +18,10 @@ from konik.statemachine.context import Context
 from konik.statemachine.limits.names import WEBHOOK_PREFIX
 from konik.statemachine.rejection import failed_precondition
 from konik.statemachine.runs import run_actions, standalone, wf_runs
+from konik.statemachine.runs.bulk_jobs import progress, rescues
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import NodeFailure
 from konik.statemachine.runs.incidents import compensations, holds, losses, membership, records, steps
-from konik.statemachine.runs.jobs import progress, rescues
 from konik.statemachine.runs.tasks import attempts, task_runs
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys

@@ -18,8 +18,8 @@ from konik.statemachine.context import Context, Reader
 from konik.statemachine.indexing import call_lists
 from konik.statemachine.indexing.call_lists import CallGroup
 from konik.statemachine.runs import run_actions, wf_runs
+from konik.statemachine.runs.bulk_jobs import progress
 from konik.statemachine.runs.incidents import resolution
-from konik.statemachine.runs.jobs import progress
 from konik.statemachine.runs.queues import backfill, delayed_runs, groups
 from konik.statemachine.runs.tasks import changes, task_runs
 from konik.statemachine.runs.tasks.task_runs import Task

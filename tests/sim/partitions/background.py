@@ -25,7 +25,7 @@ from konik.api.pb.schedules_pb2 import ScheduleState
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
-from konik.statemachine.runs.jobs.selections import instance_of
+from konik.statemachine.runs.bulk_jobs.selections import instance_of
 from konik.statemachine.storage.tables import SCHEDULE_STATES, WF_RUNS, schedule_state_key
 from konik.statemachine.topology import slots
 from tests.sim.counts import stored

@@ -58,8 +58,8 @@ class Program:
 
     def packed(self, text):
         """Returns the value that keeps this text, or None if the type's pattern does not match it."""
-        form = self.codec.forms.of_whole(self.type, text[0] == "[", KNOWN)
-        return form.packed(Packed(form, self.meter, text)) if form is not None and form.matches(text) else None
+        shape = self.codec.shapes.of_whole(self.type, text[0] == "[", KNOWN)
+        return shape.packed(Packed(shape, self.meter, text)) if shape is not None and shape.matches(text) else None
 
     def assert_packs_faithfully(self, text):
         """Encoding gives the same text, whether the value is unopened, fully opened or decoded at once."""

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from konik.statemachine.programs.codec import forms, patterns
+from konik.statemachine.programs.codec import patterns, shapes
 from konik.statemachine.programs.codec.wire_type import LAX, PYDANTIC
 from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.module import link_module
@@ -116,4 +116,4 @@ def test_a_packed_scalar_is_what_its_type_reads(name, texts):
     for text in texts:
         assert re.fullmatch(patterns.scalar(name, PYDANTIC), f'"{text}"')
         read = NEW.definitions.codec.link(name).read(text, Meter(), PYDANTIC, LAX)
-        assert repr(forms._PARSERS[name][0](text)) == repr(read)
+        assert repr(shapes._PARSERS[name][0](text)) == repr(read)

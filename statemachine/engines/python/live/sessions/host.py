@@ -43,7 +43,7 @@ class ReadOnlyHost:
         wf_run = self._reader.load(WF_RUNS, self._prefix + keys.PART_WF_RUN)
         plan = None if wf_run is None else self._reader.plan(wf_spec_key(self._reader.tenant, wf_run.wf_spec_id))
         assert plan is not None, "a heap has no run"
-        return plan.programs.module.definitions.codec.forms.class_table
+        return plan.programs.module.definitions.codec.shapes.class_table
 
     def task_guid(self, thread: int) -> str:
         return ""

@@ -79,8 +79,8 @@ def _fits_as_it_is(definitions: Definitions, name: str, value: VariableValue) ->
     if declared is None or case is None:
         return True
     if text := value.json_obj or value.json_arr:
-        form = definitions.codec.forms.of_whole(declared, case == "json_arr", definitions.language)
-        return form is not None and form.matches(text)
+        shape = definitions.codec.shapes.of_whole(declared, case == "json_arr", definitions.language)
+        return shape is not None and shape.matches(text)
     return isinstance(declared, ScalarType) and declared.kind is _PLAIN_CASES.get(case)
 
 

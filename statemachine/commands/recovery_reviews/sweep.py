@@ -12,7 +12,7 @@ from konik.api.pb.enums_pb2 import HALTED, HALTING, RUNNING, STARTING
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.reviews_pb2 import DeliveryRecord, ReviewCursor, ReviewScope
 from konik.statemachine import limits
-from konik.statemachine.commands.reviews import scheduled_runs, sent_events, waits
+from konik.statemachine.commands.recovery_reviews import scheduled_runs, sent_events, waits
 from konik.statemachine.context import Context
 from konik.statemachine.indexing import indexes
 from konik.statemachine.indexing.index_keys import optional

@@ -10,7 +10,7 @@ from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_RUNNING, Bulk
 from konik.api.pb.reviews_pb2 import ReviewCursor, ReviewScope
 from konik.statemachine import limits
 from konik.statemachine.context import Context
-from konik.statemachine.runs.jobs import progress
+from konik.statemachine.runs.bulk_jobs import progress
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import BULK_JOBS, TENANTS
 from konik.statemachine.timing import batches

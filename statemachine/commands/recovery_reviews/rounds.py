@@ -13,7 +13,7 @@ from typing import Final
 
 from konik.api.pb.reviews_pb2 import Review, ReviewCursor, ReviewScope
 from konik.statemachine import limits, messages, meta, version
-from konik.statemachine.commands.reviews import jobs, sweep
+from konik.statemachine.commands.recovery_reviews import bulk_jobs, sweep
 from konik.statemachine.context import Context
 from konik.statemachine.partitions import outbox
 from konik.statemachine.runs import deliveries
@@ -36,7 +36,7 @@ def on_recovered(context: Context) -> None:
         _update(context, Review(scope=scope))
     else:  # A single partition has nothing to compare, but it may have lost the cancellation of a job.
         context.txn.put(deliveries.REVIEW_KEY, Review(scope=scope).SerializeToString(deterministic=True))
-        jobs.review(context, scope)
+        bulk_jobs.review(context, scope)
 
 
 def _update(context: Context, news: Review) -> None:
@@ -50,7 +50,7 @@ def _update(context: Context, news: Review) -> None:
             if partition != routing.own_number(context.txn):
                 outbox.send_to(context, partition, _NEWS, Review(scope=scope))
         batches.send(context, _on_comparing, ReviewCursor(scope=scope))
-        jobs.review(context, scope)
+        bulk_jobs.review(context, scope)
     if news.scope == scope:
         review.finished[:] = sorted({*review.finished, *news.finished})
     context.txn.put(deliveries.REVIEW_KEY, review.SerializeToString(deterministic=True))

@@ -17,8 +17,8 @@ from konik.api.pb.reviews_pb2 import ReviewScope
 from konik.statemachine import limits, messages, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs import deliveries, migration_reports, wf_runs
+from konik.statemachine.runs.bulk_jobs import queue, selections
 from konik.statemachine.runs.failures import cut
-from konik.statemachine.runs.jobs import queue, selections
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import BULK_JOBS, BULK_REPAIRS, bulk_job_key, bulk_repair_key
 from konik.statemachine.timing import batches
@@ -58,7 +58,7 @@ def recovered_since(job: BulkJob, scope: ReviewScope) -> list[int]:
 
 
 def awaits_review(context: Context, job: BulkJob) -> bool:
-    """Returns whether a running job must not continue, because `commands/reviews/jobs.py` will fail it."""
+    """Returns whether a running job must not continue, because `commands/recovery_reviews/bulk_jobs.py` will fail it."""
     is_reviewed = version.WAIT_REVIEWS.is_active(context.txn)
     return is_reviewed and bool(recovered_since(job, deliveries.latest_review(context).scope))
 

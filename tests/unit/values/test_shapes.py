@@ -112,5 +112,5 @@ def test_untyped_json_stays_packed_up_to_a_depth():
 def test_no_pattern_repeats_a_group_possessively(annotation, _):
     program = Program(annotation)
     assert not re.search(
-        r"(?<!\\)\)(?:[*+?]|\{[0-9,]+\})\+", program.codec.forms.of_whole(program.type, True, KNOWN).pattern
+        r"(?<!\\)\)(?:[*+?]|\{[0-9,]+\})\+", program.codec.shapes.of_whole(program.type, True, KNOWN).pattern
     )

@@ -1,9 +1,9 @@
-"""The forms of packed values: for a type, the pattern of its JSON and the way to open that by one level.
+"""The shapes of packed values: for a type, the pattern of its JSON and the way to open that by one level.
 
 If a text matches the pattern, the type can decode it, and encoding the result gives the same text. Any other
-text, and every value of a type without a form, is decoded whole when it arrives.
+text, and every value of a type without a shape, is decoded whole when it arrives.
 
-A pattern does not see tags, so a form also has to admit those. A part that is not what its tag says raises an error
+A pattern does not see tags, so a shape also has to admit those. A part that is not what its tag says raises an error
 only when a program uses it.
 """
 
@@ -77,7 +77,7 @@ _FINAL: Final = json_text.write({FINAL_KEY: True})
 
 
 class Types(Protocol):
-    """What forms need from a module's `Codec`."""
+    """What shapes need from a module's `Codec`."""
 
     classes: Classes
 
@@ -86,12 +86,12 @@ class Types(Protocol):
     def added_field(self, class_id: str, name: str, extra: str, meter: Meter) -> Value: ...
 
 
-class _NoForm(Exception):
+class _NoShape(Exception):
     """The type, or one of its parts, has no pattern."""
 
 
-class PartForm:
-    """The form of a value whose document is the value itself."""
+class PartShape:
+    """The shape of a value whose document is the value itself."""
 
     depth = 0
     test: Test | None = None
@@ -109,7 +109,7 @@ class PartForm:
         return type(document) is not Tagged
 
 
-class _ScalarForm(PartForm):
+class _ScalarShape(PartShape):
     def __init__(self, pattern: str, read: Callable[[Document], Value], cost: int = _SCALAR_COST) -> None:
         super().__init__(pattern)
         self._read, self._cost = read, cost
@@ -123,8 +123,8 @@ class _ScalarForm(PartForm):
         return type(document) is not Tagged or bool(_only_class(document))
 
 
-class _OptionalForm(PartForm):
-    def __init__(self, inner: PartForm) -> None:
+class _OptionalShape(PartShape):
+    def __init__(self, inner: PartShape) -> None:
         super().__init__(patterns.optional(inner.pattern))
         self.inner, self.depth = inner, inner.depth + 1
         if test := inner.test:
@@ -137,8 +137,8 @@ class _OptionalForm(PartForm):
         return document is None or (bare(document) is not None and self.inner.admits(document))
 
 
-class _BoundedForm(PartForm):
-    def __init__(self, inner: PartForm, test: Test) -> None:
+class _BoundedShape(PartShape):
+    def __init__(self, inner: PartShape, test: Test) -> None:
         super().__init__(inner.pattern)
         self._inner, self.depth = inner, inner.depth + 1
         self.test = test if (others := inner.test) is None else lambda document: test(document) and others(document)
@@ -150,13 +150,13 @@ class _BoundedForm(PartForm):
         return self._inner.admits(document)
 
 
-class _AnyForm(PartForm):
-    def __init__(self, container: Callable[[bool], ContainerForm], untyped: WireType, dialect: Dialect) -> None:
+class _AnyShape(PartShape):
+    def __init__(self, container: Callable[[bool], ContainerShape], untyped: WireType, dialect: Dialect) -> None:
         super().__init__(patterns.ANY)
         self._untyped = untyped
         self._dialect = dialect
         self.container = container
-        """Returns the form of a list for True, and that of a dict for False."""
+        """Returns the shape of a list for True, and that of a dict for False."""
 
     def value(self, document: Document, meter: Meter) -> Value:
         kind = type(document)
@@ -177,24 +177,24 @@ class _AnyForm(PartForm):
                 meter.count(reading.used)
         while type(document) is Tagged and document.name != CLASS:
             document = document.document
-        form = self.container(type(plain) is list)
+        shape = self.container(type(plain) is list)
         if type(document) is not Tagged:
-            return form.value(plain, meter)
-        variant = form.variants.get(_only_class(document))
+            return shape.value(plain, meter)
+        variant = shape.variants.get(_only_class(document))
         return _MISTAGGED if variant is None else variant.packed(Packed(variant, meter, None, document))
 
     def admits(self, document: Document) -> bool:
         return True
 
 
-class ContainerForm(PartForm):
-    """Implements `packed.Form`."""
+class ContainerShape(PartShape):
+    """Implements `packed.Shape`."""
 
     name: str
     description: Any
     dialect: Dialect
 
-    def __init__(self, pattern: str, kind: type[Packable], parts: list[PartForm]) -> None:
+    def __init__(self, pattern: str, kind: type[Packable], parts: list[PartShape]) -> None:
         super().__init__(pattern)
         self._kind, self._parts, self.depth = kind, parts, 1 + max([part.depth for part in parts], default=0)
 
@@ -212,8 +212,8 @@ class ContainerForm(PartForm):
         return re.compile(self.pattern.replace(patterns.STRING, patterns.PLAIN_STRING))
 
     @cached_property
-    def variants(self) -> dict[str, ContainerForm]:
-        """The forms of the other classes that a tag can name. The document of such a value keeps that tag."""
+    def variants(self) -> dict[str, ContainerShape]:
+        """The shapes of the other classes that a tag can name. The document of such a value keeps that tag."""
         digest, dialect, described = self.name.split(" ", 2)
         found = {}
         for name, kind in _OTHER_CLASSES.get(self._kind, {}).items():
@@ -223,11 +223,11 @@ class ContainerForm(PartForm):
         return found
 
     def value(self, document: Document, meter: Meter) -> Value:
-        form = self.variants[document.detail] if type(document) is Tagged else self
-        return form.packed(Packed(form, meter, None, document))
+        shape = self.variants[document.detail] if type(document) is Tagged else self
+        return shape.packed(Packed(shape, meter, None, document))
 
     def tagged(self, text: str, meter: Meter, is_untyped: bool) -> Value:
-        """Returns the unopened value of a text that has tags, or None if the form does not admit them."""
+        """Returns the unopened value of a text that has tags, or None if the shape does not admit them."""
         try:
             document = self.parse(text, meter)
         except Raised:
@@ -235,8 +235,8 @@ class ContainerForm(PartForm):
         is_counter = is_untyped and self._kind is Dict and _only_class(document) == "Counter"
         if not self.admits(document.document if is_counter else document):
             return None
-        form = self.variants[document.detail] if type(document) is Tagged else self
-        return form.packed(Packed(form, meter, text, document))
+        shape = self.variants[document.detail] if type(document) is Tagged else self
+        return shape.packed(Packed(shape, meter, text, document))
 
     def packed(self, packed: Packed) -> Value:
         """Returns the unopened value."""
@@ -272,7 +272,7 @@ class ContainerForm(PartForm):
 
     @abstractmethod
     def open(self, value: Any, packed: Packed) -> None:
-        """See `packed.Form`."""
+        """See `packed.Shape`."""
 
 
 def _lazily(meter: Meter, count: int, item: Callable[[int], Value]) -> PagedList:
@@ -285,8 +285,8 @@ def _lazily(meter: Meter, count: int, item: Callable[[int], Value]) -> PagedList
     return PagedList(meter, 0, count, page)
 
 
-class _SequenceForm(ContainerForm):
-    """It has the form of each position, or one for all."""
+class _SequenceShape(ContainerShape):
+    """It has the shape of each position, or one for all."""
 
     def admits(self, document: Document) -> bool:
         if type(document) is Tagged and _only_class(document) not in self.variants:
@@ -305,8 +305,8 @@ class _SequenceForm(ContainerForm):
         )
 
 
-class _DictForm(ContainerForm):
-    def __init__(self, pattern: str, fields: Mapping[str, PartForm], item: PartForm, of: WireType) -> None:
+class _DictShape(ContainerShape):
+    def __init__(self, pattern: str, fields: Mapping[str, PartShape], item: PartShape, of: WireType) -> None:
         super().__init__(pattern, Dict, [*fields.values(), item])
         assert isinstance(of, DictType)
         self._fields = fields
@@ -382,10 +382,10 @@ def _open_table(
     value.index, value.first, value.version = index, 0, len(keys)
 
 
-class _RecordForm(ContainerForm):
+class _RecordShape(ContainerShape):
     """After a migration, `current` has other classes than the ones that wrote the text. Fields then match by name."""
 
-    def __init__(self, pattern: str, of: RecordType, fields: list[PartForm], current: Types) -> None:
+    def __init__(self, pattern: str, of: RecordType, fields: list[PartShape], current: Types) -> None:
         super().__init__(pattern, Record, fields)
         self._current, self._cls = current, current.classes.get(of.cls.id)
         self._is_tuple, self._size = of.cls.library == "namedtuple", len(fields) + len(of.format.tag)
@@ -393,27 +393,29 @@ class _RecordForm(ContainerForm):
             (each.name, position if self._is_tuple else key, fields[position])
             for position, (key, each) in enumerate(of.format.fields.items())
         ]
-        self.test = bounds.of_parts((key, form.test) for _, key, form in self._fields)
+        self.test = bounds.of_parts((key, shape.test) for _, key, shape in self._fields)
 
     def packed(self, packed: Packed) -> Value:
         if not isinstance(self._cls, RecordClass):
             return Expired("an object whose class was removed")
-        record = ContainerForm.packed(self, packed)
+        record = ContainerShape.packed(self, packed)
         record.cls = self._cls
         return record
 
     def admits(self, document: Document) -> bool:
-        return type(document) is not Tagged and all(form.admits(as_set(document[key])) for _, key, form in self._fields)
+        return type(document) is not Tagged and all(
+            shape.admits(as_set(document[key])) for _, key, shape in self._fields
+        )
 
     def open(self, value: Record, packed: Packed) -> None:
         document, meter = packed.document, packed.meter
         meter.spend(2 * len(self._fields))
         fields, unset = {}, []
-        for name, key, form in self._fields:
+        for name, key, shape in self._fields:
             if type(item := document[key]) is Tagged and item.name == UNSET:
                 item = item.document
                 unset.append(name)
-            fields[name] = item if type(form) is PartForm else form.value(item, meter)
+            fields[name] = item if type(shape) is PartShape else shape.value(item, meter)
         extra = _FINAL if len(document) > self._size else ""
         if self.description is None:
             unset += value.cls.fields.keys() - fields.keys()
@@ -431,14 +433,14 @@ class _RecordForm(ContainerForm):
         return {name: old[name] if name in old else added(cls.id, name, extra, meter) for name in cls.fields}
 
 
-class ModuleForms:
-    """The forms of one module's types. They make values of the classes of `current`."""
+class ModuleShapes:
+    """The shapes of one module's types. They make values of the classes of `current`."""
 
     def __init__(self, codec: Types, current: Types) -> None:
         self._codec, self._current = codec, current
-        self._known: dict[tuple[Dialect, str], PartForm] = {}
-        self._of_types: dict[tuple[WireType, bool], ContainerForm | None] = {}
-        self.by_name: dict[str, ContainerForm] = {}
+        self._known: dict[tuple[Dialect, str], PartShape] = {}
+        self._of_types: dict[tuple[WireType, bool], ContainerShape | None] = {}
+        self.by_name: dict[str, ContainerShape] = {}
         """What `named` has returned so far."""
 
     @cached_property
@@ -447,120 +449,120 @@ class ModuleForms:
 
     @cached_property
     def digest(self) -> str:
-        """Identifies the class table. The name of each form starts with it."""
+        """Identifies the class table. The name of each shape starts with it."""
         return blake2b(self.class_table.encode(), digest_size=8).hexdigest()
 
-    def of_whole(self, declared: WireType, is_array: bool, language: int) -> ContainerForm | None:
-        """Returns the form of a VariableValue of this type that is a JSON_ARR or a JSON_OBJ."""
+    def of_whole(self, declared: WireType, is_array: bool, language: int) -> ContainerShape | None:
+        """Returns the shape of a VariableValue of this type that is a JSON_ARR or a JSON_OBJ."""
         try:
-            form = self._of_types[declared, is_array]
+            shape = self._of_types[declared, is_array]
         except KeyError:
-            form = self._of_types.setdefault((declared, is_array), self._new_whole(declared, is_array))
-        return None if form and form.test and not version.PACKED_BOUNDS.is_in(language) else form
+            shape = self._of_types.setdefault((declared, is_array), self._new_whole(declared, is_array))
+        return None if shape and shape.test and not version.PACKED_BOUNDS.is_in(language) else shape
 
-    def _new_whole(self, declared: WireType, is_array: bool) -> ContainerForm | None:
+    def _new_whole(self, declared: WireType, is_array: bool) -> ContainerShape | None:
         try:
-            form = self._form(declared.description, VARIABLE, 0)
-        except _NoForm:
+            shape = self._shape(declared.description, VARIABLE, 0)
+        except _NoShape:
             return None
-        if isinstance(form, _OptionalForm):
-            form = form.inner
-        if isinstance(form, _AnyForm):
-            return form.container(is_array)
-        return form if isinstance(form, ContainerForm) else None
+        if isinstance(shape, _OptionalShape):
+            shape = shape.inner
+        if isinstance(shape, _AnyShape):
+            return shape.container(is_array)
+        return shape if isinstance(shape, ContainerShape) else None
 
-    def named(self, name: str) -> ContainerForm:
+    def named(self, name: str) -> ContainerShape:
         _, place, described = name.split(" ", 2)
         dialect, _, variant = place.partition(":")
-        form = self._known.get((int(dialect), described)) or self._form(json.loads(described), int(dialect), 0)
-        assert isinstance(form, ContainerForm)
-        form = self.by_name[name] = form.variants[variant] if variant else form
-        return form
+        shape = self._known.get((int(dialect), described)) or self._shape(json.loads(described), int(dialect), 0)
+        assert isinstance(shape, ContainerShape)
+        shape = self.by_name[name] = shape.variants[variant] if variant else shape
+        return shape
 
-    def _form(self, node: Any, dialect: Dialect, depth: int) -> PartForm:
-        """Whether it raises _NoForm for `depth` 0 does not depend on the forms that are already known."""
+    def _shape(self, node: Any, dialect: Dialect, depth: int) -> PartShape:
+        """Whether it raises _NoShape for `depth` 0 does not depend on the shapes that are already known."""
         described = json.dumps(node, separators=(",", ":"))
-        if (form := self._known.get((dialect, described))) is None:
+        if (shape := self._known.get((dialect, described))) is None:
             if depth > _DEPTH_MAX or len(described) > _DESCRIPTION_MAX:
-                raise _NoForm
-            form = self._new_form(node, dialect, depth + 1)
-            if form.depth > _DEPTH_MAX or len(form.pattern) > _PATTERN_MAX:
-                raise _NoForm
-            self._known[dialect, described] = form
-        return form
+                raise _NoShape
+            shape = self._new_shape(node, dialect, depth + 1)
+            if shape.depth > _DEPTH_MAX or len(shape.pattern) > _PATTERN_MAX:
+                raise _NoShape
+            self._known[dialect, described] = shape
+        return shape
 
-    def _new_form(self, node: Any, dialect: Dialect, depth: int) -> PartForm:
-        def part(inner: Any) -> PartForm:
-            return self._form(inner, INNER[dialect], depth)
+    def _new_shape(self, node: Any, dialect: Dialect, depth: int) -> PartShape:
+        def part(inner: Any) -> PartShape:
+            return self._shape(inner, INNER[dialect], depth)
 
-        form: ContainerForm
+        shape: ContainerShape
         match node:
             case "any":
-                return _AnyForm(partial(self._untyped, dialect), self._codec.link(node), dialect)
+                return _AnyShape(partial(self._untyped, dialect), self._codec.link(node), dialect)
             case str(name) if (pattern := patterns.scalar(name, dialect)) is not None:
-                return _ScalarForm(pattern, *_PARSERS[name]) if name in _PARSERS else PartForm(pattern)
+                return _ScalarShape(pattern, *_PARSERS[name]) if name in _PARSERS else PartShape(pattern)
             case ["enum" | "literal", *_] if dialect == INNER[dialect]:
                 texts, read = self._choices(node, dialect), self._reader(node, dialect)
                 if all(text.startswith('"') for text in texts):
-                    return _ScalarForm(patterns.one_of(texts), cache(read), _MEMBER_COST)
-                return _ScalarForm(patterns.one_of(texts), read)
+                    return _ScalarShape(patterns.one_of(texts), cache(read), _MEMBER_COST)
+                return _ScalarShape(patterns.one_of(texts), read)
             case ["union", "none", inner] | ["union", inner, "none"]:
-                return _OptionalForm(self._form(inner, dialect, depth))
+                return _OptionalShape(self._shape(inner, dialect, depth))
             case ["checked", inner, _] if (test := bounds.test_of(self._codec.link(node), _meter())) is not None:
-                return _BoundedForm(self._form(inner, dialect, depth), test)
+                return _BoundedShape(self._shape(inner, dialect, depth), test)
             case ["record", *_] if isinstance(of := self._codec.link(node), RecordType):
-                form, dialect = self._record(of, node, dialect, depth), of.inner_dialect(dialect)
+                shape, dialect = self._record(of, node, dialect, depth), of.inner_dialect(dialect)
             case ["list" | "vartuple" as kind, item]:
-                form = _SequenceForm(
+                shape = _SequenceShape(
                     patterns.array(part(item).pattern), List if kind == "list" else Tuple, [part(item)]
                 )
-                form.test = bounds.of_each(part(item).test)
+                shape.test = bounds.of_each(part(item).test)
             case ["tuple", *items]:
                 parts = list(map(part, items))
-                form = _SequenceForm(rf"\[{','.join(each.pattern for each in parts)}\]", Tuple, parts)
-                form.test = bounds.of_parts(enumerate(each.test for each in parts))
+                shape = _SequenceShape(rf"\[{','.join(each.pattern for each in parts)}\]", Tuple, parts)
+                shape.test = bounds.of_parts(enumerate(each.test for each in parts))
             case ["dict", "str" | "any" as key, item]:
                 guard = r'(?!\{"\$)' if key == "any" else ""  # See `patterns.ANY`.
                 pattern = guard + patterns.members(f"{patterns.STRING}:{part(item).pattern}")
-                form = _DictForm(pattern, {}, part(item), self._codec.link(node))
-                form.test = bounds.of_each(part(item).test)
+                shape = _DictShape(pattern, {}, part(item), self._codec.link(node))
+                shape.test = bounds.of_each(part(item).test)
             case ["typeddict", fields, _]:
                 known = {key: part(each) for key, each in fields.items()}
                 member = "|".join(_member(key, each) for key, each in known.items()) or "(?!)"
-                form = _DictForm(patterns.members(member), known, PartForm(""), self._codec.link(node))
-                form.test = bounds.of_parts((key, each.test) for key, each in known.items())
+                shape = _DictShape(patterns.members(member), known, PartShape(""), self._codec.link(node))
+                shape.test = bounds.of_parts((key, each.test) for key, each in known.items())
             case _:
-                raise _NoForm
-        form.dialect = INNER[dialect]
-        form.description = node if self._codec is self._current else None
-        form.name = f"{self.digest} {form.dialect} {json.dumps(node, separators=(',', ':'))}"
-        return form
+                raise _NoShape
+        shape.dialect = INNER[dialect]
+        shape.description = node if self._codec is self._current else None
+        shape.name = f"{self.digest} {shape.dialect} {json.dumps(node, separators=(',', ':'))}"
+        return shape
 
-    def _untyped(self, dialect: Dialect, is_array: bool) -> ContainerForm:
+    def _untyped(self, dialect: Dialect, is_array: bool) -> ContainerShape:
         return self.named(f" {INNER[dialect]} {_ANY_LIST if is_array else _ANY_DICT}")
 
-    def _record(self, of: RecordType, node: Any, dialect: Dialect, depth: int) -> ContainerForm:
+    def _record(self, of: RecordType, node: Any, dialect: Dialect, depth: int) -> ContainerShape:
         format, inner = of.format, of.inner_dialect(dialect)
         if inner == STRUCT or format.is_root or any(key.startswith("$") for key in (*format.fields, *format.tag)):
-            raise _NoForm
+            raise _NoShape
         arguments = node[2].get("fields", {}) if len(node) > 2 else {}
         types = [arguments.get(each.name, of.cls.fields[each.name].type) for each in format.fields.values()]
-        parts = [self._form(each, inner, depth) for each in types]
+        parts = [self._shape(each, inner, depth) for each in types]
         if of.cls.library == "namedtuple":
             if format.tag:
-                raise _NoForm
-            return _RecordForm(rf"\[{','.join(each.pattern for each in parts)}\]", of, parts, self._current)
+                raise _NoShape
+            return _RecordShape(rf"\[{','.join(each.pattern for each in parts)}\]", of, parts, self._current)
         members = [re.escape(json_text.write({key: tag})[1:-1]) for key, tag in format.tag.items()]
         members += map(_member, format.fields, parts, strict=False)
         final = f"(?:,{re.escape(_FINAL[1:-1])})?" if format.has_validator else ""
-        return _RecordForm(rf"\{{{','.join(members)}{final}\}}", of, parts, self._current)
+        return _RecordShape(rf"\{{{','.join(members)}{final}\}}", of, parts, self._current)
 
     def _choices(self, node: Any, dialect: Dialect) -> list[str]:
         """Returns the texts of an enum's members, or of a Literal's values, that are written as they are read."""
         of, texts = self._codec.link(node), []
         cls = self._codec.classes[node[1]] if node[0] == "enum" else None
         if isinstance(cls, EnumClass) and len(cls.members) > _MEMBERS_MAX:
-            raise _NoForm
+            raise _NoShape
         for each in cls.members.values() if isinstance(cls, EnumClass) else node[2]:
             try:
                 written = of.write(each if cls else of.read(each, _meter(), JSON, LAX), _meter(), dialect)
@@ -599,5 +601,5 @@ def _tag_meter() -> Meter:
     return Meter(UNLIMITED, version.KEPT_CLASSES.version)
 
 
-def _member(key: str, form: PartForm) -> str:
-    return f"{re.escape(json_text.write(key))}:{form.pattern}"
+def _member(key: str, shape: PartShape) -> str:
+    return f"{re.escape(json_text.write(key))}:{shape.pattern}"
