@@ -7,15 +7,15 @@ from typing import NamedTuple, Protocol
 
 from konik.cluster.raft.messages import Message
 
-PROTOCOL_VERSION = 5
-PROTOCOL_OLDEST = 4
+PROTOCOL_VERSION = 6
+PROTOCOL_OLDEST = 5
 """The newest and the oldest peer protocol that this release speaks. It covers all frames and the snapshot format.
 
 Two nodes use the newest protocol that both speak, and refuse each other if there is none. A release with a new protocol
 must therefore also speak the previous release's, or rolling upgrades would fail.
 
-Protocol 5 has the frames of protocol 4. It only tells the peer that this node is newer than 0.7.0, whatever machine
-version it holds (`peers.admission.is_too_old`).
+Each release has a protocol of its own, even if the frames stay the same, as they do from 5 to 6. The number tells the
+peer this node's release, whatever machine version the node holds (`peers.admission.is_too_old`).
 """
 
 

@@ -17,9 +17,8 @@ from konik.cluster.raft.messages import AppendAnswer, HeartbeatAnswer, VoteAnswe
 
 ANSWERS = (AppendAnswer, HeartbeatAnswer, VoteAnswer)
 
-PREVIOUS_RELEASE: Final = "0.7.0"
-PREVIOUS_MACHINE_VERSION: Final = 7
-"""The only earlier release that can share a cluster with this one, and its machine version."""
+PREVIOUS_RELEASE: Final = "0.8.0"
+"""The only earlier release that can share a cluster with this one. Its peer protocol is `PROTOCOL_OLDEST`."""
 
 
 class Admission(Enum):
@@ -74,18 +73,14 @@ def counts(frame: Frame, admission: Admission) -> bool:
 
 
 def is_too_old(hello: Hello) -> bool:
-    """Whether the peer runs a release before the previous one, and must be refused.
-
-    Releases 0.5.0 to 0.7.0 speak the same protocol, and only the machine version tells them apart. A node of 0.7.0 that
-    holds an earlier version is therefore refused too.
-    """
-    return (hello.version, hello.machine_version) < (PROTOCOL_OLDEST, PREVIOUS_MACHINE_VERSION)
+    """Whether the peer runs a release before the previous one, and must be refused."""
+    return hello.version < PROTOCOL_OLDEST
 
 
 def too_old(node: str) -> str:
     """Returns the message about a node for which `is_too_old` holds."""
     return (
-        f"{node} runs a release before {PREVIOUS_RELEASE}, or holds a machine version below "
-        f"{PREVIOUS_MACHINE_VERSION}, so upgraded nodes refuse it. Either stop all nodes and start them with the new "
-        f"release, or first upgrade all nodes to {PREVIOUS_RELEASE}, one at a time. See docs/operations/upgrading.md"
+        f"{node} runs a release before {PREVIOUS_RELEASE}, so upgraded nodes refuse it. Either stop all nodes and "
+        f"start them with the new release, or first upgrade all nodes to {PREVIOUS_RELEASE}, one at a time. "
+        "See docs/operations/upgrading.md"
     )

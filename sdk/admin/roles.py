@@ -12,7 +12,7 @@ from konik.sdk.admin.credentials import Credential, binding
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import NotFound, WorkflowError
 from konik.sdk.names import ANONYMOUS
-from konik.sdk.resources.machine_version import require_konik, require_latest
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.owners import tenant_of
 from konik.sdk.resources.searches import every_page
 
@@ -132,7 +132,7 @@ async def grant(
         current = [acl for acl in current if _without_scope(acl) not in added]
         added[0].user_groups.extend(sorted(earlier.union(scope)))
     if role == REQUESTER:
-        await require_latest(client, "the role requester")
+        await require_konik(client, "the role requester")
         added.pop()
         for workflow in dict.fromkeys(scope):
             added.add(resources=[ACL_WORKFLOW], allowed_actions=[REQUEST], name=workflow)

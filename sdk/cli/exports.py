@@ -16,7 +16,7 @@ from konik.sdk.cli.export_options import Destination, FileFormat
 from konik.sdk.cli.output import LINE_EVERY_S, is_terminal
 from konik.sdk.cli.previews import counted
 from konik.sdk.errors import WorkflowError
-from konik.sdk.resources.machine_version import require_latest
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.transport.connection import Connection
 
 _FORMATS: Final = {
@@ -33,7 +33,7 @@ async def write(client: Connection, request: ExportRequest, destination: Destina
     request.format = _FORMATS[file_format or _BY_SUFFIX.get(to.suffix.lower() if to else "", FileFormat.CSV)]
     if request.format == ExportRequest.XLSX and to is None and is_terminal():
         raise UsageError("a terminal cannot show XLSX; name a file with --to")
-    await require_latest(client, "an export")
+    await require_konik(client, "an export")
     noun = "run" if request.HasField("runs") else "answer"
 
     async def query(method: str, listing: Message, kind: type[Any], last_first: bool) -> Any:

@@ -11,7 +11,7 @@ from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.spec_names import current_spec, spec_name
 from konik.sdk.errors import InvalidArgument
 from konik.sdk.ids import wf_run_id_text
-from konik.sdk.resources.machine_version import require_konik, require_latest
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.transport.connection import Connection
 
 
@@ -52,10 +52,8 @@ async def latest_of(workflow: str | None, request: SearchWfRunRequest, limit: in
 
 async def latest(client: Connection, request: SearchWfRunRequest, limit: int) -> list[RunSummary]:
     """Returns up to `limit` runs, the latest first, or by id if the request has only a prefix."""
-    if request.input_filters or request.statuses or request.id_prefix or request.call_state:
+    if request.input_filters or request.statuses or request.id_prefix or request.call_state or request.started_by:
         await require_konik(client, "this search")
-    if request.started_by:
-        await require_latest(client, "--started-by")
     runs, page = dict[str, RunSummary](), RunList(bookmark=b"")
     while len(runs) < limit and page.HasField("bookmark"):
         request.bookmark, request.limit = page.bookmark, limit - len(runs)

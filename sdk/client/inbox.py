@@ -28,7 +28,7 @@ from konik.sdk.client import form_values, open_forms
 from konik.sdk.client.open_forms import FormId, OpenForm, user_or_caller
 from konik.sdk.client.run_forms import is_for
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, RequestError
-from konik.sdk.resources.machine_version import require_history, require_latest
+from konik.sdk.resources.machine_version import require_history, require_konik
 
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import ApiClient
@@ -257,7 +257,7 @@ async def send_assignment(
 ) -> None:
     await require_history(client, reason)
     if guest is not None:
-        await require_latest(client, "an assignment to a guest")
+        await require_konik(client, "an assignment to a guest")
     request = AssignUserTaskRunRequest(user_task_run_id=task.id, user_id=user, user_group=group, guest=guest)
     request.override_claim = override_claim
     request.reason = reason

@@ -18,8 +18,8 @@ from konik.sdk.resources.modules import LANGUAGE
 if TYPE_CHECKING:
     from konik.sdk.transport.interfaces import Caller
 
-OLDEST: Final = 7
-"""The machine version of release 0.7.0, the oldest that this SDK works with."""
+OLDEST: Final = 8
+"""The machine version of release 0.8.0, the oldest that this SDK works with."""
 
 _ACTIVATION_WAIT_S: Final = 10.0
 """The leader raises the version shortly after a cluster starts, or after its last node is upgraded."""
@@ -38,7 +38,7 @@ async def is_konik(client: Caller, feature: str = "this SDK") -> bool:
     except Unimplemented:
         return False
     raise WorkflowError(
-        f"{feature} needs Konik 0.7 or later on every node, and the cluster runs version {_ACTIVE[client]} of the "
+        f"{feature} needs Konik 0.8 or later on every node, and the cluster runs version {_ACTIVE[client]} of the "
         "state machine. Upgrade the cluster; `konik status` shows the nodes"
     )
 
@@ -47,7 +47,7 @@ async def require_konik(client: Caller, feature: str, alternative: str = "") -> 
     """Raises WorkflowError for LittleHorse and for a cluster that is too old. The feature is the message's subject."""
     if not await is_konik(client, feature):
         raise WorkflowError(
-            f"{feature} needs Konik 0.7 or later, and the server is LittleHorse or an older release. "
+            f"{feature} needs Konik 0.8 or later, and the server is LittleHorse or an older release. "
             f"Use a cluster of the current release{alternative}"
         )
 
@@ -73,16 +73,6 @@ async def require_language(client: Caller) -> None:
             f"this SDK compiles workflows for version {LANGUAGE} of the state machine, and the cluster still runs "
             f"version {_ACTIVE[client]}. First finish the upgrade, and remove any max_machine_version, or deploy with "
             "the previous SDK. `konik status` shows the nodes"
-        )
-
-
-async def require_latest(client: Caller, feature: str) -> None:
-    """Raises WorkflowError until every node runs this SDK's release. The feature is the message's subject."""
-    await require_konik(client, feature)
-    if not await _activates(client, LANGUAGE):
-        raise WorkflowError(
-            f"{feature} needs version {LANGUAGE} of the state machine, and the cluster still runs version "
-            f"{_ACTIVE[client]}. Finish the upgrade, or use the previous SDK. `konik status` shows the nodes"
         )
 
 

@@ -26,7 +26,7 @@ from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.calendars import CalendarOptions, Roll
 from konik.sdk.logs import logger
 from konik.sdk.resources import owners, schedule_dialects, schedule_ids, schedule_rivals, time_zones
-from konik.sdk.resources.machine_version import require_konik, require_latest
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.resources.schedule_calendars import EPOCH, MILLISECOND, calendar_of, listed_days, zone_of
 from konik.sdk.resources.searches import every_page
@@ -307,7 +307,7 @@ async def put_schedule(client: ApiClient, request: ScheduleWfRequest, workflow: 
     Raises WorkflowError instead of creating a schedule that may be an edit of another one.
     """
     if request.options.calendar.roll or request.options.calendar.HasField("working_days"):
-        await require_latest(client, "a schedule with a calendar or a roll")
+        await require_konik(client, "a schedule with a calendar or a roll")
     if workflow is not None and schedule_ids.may_change(request):
         with suppress(PermissionDenied):
             schedule_ids.keep(request, await list_schedules(client, request.wf_spec_name), workflow.function)

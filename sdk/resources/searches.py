@@ -26,7 +26,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList, SearchWfRunRequest, WfRunIdList
 from konik.api.programs import stages
 from konik.sdk.errors import NotFound, PermissionDenied, ValueConversionError
-from konik.sdk.resources.machine_version import require_konik, require_latest
+from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import is_record, record_of
@@ -196,7 +196,7 @@ async def matching_ids(client: SearchClient, request: SearchWfRunRequest) -> Asy
     if request.input_filters or request.statuses or request.call_state:
         await require_konik(client, "a search by inputs, for failed runs, or by the state of a call")
     if request.started_by:
-        await require_latest(client, "a search by starter")
+        await require_konik(client, "a search by starter")
     page, seen = WfRunIdList(bookmark=b""), set[bytes]()
     while page.HasField("bookmark"):
         request.bookmark = page.bookmark

@@ -63,7 +63,7 @@ def from_status(
     if code is grpc.StatusCode.RESOURCE_EXHAUSTED and retry_after_s is not None:
         return Throttled(request, code, message)
     if code is grpc.StatusCode.UNIMPLEMENTED and message.endswith(_UNKNOWN_METHOD):
-        message = f"the cluster does not support {request}. This SDK needs Konik 0.7 or later on every node"
+        message = f"the cluster does not support {request}. This SDK needs Konik 0.8 or later on every node"
     error = BY_STATUS.get(code, RequestError)(request, code, message)
     if fields and isinstance(error, InvalidArgument):
         error.fields = fields

@@ -22,7 +22,7 @@ KEY: Final = keys.META + b"version"
 
 FIRST: Final = 1
 
-KNOWN: Final = 8
+KNOWN: Final = 9
 """The latest version that this code supports. All changes of one release share a version."""
 
 assert KNOWN < 256, "`is_active` reads only the last byte, because every command asks it many times"

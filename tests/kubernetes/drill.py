@@ -1,6 +1,6 @@
 """Loses a cluster with its volumes on a real Kubernetes, and restores it with the commands in the chart's README.
 
-    make restore-drill KUBECONFIG=~/.kube/config IMAGE=registry.example.org/konik:0.8.0 ADDRESS=192.0.2.1
+    make restore-drill KUBECONFIG=~/.kube/config IMAGE=registry.example.org/konik:0.9.0 ADDRESS=192.0.2.1
 
 The bucket is in a SeaweedFS on this machine, which the pods must reach at ADDRESS. Needs kubectl, helm, weed, and an
 image that the cluster can pull. Works in a namespace of its own, and deletes it afterwards. Exit code 1 if a run is

@@ -1,6 +1,6 @@
 """Takes the chart through its life on a real Kubernetes, while clients inside and a worker outside keep working.
 
-    make kubernetes KUBECONFIG=~/.kube/config IMAGE=registry.example.org/konik:0.8.0
+    make kubernetes KUBECONFIG=~/.kube/config IMAGE=registry.example.org/konik:0.9.0
 
 BEFORE=… names the image of the last release. It is installed first, with that release's chart from git history. Needs
 kubectl, helm, and images that the cluster can pull. Works in a namespace of its own, and deletes it afterwards.

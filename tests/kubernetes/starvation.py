@@ -1,6 +1,6 @@
 """Nodes that get a fifth of a core each, while both clients go on calling: who takes their leader for lost?
 
-    make starvation KUBECONFIG=~/.kube/config IMAGE=registry.example.org/konik:0.8.0 MINUTES=10
+    make starvation KUBECONFIG=~/.kube/config IMAGE=registry.example.org/konik:0.9.0 MINUTES=10
 
 Exit code 1 if something is lost, a pod was killed, or there were more elections than TERMS_MAX.
 """

@@ -108,6 +108,7 @@ STORED = [
 
 
 @pytest.mark.parametrize("options", STORED)
+@pytest.mark.usefixtures("any_version")
 def test_a_stored_schedule_keeps_its_times_when_the_same_program_registers_it_after_the_upgrade(options):
     def starts(upgraded):
         activate(cluster := Cluster(bill, now=NOW), 7)
@@ -130,6 +131,7 @@ def test_stored_schedules_without_ids_can_all_be_registered_again(cluster):
     assert [put(cluster, "0 8 * * *", amount).id for amount in (1, 2)] == ids
 
 
+@pytest.mark.usefixtures("any_version")
 def test_a_stored_schedule_gets_the_current_rules_for_the_part_that_is_edited(cluster):
     activate(cluster, 7)
     thursday = put(cluster, WEEK, id="weekly", start=NOW).status.next_time

@@ -46,6 +46,7 @@ def test_a_closure_that_closes_nothing_is_logged_once(number, closed, count):
 
 @pytest.mark.parametrize(("number", "is_closed"), [(7, False), (8, True)])
 @pytest.mark.parametrize("has_block", [False, True])
+@pytest.mark.usefixtures("any_version")
 def test_a_call_that_does_not_use_a_limit_closes_all_its_keys(number, is_closed, has_block):
     crm, other = Limit("crm", concurrent=5), Limit("other", concurrent=5)
 

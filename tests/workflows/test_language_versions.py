@@ -99,9 +99,10 @@ def test_unchanged_code_is_new_code_once_under_a_later_sdk(upgraded, register):
 
 @pytest.mark.parametrize(
     ("active", "refusal", "reason"),
-    [(LANGUAGE - 1, DeployError, "finish the upgrade"), (6, WorkflowError, "needs Konik 0.7 or later on every node")],
+    [(LANGUAGE - 1, DeployError, "finish the upgrade"), (6, WorkflowError, "needs Konik 0.8 or later on every node")],
 )
-def test_a_cluster_below_the_newest_language_version_gets_no_workflow(active, refusal, reason):
+def test_a_cluster_below_the_newest_language_version_gets_no_workflow(active, refusal, reason, monkeypatch):
+    monkeypatch.setattr(machine_version, "OLDEST", LANGUAGE - 1)  # As in a release that has a new language version.
     cluster = cluster_of_version(active)
     with pytest.raises(refusal, match=reason):
         cluster.deploy(reads)

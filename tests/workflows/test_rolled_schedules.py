@@ -11,7 +11,6 @@ from konik.api.pb.schedule_control_pb2 import EditScheduleRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.schedules_pb2 import ROLL_AFTER, ROLL_BEFORE, ROLL_NEVER, ScheduleCalendar
 from konik.sdk import SCHEDULED_TIME, Calendar, InvalidArgument, WorkflowError, task
-from konik.sdk.resources import machine_version
 from konik.statemachine.timing import cron
 from konik.testing import Cluster
 from konik.testing.engine import Refused
@@ -65,11 +64,9 @@ def test_a_new_schedule_loses_no_rare_run_unasked(when, options):
         begin(when, **options)
 
 
+@pytest.mark.usefixtures("any_version")
 def test_a_stored_schedule_keeps_its_rules_until_its_times_change():
     activate(cluster := Cluster(bill, now=NOW), 7)
-    machine_version._ACTIVE.clear()
-    with pytest.raises(WorkflowError, match="a calendar or a roll needs version 8"):
-        cluster.start(bill.every("0 6 LW * *", skip=[EVE], roll="before"), SCHEDULED_TIME)
     cluster.start(bill.every("0 6 LW * *", id="bill", skip=[EVE]), SCHEDULED_TIME)
     activate(cluster, 8)
     schedule = cluster.start(bill.every("0 6 LW * *", id="bill", skip=[EVE, date(2028, 1, 31)]), SCHEDULED_TIME)

@@ -204,6 +204,7 @@ def test_a_window_of_many_starts_stays_small_and_nearly_full():
 
 
 @pytest.mark.parametrize(("number", "is_strict"), [(7, False), (8, True)])
+@pytest.mark.usefixtures("any_version")
 def test_a_rate_without_a_burst_is_strict_through_every_route(number, is_strict):
     activate(desk := Desk(), number)
     settings = {"rate": {"count": 5, "period_ms": 1000}}

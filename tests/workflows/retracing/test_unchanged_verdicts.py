@@ -2,7 +2,6 @@
 
 import pytest
 
-from konik.statemachine import version
 from konik.testing import Cluster
 from tests.earlier_versions import sdk_of_any_version
 from tests.workflows.python import module_of
@@ -111,4 +110,4 @@ def test_it_names_the_early_events_that_it_drops():
 def test_an_earlier_machine_version_gives_its_own_verdict():
     body, old, new, _ = EDITS["due time"]
     with sdk_of_any_version():
-        assert migrated(body, old, new, cluster_of_version(version.KNOWN - 1)).groups[0].verdict == "same"
+        assert migrated(body, old, new, cluster_of_version(7)).groups[0].verdict == "same"

@@ -114,8 +114,8 @@ async def test_a_replica_on_another_node_gets_the_callers_whole_identity(gateway
 
 async def test_a_node_before_the_previous_release_gets_no_link(nodes):
     roster, other = nodes["b"].partitions.roster, nodes["c"].partitions.roster.hello
-    assert roster.objection(other._replace(version=4, machine_version=7), None) is None
-    assert "before 0.7.0" in roster.objection(other._replace(version=4, machine_version=6), None)
+    assert roster.objection(other._replace(version=5, machine_version=8), None) is None
+    assert "before 0.8.0" in roster.objection(other._replace(version=4, machine_version=7), None)
 
 
 async def test_a_link_leaves_the_connections_between_replicas_alone(nodes, gateway):

@@ -124,7 +124,7 @@ async def complaint(logs: list[Any], words: str) -> None:
 # -- meeting --------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("protocol", "machine_version"), [(1, 1), (3, 4), (4, 6)], ids=["0.1.0", "0.4.0", "0.6.0"])
+@pytest.mark.parametrize(("protocol", "machine_version"), [(1, 1), (3, 4), (4, 7)], ids=["0.1.0", "0.4.0", "0.7.0"])
 @pytest.mark.parametrize("dials", [False, True])
 async def test_a_peer_before_the_previous_release_is_never_accepted_and_never_heard(
     protocol: int, machine_version: int, dials: bool
@@ -140,13 +140,13 @@ async def test_a_peer_before_the_previous_release_is_never_accepted_and_never_he
             async with running(b):
                 if not dials:
                     await greet(*await asyncio.open_connection(*b.address))
-                await complaint(logs, "a runs a release before 0.7.0")
+                await complaint(logs, "a runs a release before 0.8.0")
                 assert b.transport.is_too_old("a") and b.memory.directories == {}
                 assert ("a", "up") not in [b.reports.get_nowait() for _ in range(b.reports.qsize())]
     assert [entry["event"] for entry in logs] == [too_old("a")]
 
 
-@pytest.mark.parametrize(("protocol", "machine_version"), [(4, 7), (5, 3)], ids=["0.7.0", "held"])
+@pytest.mark.parametrize(("protocol", "machine_version"), [(5, 8), (5, 7), (6, 3)], ids=["0.8.0", "held 0.8.0", "held"])
 async def test_the_previous_release_and_a_held_node_are_accepted(protocol: int, machine_version: int) -> None:
     async with pair(version=protocol, machine_version=machine_version) as (a, _):
         assert await a.report() == ("b", "up")

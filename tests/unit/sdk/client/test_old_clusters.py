@@ -37,7 +37,7 @@ def test_a_feature_that_the_cluster_lacks_is_refused(use):
     async def attempt():
         await use(LittleHorse())
 
-    with pytest.raises(WorkflowError, match="needs Konik 0.7 or later"):
+    with pytest.raises(WorkflowError, match="needs Konik 0.8 or later"):
         asyncio.run(attempt())
 
 
@@ -61,5 +61,5 @@ def test_an_old_release_is_refused_before_anything_changes(use):
     async def attempt():
         await use(OldCluster())
 
-    with pytest.raises(WorkflowError, match="needs Konik 0.7 or later on every node"):
+    with pytest.raises(WorkflowError, match="needs Konik 0.8 or later on every node"):
         asyncio.run(attempt())

@@ -11,7 +11,7 @@ from konik.sdk.transport.statuses import from_status
 def test_a_call_that_an_earlier_release_lacks_says_to_upgrade(message):
     error = from_status("SplitPartition", grpc.StatusCode.UNIMPLEMENTED, message)
     assert isinstance(error, Unimplemented)
-    assert "SplitPartition" in error.message and "0.7 or later on every node" in error.message
+    assert "SplitPartition" in error.message and "0.8 or later on every node" in error.message
 
 
 def test_a_node_that_explains_itself_is_quoted():

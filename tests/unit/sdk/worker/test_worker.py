@@ -401,6 +401,6 @@ async def test_a_worker_refuses_more_queues_than_a_stream_takes(client: Client) 
 
 
 async def test_a_worker_refuses_littlehorse(nodes: list[Node], client: Client) -> None:
-    with pytest.raises(WorkflowError, match="a Worker needs Konik 0.7 or later"):
+    with pytest.raises(WorkflowError, match="a Worker needs Konik 0.8 or later"):
         await Worker(client, [double]).register()
     assert not any(node.named("PutTaskDef") for node in nodes)

@@ -75,4 +75,4 @@ async def test_a_cluster_that_does_not_answer_is_a_problem_too(nodes):
 
 async def test_one_destination_is_not_forgotten_by_a_version_that_would_forget_all(pair):
     result = await konik("backups", "forget", "/a", servers=pair)
-    assert result.exit_code == 1 and "needs Konik 0.7" in result.stderr
+    assert result.exit_code == 1 and "needs Konik 0.8" in result.stderr

@@ -65,7 +65,7 @@ async def test_a_failed_request_shows_the_content_of_its_failure(nodes):
     failure = {"classes": ["TooMany"], "text": "too-many", "content": to_value({"fee": 9})}
     answers = {
         "GetWfRun": WfRun(id={"id": "loan"}),
-        "GetMachineVersion": MachineVersion(active=7),
+        "GetMachineVersion": MachineVersion(active=8),
         "GetExternalEventDef": None,
         "PutRequest": None,
         "AwaitReply": ThreadRun(failure=failure),

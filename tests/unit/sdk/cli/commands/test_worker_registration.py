@@ -6,6 +6,7 @@ from konik.sdk.admin.roles import ROLES
 from konik.sdk.cli.commands import worker
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.specs import latest_version, version_text
+from konik.sdk.resources.modules import LANGUAGE
 from konik.statemachine import version
 from konik.testing import Cluster
 from tests.earlier_versions import sdk_of_any_version
@@ -76,7 +77,7 @@ def test_it_needs_only_the_role_of_a_worker(load, work, is_deployed, decorator):
 def test_a_later_sdk_does_not_bring_back_code_that_a_deploy_has_replaced(load, work, pair):
     old, new = load(OLD), load(edited(OLD, pair))
     cluster = Cluster()
-    activate(cluster, version.KNOWN - 1)
+    activate(cluster, LANGUAGE - 1)
     with sdk_of_any_version("-earlier"):
         cluster.deploy(old.buy)
     activate(cluster, version.KNOWN)
