@@ -589,8 +589,9 @@ FINGERPRINT_BYTES_MAX = 64
 COMPARED_STRUCT_DEFS_MAX = 200
 """The versions of a StructDef among which an older worker finds its own."""
 COMPARED_WF_SPECS_MAX = 200
+"""The versions of a WfSpec among which a registration looks for its own."""
 COMPARED_WF_SPEC_BYTES_MAX = 4 << 20
-"""The versions of a WfSpec among which a process of release 0.1 finds its own, and their total size."""
+"""The total size of those versions in `version/released/superseded.py`."""
 CHECKED_WF_SPECS_MAX = 5_000
 """The WfSpec versions that a deletion looks at to find live runs."""
 

@@ -619,6 +619,11 @@ RECORDED_OUTAGES: Final = Change(8)
 DISOWNED_ATTEMPTS: Final = Change(8)
 """A worker is asked about the attempts that a broken stream may have lost, and can disown them."""
 
+# Version 9, of release 0.9.0.
+
+PLAIN_REGISTRATION: Final = Change(9)
+"""A WfSpec without a fingerprint becomes the current version, as on LittleHorse, even if it repeats an earlier one."""
+
 
 class UnknownVersion(Exception):
     """The log or the state needs a later release. The replica must stop before it applies anything."""

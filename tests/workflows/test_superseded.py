@@ -1,4 +1,4 @@
-"""A WfSpec without a fingerprint, as the SDK of release 0.1 sends it, is registered again after a deploy."""
+"""A WfSpec without a fingerprint, as LittleHorse's clients send it, is registered again after a deploy."""
 
 import pytest
 
@@ -44,12 +44,31 @@ class Registry:
         return self.engine.get("GetLatestWfSpec", GetLatestWfSpecRequest(name="order"), WfSpec)
 
 
+VERSIONS = pytest.mark.parametrize("active", [8, version.KNOWN])
 TIMEOUTS = pytest.mark.parametrize("options", [{}, {"timeout_seconds": 5}], ids=["default timeout", "own timeout"])
 
 
 @TIMEOUTS
-def test_an_earlier_version_does_not_replace_a_deploy_or_a_rollback(options):
+def test_an_earlier_version_replaces_a_deploy_as_on_littlehorse(options):
     registry = Registry()
+    first = registry.put(plain(1, **options))
+    registry.deploy()
+    again = registry.put(plain(1, **options))
+    assert (again, again.thread_specs, again.id.revision) == (registry.current, first.thread_specs, 2)
+
+
+def test_a_rollback_restores_a_version_without_a_fingerprint():
+    registry = Registry()
+    first = registry.put(plain(1))
+    registry.deploy()
+    restored = run_blocking(registry.client.rollback("order", "0.0"))
+    assert (restored, restored.thread_specs) == (registry.current, first.thread_specs)
+    assert run_blocking(registry.client.rollback("order", "0.0")) == restored
+
+
+@TIMEOUTS
+def test_in_version_8_an_earlier_version_does_not_replace_a_deploy_or_a_rollback(options):
+    registry = Registry(8)
     first, second = registry.put(plain(1, **options)), registry.put(plain(2, **options))
     current = registry.deploy()
     assert [registry.put(plain(n, **options)) for n in (1, 2)] == [first, second]
@@ -61,22 +80,24 @@ def test_an_earlier_version_does_not_replace_a_deploy_or_a_rollback(options):
     assert run_blocking(registry.client.rollback("order", "0.0")) == registry.current == restored
 
 
-def test_new_code_without_a_fingerprint_becomes_current():
-    registry = Registry()
+@VERSIONS
+def test_new_code_without_a_fingerprint_becomes_current(active):
+    registry = Registry(active)
     registry.put(plain(1))
     registry.deploy()
     assert registry.put(plain(2)) == registry.current
 
 
-def test_without_a_deploy_an_earlier_version_becomes_current_again_as_on_littlehorse():
-    registry = Registry()
+@VERSIONS
+def test_without_a_deploy_an_earlier_version_becomes_current_again_as_on_littlehorse(active):
+    registry = Registry(active)
     assert [registry.put(plain(n)).id.revision for n in (1, 2, 1)] == [0, 1, 2]
     assert not run_blocking(registry.client.rollback("order")).fingerprint
     assert registry.put(plain(1)).id.revision == 4
 
 
-def test_the_rollback_of_release_0_2_still_works():
-    registry = Registry()
+def test_version_8_recognises_the_rollback_of_release_0_2():
+    registry = Registry(8)
     first = registry.put(plain(1))
     registry.deploy()
     assert registry.put(_request_of(first)) == registry.current != first
@@ -94,9 +115,9 @@ def test_version_2_makes_the_earlier_version_current_again():
 
 
 @pytest.mark.parametrize(("limit", "value"), [("COMPARED_WF_SPECS_MAX", 2), ("COMPARED_WF_SPEC_BYTES_MAX", 1)])
-def test_only_recent_versions_are_compared(limit, value, monkeypatch):
+def test_version_8_compares_only_recent_versions(limit, value, monkeypatch):
     monkeypatch.setattr(limits, limit, value)
-    registry = Registry()
+    registry = Registry(8)
     registry.put(plain(1))
     registry.put(plain(2))
     registry.deploy()

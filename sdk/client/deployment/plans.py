@@ -216,7 +216,7 @@ async def plan_rollback(
     target = earlier[-1] if to is None else _chosen([*earlier, latest], to)
     restored, current = [await client.call("GetWfSpec", id, WfSpec) for id in (target, latest)]
     if current.fingerprint and not restored.fingerprint:
-        # Without one, the cluster would take the copy for the restart of an old process, and ignore it.
+        # Without one, machine version 8 would take the copy for the restart of an old process, and ignore it.
         restored.fingerprint = f"copy-of-{version_text(target)}"
     is_changed = target != latest and not has_same_code(current, restored)
     change = await _change(client, _request_of(restored), current, is_changed, {})

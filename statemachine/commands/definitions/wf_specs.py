@@ -14,7 +14,6 @@ from konik.api.pb.security_pb2 import ACL_EXTERNAL_EVENT, ACL_WORKFLOW, RUN, WRI
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine import meta, version
 from konik.statemachine.commands.definitions import declared_events
-from konik.statemachine.commands.definitions.superseded import registered_before
 from konik.statemachine.commands.definitions.usage import require_unused, wf_spec_version
 from konik.statemachine.context import Context, Reader
 from konik.statemachine.definitions import StoredDefinitions, fingerprint_key, latest_key
@@ -33,22 +32,21 @@ from konik.statemachine.storage import counts
 from konik.statemachine.storage.encoding import milliseconds, same, set_timestamp
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, WF_SPECS, deleted_wf_spec_key, wf_spec_key
 from konik.statemachine.timing import timers
+from konik.statemachine.version.released import superseded
 
 
 @command("PutWfSpec", PutWfSpecRequest, (ACL_WORKFLOW, WRITE_METADATA))
 def put_wf_spec(context: Context, request: PutWfSpecRequest) -> WfSpec:
     """Stores the next version, or returns the latest one if it is equal, regardless of `allowed_updates`.
 
-    With `unless_known`, it returns any version that has the request's fingerprint. A request without a fingerprint
-    gets the version with its code, if a deploy has superseded that. Raises INVALID_ARGUMENT, ALREADY_EXISTS,
-    FAILED_PRECONDITION or PERMISSION_DENIED.
+    With `unless_known`, it returns any version that has the request's fingerprint. Raises INVALID_ARGUMENT,
+    ALREADY_EXISTS, FAILED_PRECONDITION or PERMISSION_DENIED.
     """
-    definitions = StoredDefinitions(context)
-    protects_deploys = version.SUPERSEDED_REGISTRATION.is_active(context.txn)
-    # Before the check, because the old code may not fit the child workflows that were deployed since.
-    if protects_deploys and (earlier := registered_before(context, request)) is not None:
+    if not version.PLAIN_REGISTRATION.is_active(context.txn) and (earlier := superseded.repeated(context, request)):
         return earlier
-    spec = check(request, definitions, allows_fingerprint=protects_deploys, active=version.active(context.txn))
+    definitions = StoredDefinitions(context)
+    active = version.active(context.txn)
+    spec = check(request, definitions, allows_fingerprint=version.SUPERSEDED_REGISTRATION.is_in(active), active=active)
     known = _known_key(context, request)
     key = known or latest_key(context, request.name)
     latest = None if key is None else context.load(WF_SPECS, key)

@@ -1,6 +1,8 @@
-"""Recognises a restarted process of release 0.1, so that its `register()` does not undo a deploy.
+"""Recognises a restarted process of release 0.1 in versions 3 to 8, so that its `register()` does not undo a deploy.
 
-That SDK sends no fingerprint, and its requests are those of any LittleHorse client. It is recognised by the situation:
+From PLAIN_REGISTRATION on, such a request becomes the current version, as on LittleHorse.
+
+The SDK of 0.1 sends no fingerprint, and its requests are those of any LittleHorse client. It is recognised because
 the current version has a fingerprint, and the request repeats the code of a stored version. A workflow whose current
 version has no fingerprint is not affected, so it is versioned as on LittleHorse.
 
@@ -14,7 +16,7 @@ from konik.api.pb.expressions_pb2 import TaskNode
 from konik.api.pb.ids_pb2 import StructDefId
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import RunChildWfNode, UserTaskNode, WfSpec
-from konik.statemachine import limits
+from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.definitions import StoredDefinitions, latest_key
 from konik.statemachine.plan.check import normalised
@@ -25,9 +27,12 @@ from konik.statemachine.values.struct_defs import LATEST
 from konik.statemachine.values.walk import walk
 
 
-def registered_before(context: Context, request: PutWfSpecRequest) -> WfSpec | None:
-    """Returns the recent version that an old process registers again, or None. Raises INVALID_ARGUMENT."""
-    if request.module or request.fingerprint:
+def repeated(context: Context, request: PutWfSpecRequest) -> WfSpec | None:
+    """Returns the recent version that an old process registers again, or None. Raises INVALID_ARGUMENT.
+
+    Call it before the request is checked, because the old code may not fit the child workflows deployed since.
+    """
+    if request.module or request.fingerprint or not version.SUPERSEDED_REGISTRATION.is_active(context.txn):
         return None
     key = latest_key(context, request.name)
     if key is None or (current := context.load(WF_SPECS, key)) is None or not current.fingerprint:
