@@ -84,20 +84,18 @@ class DeleteSubscriptionRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ...) -> None: ...
 
 class SubscriptionSummary(_message.Message):
-    __slots__ = ("subscription", "waiting", "waiting_since", "size_bytes", "has_gap", "added_kinds")
+    __slots__ = ("subscription", "waiting", "waiting_since", "size_bytes", "has_gap")
     SUBSCRIPTION_FIELD_NUMBER: _ClassVar[int]
     WAITING_FIELD_NUMBER: _ClassVar[int]
     WAITING_SINCE_FIELD_NUMBER: _ClassVar[int]
     SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
     HAS_GAP_FIELD_NUMBER: _ClassVar[int]
-    ADDED_KINDS_FIELD_NUMBER: _ClassVar[int]
     subscription: Subscription
     waiting: int
     waiting_since: _timestamp_pb2.Timestamp
     size_bytes: int
     has_gap: bool
-    added_kinds: _containers.RepeatedScalarFieldContainer[ChangeKind]
-    def __init__(self, subscription: _Optional[_Union[Subscription, _Mapping]] = ..., waiting: _Optional[int] = ..., waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., size_bytes: _Optional[int] = ..., has_gap: _Optional[bool] = ..., added_kinds: _Optional[_Iterable[_Union[ChangeKind, str]]] = ...) -> None: ...
+    def __init__(self, subscription: _Optional[_Union[Subscription, _Mapping]] = ..., waiting: _Optional[int] = ..., waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., size_bytes: _Optional[int] = ..., has_gap: _Optional[bool] = ...) -> None: ...
 
 class SubscriptionList(_message.Message):
     __slots__ = ("results", "founding", "restores")

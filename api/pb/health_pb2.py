@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from konik.api.pb import cluster_pb2 as konik_dot_v1_dot_cluster__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/health.proto\x12\x08konik.v1\x1a\x16konik/v1/cluster.proto\"\x8a\x03\n\tNodeFacts\x12\x33\n\x08replicas\x18\x01 \x03(\x0b\x32!.konik.v1.NodeFacts.ReplicasEntry\x12\x13\n\x0bis_complete\x18\x02 \x01(\x08\x12\x10\n\x08unserved\x18\x03 \x03(\r\x12*\n\x0c\x62roken_links\x18\x04 \x03(\x0b\x32\x14.konik.v1.BrokenLink\x12\x13\n\x0b\x63\x65rtificate\x18\x05 \x01(\t\x12\x1e\n\x16\x63\x65rtificate_expires_ms\x18\x06 \x01(\x03\x12\x0f\n\x07time_ms\x18\x07 \x01(\x03\x12$\n\x08presence\x18\x08 \x01(\x0b\x32\x12.konik.v1.Presence\x12%\n\x07\x63rashes\x18\t \x03(\x0b\x32\x14.konik.v1.CrashCount\x12\x19\n\x10webhook_problems\x18\xf4\x1c \x03(\t\x1aG\n\rReplicasEntry\x12\x0b\n\x03key\x18\x01 \x01(\r\x12%\n\x05value\x18\x02 \x01(\x0b\x32\x16.konik.v1.ReplicaFacts:\x02\x38\x01\"A\n\nCrashCount\x12\x16\n\tpartition\x18\x01 \x01(\rH\x00\x88\x01\x01\x12\r\n\x05\x63ount\x18\x02 \x01(\rB\x0c\n\n_partition\"^\n\x0cReplicaFacts\x12$\n\x06status\x18\x01 \x01(\x0b\x32\x14.konik.v1.NodeStatus\x12\x12\n\nis_current\x18\x02 \x01(\x08\x12\x14\n\x0c\x64isk_trouble\x18\x03 \x01(\t\"-\n\nBrokenLink\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\x0c\n\x04node\x18\x02 \x01(\t\"\x9a\x01\n\x08Presence\x12\x12\n\nrestarting\x18\x01 \x03(\t\x12\x19\n\x11gateway_is_silent\x18\x02 \x01(\x08\x12\x33\n\x0cobject_store\x18\x03 \x01(\x0b\x32\x1d.konik.v1.ObjectStoreFailures\x12*\n\x07\x63\x61llers\x18\xb8\x12 \x03(\x0b\x32\x18.konik.v1.CertificateUse\"4\n\x13ObjectStoreFailures\x12\r\n\x05reads\x18\x01 \x01(\x08\x12\x0e\n\x06writes\x18\x02 \x01(\x08\"n\n\x0e\x43\x65rtificateUse\x12\x11\n\tprincipal\x18\x01 \x01(\t\x12\x12\n\nexpires_ms\x18\x02 \x01(\x03\x12\x0f\n\x07used_ms\x18\x03 \x01(\x03\x12\x0e\n\x06is_due\x18\x04 \x01(\x08\x12\x14\n\x0cis_untrusted\x18\x05 \x01(\x08\"\x92\x01\n\x0c\x41nnouncement\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x13\n\x0bis_stopping\x18\x02 \x01(\x08\x12\x33\n\x0cobject_store\x18\x03 \x01(\x0b\x32\x1d.konik.v1.ObjectStoreFailures\x12*\n\x07\x63\x61llers\x18\xb8\x12 \x03(\x0b\x32\x18.konik.v1.CertificateUseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/health.proto\x12\x08konik.v1\x1a\x16konik/v1/cluster.proto\"\x88\x03\n\tNodeFacts\x12\x33\n\x08replicas\x18\x01 \x03(\x0b\x32!.konik.v1.NodeFacts.ReplicasEntry\x12\x10\n\x08unserved\x18\x03 \x03(\r\x12*\n\x0c\x62roken_links\x18\x04 \x03(\x0b\x32\x14.konik.v1.BrokenLink\x12\x13\n\x0b\x63\x65rtificate\x18\x05 \x01(\t\x12\x1e\n\x16\x63\x65rtificate_expires_ms\x18\x06 \x01(\x03\x12\x0f\n\x07time_ms\x18\x07 \x01(\x03\x12$\n\x08presence\x18\x08 \x01(\x0b\x32\x12.konik.v1.Presence\x12%\n\x07\x63rashes\x18\t \x03(\x0b\x32\x14.konik.v1.CrashCount\x12\x19\n\x10webhook_problems\x18\xf4\x1c \x03(\t\x1aG\n\rReplicasEntry\x12\x0b\n\x03key\x18\x01 \x01(\r\x12%\n\x05value\x18\x02 \x01(\x0b\x32\x16.konik.v1.ReplicaFacts:\x02\x38\x01J\x04\x08\x02\x10\x03R\x0bis_complete\"A\n\nCrashCount\x12\x16\n\tpartition\x18\x01 \x01(\rH\x00\x88\x01\x01\x12\r\n\x05\x63ount\x18\x02 \x01(\rB\x0c\n\n_partition\"^\n\x0cReplicaFacts\x12$\n\x06status\x18\x01 \x01(\x0b\x32\x14.konik.v1.NodeStatus\x12\x12\n\nis_current\x18\x02 \x01(\x08\x12\x14\n\x0c\x64isk_trouble\x18\x03 \x01(\t\"-\n\nBrokenLink\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\x0c\n\x04node\x18\x02 \x01(\t\"\x9a\x01\n\x08Presence\x12\x12\n\nrestarting\x18\x01 \x03(\t\x12\x19\n\x11gateway_is_silent\x18\x02 \x01(\x08\x12\x33\n\x0cobject_store\x18\x03 \x01(\x0b\x32\x1d.konik.v1.ObjectStoreFailures\x12*\n\x07\x63\x61llers\x18\xb8\x12 \x03(\x0b\x32\x18.konik.v1.CertificateUse\"4\n\x13ObjectStoreFailures\x12\r\n\x05reads\x18\x01 \x01(\x08\x12\x0e\n\x06writes\x18\x02 \x01(\x08\"n\n\x0e\x43\x65rtificateUse\x12\x11\n\tprincipal\x18\x01 \x01(\t\x12\x12\n\nexpires_ms\x18\x02 \x01(\x03\x12\x0f\n\x07used_ms\x18\x03 \x01(\x03\x12\x0e\n\x06is_due\x18\x04 \x01(\x08\x12\x14\n\x0cis_untrusted\x18\x05 \x01(\x08\"\x92\x01\n\x0c\x41nnouncement\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x13\n\x0bis_stopping\x18\x02 \x01(\x08\x12\x33\n\x0cobject_store\x18\x03 \x01(\x0b\x32\x1d.konik.v1.ObjectStoreFailures\x12*\n\x07\x63\x61llers\x18\xb8\x12 \x03(\x0b\x32\x18.konik.v1.CertificateUseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,21 +35,21 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_NODEFACTS_REPLICASENTRY']._loaded_options = None
   _globals['_NODEFACTS_REPLICASENTRY']._serialized_options = b'8\001'
   _globals['_NODEFACTS']._serialized_start=60
-  _globals['_NODEFACTS']._serialized_end=454
-  _globals['_NODEFACTS_REPLICASENTRY']._serialized_start=383
-  _globals['_NODEFACTS_REPLICASENTRY']._serialized_end=454
-  _globals['_CRASHCOUNT']._serialized_start=456
-  _globals['_CRASHCOUNT']._serialized_end=521
-  _globals['_REPLICAFACTS']._serialized_start=523
-  _globals['_REPLICAFACTS']._serialized_end=617
-  _globals['_BROKENLINK']._serialized_start=619
-  _globals['_BROKENLINK']._serialized_end=664
-  _globals['_PRESENCE']._serialized_start=667
-  _globals['_PRESENCE']._serialized_end=821
-  _globals['_OBJECTSTOREFAILURES']._serialized_start=823
-  _globals['_OBJECTSTOREFAILURES']._serialized_end=875
-  _globals['_CERTIFICATEUSE']._serialized_start=877
-  _globals['_CERTIFICATEUSE']._serialized_end=987
-  _globals['_ANNOUNCEMENT']._serialized_start=990
-  _globals['_ANNOUNCEMENT']._serialized_end=1136
+  _globals['_NODEFACTS']._serialized_end=452
+  _globals['_NODEFACTS_REPLICASENTRY']._serialized_start=362
+  _globals['_NODEFACTS_REPLICASENTRY']._serialized_end=433
+  _globals['_CRASHCOUNT']._serialized_start=454
+  _globals['_CRASHCOUNT']._serialized_end=519
+  _globals['_REPLICAFACTS']._serialized_start=521
+  _globals['_REPLICAFACTS']._serialized_end=615
+  _globals['_BROKENLINK']._serialized_start=617
+  _globals['_BROKENLINK']._serialized_end=662
+  _globals['_PRESENCE']._serialized_start=665
+  _globals['_PRESENCE']._serialized_end=819
+  _globals['_OBJECTSTOREFAILURES']._serialized_start=821
+  _globals['_OBJECTSTOREFAILURES']._serialized_end=873
+  _globals['_CERTIFICATEUSE']._serialized_start=875
+  _globals['_CERTIFICATEUSE']._serialized_end=985
+  _globals['_ANNOUNCEMENT']._serialized_start=988
+  _globals['_ANNOUNCEMENT']._serialized_end=1134
 # @@protoc_insertion_point(module_scope)

@@ -8,7 +8,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class NodeFacts(_message.Message):
-    __slots__ = ("replicas", "is_complete", "unserved", "broken_links", "certificate", "certificate_expires_ms", "time_ms", "presence", "crashes", "webhook_problems")
+    __slots__ = ("replicas", "unserved", "broken_links", "certificate", "certificate_expires_ms", "time_ms", "presence", "crashes", "webhook_problems")
     class ReplicasEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -17,7 +17,6 @@ class NodeFacts(_message.Message):
         value: ReplicaFacts
         def __init__(self, key: _Optional[int] = ..., value: _Optional[_Union[ReplicaFacts, _Mapping]] = ...) -> None: ...
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
-    IS_COMPLETE_FIELD_NUMBER: _ClassVar[int]
     UNSERVED_FIELD_NUMBER: _ClassVar[int]
     BROKEN_LINKS_FIELD_NUMBER: _ClassVar[int]
     CERTIFICATE_FIELD_NUMBER: _ClassVar[int]
@@ -27,7 +26,6 @@ class NodeFacts(_message.Message):
     CRASHES_FIELD_NUMBER: _ClassVar[int]
     WEBHOOK_PROBLEMS_FIELD_NUMBER: _ClassVar[int]
     replicas: _containers.MessageMap[int, ReplicaFacts]
-    is_complete: bool
     unserved: _containers.RepeatedScalarFieldContainer[int]
     broken_links: _containers.RepeatedCompositeFieldContainer[BrokenLink]
     certificate: str
@@ -36,7 +34,7 @@ class NodeFacts(_message.Message):
     presence: Presence
     crashes: _containers.RepeatedCompositeFieldContainer[CrashCount]
     webhook_problems: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, replicas: _Optional[_Mapping[int, ReplicaFacts]] = ..., is_complete: _Optional[bool] = ..., unserved: _Optional[_Iterable[int]] = ..., broken_links: _Optional[_Iterable[_Union[BrokenLink, _Mapping]]] = ..., certificate: _Optional[str] = ..., certificate_expires_ms: _Optional[int] = ..., time_ms: _Optional[int] = ..., presence: _Optional[_Union[Presence, _Mapping]] = ..., crashes: _Optional[_Iterable[_Union[CrashCount, _Mapping]]] = ..., webhook_problems: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, replicas: _Optional[_Mapping[int, ReplicaFacts]] = ..., unserved: _Optional[_Iterable[int]] = ..., broken_links: _Optional[_Iterable[_Union[BrokenLink, _Mapping]]] = ..., certificate: _Optional[str] = ..., certificate_expires_ms: _Optional[int] = ..., time_ms: _Optional[int] = ..., presence: _Optional[_Union[Presence, _Mapping]] = ..., crashes: _Optional[_Iterable[_Union[CrashCount, _Mapping]]] = ..., webhook_problems: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CrashCount(_message.Message):
     __slots__ = ("partition", "count")

@@ -126,7 +126,7 @@ class Administration:
             self._downloads.release()
             return
         if not (request.accepts_partitions and request.accepts_compression and request.will_report):
-            raise failed_precondition("this client is too old to take a backup: upgrade it to Konik 0.7.0 or later")
+            raise failed_precondition("this client is too old to take a backup: upgrade it to Konik 0.8.0 or later")
         async with aclosing(self._downloads.start(self._partitions.replica(DEFINITIONS, self._config.node))) as parts:
             async for part in parts:
                 yield part

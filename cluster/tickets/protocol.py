@@ -57,7 +57,7 @@ RETIRED: Final = 24
 OVERDUE: Final = 25
 """(follower, serialised HeldAttempt)"""
 EXPECTED: Final = 26
-"""(follower, serialised HeldAttempt): only with state machine version 8, which earlier gateways do not have."""
+"""(follower, serialised HeldAttempt)"""
 
 NOTICES: Final = (CANCELLED, OVERDUE, EXPECTED)
 """In the order of `Notices`."""

@@ -3333,7 +3333,6 @@ export interface SubscriptionSummary {
   waitingSince?: string;
   sizeBytes?: string;
   hasGap?: boolean;
-  addedKinds?: ChangeKind[];
 }
 
 export interface SurvivingReplica {

@@ -1,7 +1,7 @@
 """Chooses the kind of credential to which a command binds the principal that it creates."""
 
 from enum import StrEnum
-from typing import Final, cast
+from typing import cast
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -13,9 +13,7 @@ from konik.sdk.admin.node_calls import call_node
 from konik.sdk.admin.status import STATUS, TIMEOUT_S
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import RequestError, Unimplemented, WorkflowError
-
-BINDING_VERSION: Final = 8
-"""Earlier machine versions drop the kind."""
+from konik.sdk.resources.machine_version import require_konik
 
 
 class Credential(StrEnum):
@@ -43,17 +41,16 @@ async def binding(client: Client, principal: Principal, given: Credential | None
     name = principal.id.id
     if given is None and principal.HasField("created_at"):
         return principal.credential
-    status = await node_status(client)
     if given is not None:
         if principal.credential not in (ANY_CREDENTIAL, given.kind):
             raise WorkflowError(
                 f"the principal {name} is bound to the kind {name_of(principal.credential)}, and its permissions would "
                 f"pass to another caller. Delete it first, with `konik delete principal {name}`"
             )
-        if status.machine_version < BINDING_VERSION:
-            raise WorkflowError("--credential needs Konik 0.8 or later on every node; `konik status` shows the nodes")
+        await require_konik(client, "--credential")
         return given.kind
-    if status.machine_version < BINDING_VERSION or not status.credentials:
+    status = await node_status(client)
+    if not status.credentials:
         return ANY_CREDENTIAL
     if len(status.credentials) == 1:
         return status.credentials[0]

@@ -342,7 +342,7 @@ def status_names(numbers: Iterable[LHStatus]) -> list[Status]:
 
 def kind_names(summary: pb.SubscriptionSummary) -> list[Kind]:
     """Omits the kinds of later releases."""
-    return [KINDS[kind] for kind in (*summary.subscription.kinds, *summary.added_kinds) if kind in KINDS]
+    return [KINDS[kind] for kind in summary.subscription.kinds if kind in KINDS]
 
 
 def kind_numbers(kinds: Iterable[Kind]) -> list[pb.ChangeKind]:

@@ -20,6 +20,7 @@ from konik.objectstore.names import HOUR_S, hour_start_s, hour_text
 from konik.objectstore.stores import ObjectStore
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import SettingError
+from konik.sdk.resources.machine_version import require_konik
 
 _FOLDER: Final = "collector.handover"
 """No tenant's folder has a dot."""
@@ -32,10 +33,9 @@ class NotHandedOver(SettingError):
 
 async def require_handover(client: Client, store: ObjectStore) -> float:
     """Returns a time after the handover, or 0 if the cluster needs none. Raises NotHandedOver."""
+    await require_konik(client, "the collector")
     listed = await client.call("ListSubscriptions", Empty(), SubscriptionList)
     notes = await asyncio.to_thread(_notes, store)
-    if not listed.HasField("restores"):
-        raise NotHandedOver(f"no object in {store} is removed, because the nodes are older than 0.8.0. Upgrade them")
     if not notes and not listed.restores:
         return 0
     # An interrupted handover leaves two notes, and then neither cluster collects.
@@ -56,7 +56,7 @@ async def hand_over(client: Client, store: ObjectStore) -> None:
     """Makes the client's cluster the only one that may collect the location."""
     listed = await client.call("ListSubscriptions", Empty(), SubscriptionList)
     if not listed.founding.id:
-        raise SettingError("a handover needs nodes of 0.8.0 and machine version 6. Finish the cluster's upgrade")
+        raise SettingError("the cluster has no id yet, so it cannot take over the location. Finish its upgrade first")
     await asyncio.to_thread(_name_owner, store, _identity(listed))
 
 

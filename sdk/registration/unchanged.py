@@ -21,7 +21,7 @@ async def response[Response: Message](client: Caller, request: Message, answer: 
     """Returns the response of the request's command, or None if the command must be sent."""
     registration = Registration()
     getattr(registration, _FIELDS[request.DESCRIPTOR]).CopyFrom(request)
-    # LittleHorse and 0.7.0 lack the query. For any other refusal, the command's own names the right request.
+    # LittleHorse lacks the query. For any other refusal, the command's own names the right request.
     with suppress(Unimplemented, InvalidArgument, PermissionDenied, ResourceExhausted):
         found = await client.call("GetUnchangedDefinition", registration, UnchangedDefinition)
         if found.HasField("response"):

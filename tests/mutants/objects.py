@@ -38,8 +38,8 @@ MUTANTS = (
     Mutant(
         "objects: a node of an earlier release may have been restored",
         HANDOVER,
-        'if not listed.HasField("restores"):',
-        "if False:",
+        'await require_konik(client, "the collector")',
+        "pass",
         TEST + "nodes_that_do_not_say_whether_they_were_restored_get_nothing_removed",
     ),
     Mutant(

@@ -376,7 +376,7 @@ tests:
         eval_time: 15m
         exp_samples: []
 
-  - name: the latest replicas have not counted yet, or run an earlier release
+  - name: the latest replicas have not counted yet
     interval: 1m
     input_series:
       - {series: 'konik_applied_index{job="konik", node="n1"}', values: '9x5'}

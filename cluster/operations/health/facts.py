@@ -111,7 +111,7 @@ class Surveyor:
 
     async def _own_facts(self) -> NodeFacts:
         partitions, me = self._partitions, self._config.node
-        facts = NodeFacts(is_complete=True, crashes=Crashes(self._config.data_dir).recent())
+        facts = NodeFacts(crashes=Crashes(self._config.data_dir).recent())
         await asyncio.gather(self._add_replicas(facts), self._add_presence(facts), self._add_webhooks(facts))
         for number in partitions.routing.partitions:
             if not partitions.is_serving(number):

@@ -111,7 +111,7 @@ async function probe(): Promise<void> {
 
 async function askNode(signal: AbortSignal): Promise<Nodes | undefined> {
   const response = await fetch("/nodes", { headers: callerHeaders(), signal });
-  // A proxy answers for a node that is down. During an upgrade, it can choose a node without this route.
+  // A proxy answers for a node that is down. One that lists its paths may lack this route.
   return response.ok ? response.json() : response.status < 500 ? {} : undefined;
 }
 

@@ -38,7 +38,7 @@ export function Workers() {
     <main>
       <Header
         title="Workers"
-        description="Konik's workers are listed while they are connected. LittleHorse's, and those before 0.5.0, stay for 90 seconds after their last heartbeat."
+        description="Konik's workers are listed while they are connected. LittleHorse's stay for 90 seconds after their last heartbeat."
       />
       <Trouble of={trouble} />
       {answer?.isIncomplete && <LowCounts />}

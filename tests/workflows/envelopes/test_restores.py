@@ -8,12 +8,14 @@ import pytest
 
 from konik.api.pb.changes_pb2 import SubscriptionList
 from konik.api.pb.founding_pb2 import Founding
+from konik.api.pb.overview_pb2 import MachineVersion
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.objectstore import names as object_names
 from konik.objectstore.stores import Directory
-from konik.sdk import SettingError, collect_objects, to_value
+from konik.sdk import SettingError, WorkflowError, collect_objects, to_value
 from konik.sdk.client import collector
 from konik.sdk.client.object_handover import hand_over
+from konik.sdk.resources import machine_version
 from konik.statemachine import meta
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions.restores import LINEAGE_TERMS
@@ -276,14 +278,17 @@ async def test_nodes_that_do_not_say_whether_they_were_restored_get_nothing_remo
     call = live.client.call
 
     async def call_of_0_7(name, *arguments, **options):
+        if name == "GetMachineVersion":
+            return MachineVersion(active=7, supported=7)
         answer = await call(name, *arguments, **options)
         return SubscriptionList(results=answer.results) if name == "ListSubscriptions" else answer
 
     monkeypatch.setattr(live.client, "call", call_of_0_7)
+    machine_version._ACTIVE.clear()
 
-    with pytest.raises(SettingError, match="older than 0.8.0"):
+    with pytest.raises(WorkflowError, match="the collector needs Konik 0.8 or later"):
         await live.collect(MONTH)
-    with pytest.raises(SettingError, match="a handover needs"):
+    with pytest.raises(SettingError, match="the cluster has no id yet"):
         await live.take_over()
 
 

@@ -209,7 +209,7 @@ groups:
           summary: "A call of {{ $labels.task_def }} has waited {{ $value | humanizeDuration }} in the queue {{ $labels.queue }} of tenant {{ $labels.tenant }}."
           description: "The queue has too few workers, or none. `konik queue` shows which."
           runbook: queue-backlog
-      # Nodes before 0.6.0 do not count by task, so their alert names only the cluster.
+      # Nodes count only the 100 tasks with the latest errors. If none of those stands out, the alert names the cluster.
       - alert: KonikTasksFail
         expr: >-
           (sum without (outcome) (konik:failing_task_attempts{outcome="error"}) / sum without (outcome) (konik:failing_task_attempts) > 0.1
@@ -380,7 +380,7 @@ groups:
   - name: konik-backlogs
     rules:
       # Every replica reports its partition's backlogs, and one that is cut off reports old ones.
-      # One that has just started, or runs a release before 0.4.0, has no count and is the last choice.
+      # One that has just started has no count and is the last choice.
       - record: konik:latest_replica
         expr: >-
           topk by (namespace, job, partition)

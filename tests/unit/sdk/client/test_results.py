@@ -1,4 +1,4 @@
-"""How `result()` waits when nodes fail or are of an earlier release."""
+"""How `result()` waits when nodes fail, or the server is LittleHorse."""
 
 import asyncio
 import pickle
@@ -63,7 +63,7 @@ async def test_one_call_waits_for_the_result_and_moves_on_from_a_failed_node(nod
     assert [name for node in nodes for name, *_ in node.calls] == ["AwaitWfRun"] * 2
 
 
-async def test_a_node_of_an_earlier_release_is_polled(nodes, client):
+async def test_littlehorse_is_polled(nodes, client):
     nodes[0].answers["AwaitWfRun"] = in_turn(grpc.StatusCode.UNIMPLEMENTED)
     nodes[0].answers["GetWfRun"] = in_turn(RUNNING)
     with pytest.raises(TimeoutError, match="run a has not finished within 0:00:01"):
@@ -83,7 +83,7 @@ async def test_an_outage_ends_the_wait_only_if_it_outlasts_a_whole_call(nodes, c
     assert client.clock.monotonic() - started > client._long_poll_s
 
 
-async def test_a_cluster_of_an_earlier_release_gets_no_policy_and_no_request(nodes, client):
+async def test_littlehorse_gets_no_policy_and_no_request(nodes, client):
     nodes[0].answers["GetMachineVersion"] = in_turn(grpc.StatusCode.UNIMPLEMENTED)
     with pytest.raises(WorkflowError, match="if_exists needs Konik"):
         await client.start(answer.options(id="a", if_exists="use"))
