@@ -365,7 +365,7 @@ def overhead(
 ) -> None:
     """Measure the CPU time per task of a program that uses Konik's SDK, and of one that uses LittleHorse's client.
 
-    The latter must be installed: `pip install littlehorse-client==1.3.0`.
+    The latter must be installed, as `examples/littlehorse/README.md` in Konik's repository describes.
     """
     settings = overhead_bench.Settings(runs, rounds)
     _run(lambda cluster, bars: overhead_bench.measure(cluster, settings, bars), servers, nodes, data_dir, json)

@@ -34,7 +34,7 @@ class Settings:
 async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
     """Runs the benchmark. Raises ProgramFailed."""
     if find_spec("littlehorse") is None:
-        raise ProgramFailed("the client to compare with is missing: pip install littlehorse-client==1.3.0")
+        raise ProgramFailed("LittleHorse's client is missing: install it as examples/littlehorse/README.md describes")
     await define(cluster.client, Workflow(WORKFLOW, ten_steps))
     server = (await cluster.status()).members[0].address
     before = await cluster.figures()
