@@ -12,6 +12,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final, Literal
+lazy import subprocess
+
+lazy from obstore.exceptions import BaseError, PermissionDeniedError
 
 Method = Literal["put", "get", "get_part", "head", "list", "delete"]
 
@@ -54,16 +57,12 @@ def _paths(pages: Any) -> Iterator[str]:
 
 
 def _as_os_error(error: Exception) -> Exception:
-    from obstore.exceptions import BaseError, PermissionDeniedError
-
     if isinstance(error, BaseError):
         return (PermissionError if isinstance(error, PermissionDeniedError) else OSError)(str(error))
     return error
 
 
 def _call_in_new_process(store: Any, *arguments: object) -> Any:
-    import subprocess
-
     try:
         done = subprocess.run(
             [sys.executable, "-P", __file__],

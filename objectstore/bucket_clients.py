@@ -8,6 +8,8 @@ from datetime import timedelta
 from functools import cache
 from typing import Any, Final, Protocol, cast
 
+lazy from obstore.store import from_url
+
 from konik.objectstore.bucket_calls import PART_BYTES
 from konik.objectstore.buckets import DOWNLOAD_TIMEOUT, WITH_CHECKSUMS, client_options, first_line
 from konik.objectstore.errors import SettingError
@@ -66,8 +68,6 @@ class BucketClients:
 
     def _connect(self, limit: timedelta, with_checksums: bool) -> Any:
         """The read timeout also runs while a request is sent. A request that has used it up is not retried."""
-        from obstore.store import from_url
-
         return cast(Any, from_url)(
             self._url,
             config=WITH_CHECKSUMS if with_checksums else None,

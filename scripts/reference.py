@@ -187,7 +187,8 @@ def _described(name: str, found: Any) -> str:
 
 def _of_constant(name: str) -> str:
     """The docstring below a constant or a type alias. `inspect` would give that of its class."""
-    source = inspect.getsource(import_module(f"konik.sdk.{konik.sdk._MODULES[name]}"))
+    (module,) = re.findall(rf"from (\S+) import {name} as", inspect.getsource(konik.sdk))
+    source = inspect.getsource(import_module(module))
     found = re.search(rf'^{name}\b[^\n]*\n"""(.*?)\s*"""', source, re.MULTILINE | re.DOTALL)
     assert found is not None, name
     return found[1]

@@ -7,15 +7,14 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+
+lazy import grpc
 
 from konik.objectstore.errors import KonikError as KonikError
 from konik.objectstore.errors import SettingError as SettingError
 from konik.objectstore.errors import ValueAccessError as ValueAccessError
 from konik.objectstore.errors import ValueConversionError as ValueConversionError
-
-if TYPE_CHECKING:
-    import grpc
 
 _WORD_CHARACTERS_MAX = 300
 """More than a chosen run id has."""

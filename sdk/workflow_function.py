@@ -8,7 +8,7 @@ import threading
 import typing
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypedDict, TypeVar, Unpack, cast
+from typing import Any, Generic, Literal, ParamSpec, TypedDict, TypeVar, Unpack, cast
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -29,10 +29,9 @@ from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.resources.schedules import Overlap, Repeated, Timing
 from konik.sdk.resources.starts import IfExists, WithOptions, start_one, start_options
 from konik.sdk.values import rules
-
-if TYPE_CHECKING:
-    from konik.sdk.compiler.compiled import Compiled
-    from konik.sdk.transport.interfaces import ApiClient, MetadataClient
+lazy from konik.sdk.compiler.compiled import Compiled, compiled
+lazy from konik.sdk.registration.workflows import register_workflows
+lazy from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 
 # Type parameters cannot declare a variance, and these classes' attributes would make them invariant.
 P = ParamSpec("P")
@@ -128,8 +127,6 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
     def compiled(self) -> Compiled:
         """The compiled workflow. Raises WorkflowSyntaxError for code that the cluster cannot run."""
         # Imported late, because most programs only start runs and never compile.
-        from konik.sdk.compiler.compiled import compiled
-
         # Each thread has its own decimal context, and a module can set only that of the thread that imports it.
         is_own = threading.get_ident() == self._defining_thread
         with decimal.localcontext(decimal.getcontext() if is_own else self._decimal_context):
@@ -161,8 +158,6 @@ class WorkflowFunction(Callee, Generic[P, R]):  # noqa: UP046
         workflows that call each other or that the cluster is too old for.
         """
         # Imported late, because it imports gRPC.
-        from konik.sdk.registration.workflows import register_workflows
-
         every = [each.compiled for each in with_children(self)]
         return (await register_workflows(client, every))[-1]
 

@@ -40,6 +40,8 @@ from konik.server.http.public.port import PublicPort
 from konik.server.http.server import CALLERS_MAX, Http
 from konik.server.runtime import RESERVED_DESCRIPTORS, client_budget
 from konik.statemachine.registry import MethodKind
+lazy from konik.server.auth.tokens import Tokens
+lazy from konik.server.http.login import Login
 
 CLIENTS = "clients"
 
@@ -163,8 +165,6 @@ def _local_share() -> int:
 def _identify(settings: ListenerConfig, uses: CertificateUses) -> Identify:
     """Chooses how a listener authenticates. With OAuth the token names the principal, even with mutual TLS."""
     if settings.oauth is not None:
-        from konik.server.auth.tokens import Tokens  # its dependencies take 0.3 s to import
-
         return Tokens(settings.oauth).identify
     if settings.client_ca is None:
         return as_anonymous
@@ -174,7 +174,6 @@ def _identify(settings: ListenerConfig, uses: CertificateUses) -> Identify:
 def _login(settings: ListenerConfig) -> list[Route]:
     if settings.oauth is None or settings.oauth.login_client is None:
         return []
-    from konik.server.http.login import Login
 
     return Login(settings.oauth).routes()
 

@@ -33,6 +33,7 @@ from konik.server.supervisor import memory
 from konik.server.supervisor.replica import HostedReplica
 from konik.server.supervisor.supervisor import Supervisor, needs_gateway
 from konik.statemachine.topology.routing import DEFINITIONS
+lazy from konik.server.telemetry.otlp import Exporter
 
 GRACE_SECONDS = 0.2
 """How long a stopping node waits for its last responses to be sent."""
@@ -152,8 +153,6 @@ async def _serve_clients(
     if http is not None:
         await http.start()
     if config.otlp_endpoint is not None:
-        from konik.server.telemetry.otlp import Exporter  # its dependencies take 0.3 s to import
-
         exporter = Exporter(config.otlp_endpoint, config.cluster_id, config.node, metrics)
         exporting = keep_running(exporter.run, "OTLP export")
         running.callback(exporting.cancel)

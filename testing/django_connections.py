@@ -10,6 +10,8 @@ from contextlib import contextmanager
 from functools import cache
 from typing import Any
 
+lazy from django.db.backends.signals import connection_created
+
 from konik.sdk import task_context
 from konik.sdk.language import task_loop
 from konik.sdk.language.rehearsal import is_in_thread_of_task
@@ -35,8 +37,6 @@ def closing() -> Generator[None]:
 
 @cache
 def _listen() -> None:
-    from django.db.backends.signals import connection_created
-
     connection_created.connect(_on_connected)  # pyright: ignore[reportUnknownMemberType]
 
 

@@ -4,13 +4,11 @@ import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING
 
 import pytest
 
-if TYPE_CHECKING:
-    from konik.sdk import WorkflowFunction
-    from konik.testing import Cluster
+lazy from konik.sdk import WorkflowFunction
+lazy from konik.testing import Cluster
 
 READY = "ready"
 TRIES = 5
@@ -21,8 +19,6 @@ def konik_cluster() -> Callable[..., Cluster]:
     """A factory for an in-process `Cluster`: `konik_cluster(buy).start(buy, ORDER)`."""
 
     def make(*workflows: WorkflowFunction[..., object], retries: bool = True) -> Cluster:
-        from konik.testing import Cluster  # Imported late, because it needs the `testing` extra.
-
         return Cluster(*workflows, retries=retries)
 
     return make

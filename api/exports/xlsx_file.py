@@ -7,6 +7,8 @@ from functools import cache
 from pathlib import Path
 from typing import IO, Final
 
+lazy from xlsxwriter import Workbook
+
 from konik.api.exports.columns import ExportTooLarge
 from konik.api.exports.values import value_of
 from konik.api.pb.export_rows_pb2 import ExportCell, ExportRow
@@ -33,8 +35,6 @@ class XlsxFile:
     """Keeps one row in memory, and the others in `directory`."""
 
     def __init__(self, file: IO[bytes], directory: Path) -> None:
-        from xlsxwriter import Workbook  # Nodes and most commands never need its import time.
-
         self._book = Workbook(file, {"constant_memory": True, "tmpdir": directory, "remove_timezone": True})
         self._book.use_zip64()
         self._sheet = self._book.add_worksheet()

@@ -4,13 +4,16 @@
 """
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
+
+lazy from cryptography import x509
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
+lazy from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes, PublicKeyTypes
+lazy from cryptography.hazmat.primitives.serialization import load_pem_private_key
+lazy from cryptography.x509 import Certificate
 
 from konik.api.inputs.documents import read_text
-
-if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes, PublicKeyTypes
-    from cryptography.x509 import Certificate
 
 PORTABLE_KEYS: Final = ("RSA", "P-256", "P-384")
 """The key types that clients built on BoringSSL, such as grpcio and Chrome, accept in a handshake."""
@@ -41,8 +44,6 @@ def parse_certificates(pem: bytes, source: object) -> list[Certificate]:
 
     This parser is stricter than TLS libraries, so its failure must not keep a client or a node from starting.
     """
-    from cryptography import x509
-
     try:
         return x509.load_pem_x509_certificates(pem)
     except (ValueError, x509.InvalidVersion) as error:
@@ -56,9 +57,6 @@ def certificates_in(file: Path) -> list[Certificate]:
 
 def parse_key(pem: bytes, file: Path) -> PrivateKeyTypes:
     """Raises PemError, which names the file."""
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.serialization import load_pem_private_key
-
     try:
         # The self-test of an RSA key is slow, and only the TLS library computes with such a key.
         return load_pem_private_key(pem, None, unsafe_skip_rsa_key_validation=True)
@@ -72,8 +70,6 @@ def parse_key(pem: bytes, file: Path) -> PrivateKeyTypes:
 
 def key_type(key: PublicKeyTypes) -> str:
     """Returns a name such as RSA, P-256 or Ed25519."""
-    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
-
     if isinstance(key, EllipticCurvePublicKey):
         return _CURVE_NAMES.get(key.curve.name, key.curve.name)
     return type(key).__name__.removesuffix("PublicKey")

@@ -20,6 +20,10 @@ from math import ceil
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple, Protocol, cast
 
+lazy from obstore import parse_scheme
+lazy from obstore.exceptions import GenericError, InvalidPathError
+lazy from obstore.store import from_url
+
 from konik.objectstore.buckets import (
     DOWNLOAD_TIMEOUT,
     WITH_CHECKSUMS,
@@ -200,9 +204,6 @@ class _Clients(NamedTuple):
 
 
 def _connect(url: str, options: dict[str, object], retry_config: dict[str, object]) -> _Clients:
-    from obstore import parse_scheme
-    from obstore.store import from_url
-
     connect: Any = partial(cast(Any, from_url), url, retry_config=retry_config)
     uploads = options | {"timeout": PART_TIMEOUT}
     return _Clients(
@@ -296,7 +297,6 @@ class Bucket:
 
     def _listing(self, clients: _Clients, after: str) -> Iterator[str]:
         """obstore streams only a listing that includes subdirectories, and fails at a key such as `a//b` in them."""
-        from obstore.exceptions import InvalidPathError
 
         def own(objects: Any) -> list[str]:
             names = (each["path"].removeprefix(self._folder) for each in objects)
@@ -360,7 +360,6 @@ class Bucket:
                     yield chunk
 
     def _request[T](self, request: Callable[[_Clients], T], on_waiting: Callable[[], None] = lambda: None) -> T:
-        from obstore.exceptions import GenericError
 
         def attempt(clients: _Clients) -> T:
             with self._translating_errors():

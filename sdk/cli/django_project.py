@@ -7,6 +7,9 @@ import sys
 from pathlib import Path
 from typing import Any
 
+lazy from django.conf import settings
+lazy from django.utils.module_loading import autodiscover_modules
+
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.language.tasks import Task
 from konik.sdk.source_files import users_line
@@ -58,8 +61,6 @@ def framework_tasks(queues: list[str] | None) -> list[Task[Any]]:
     """Returns the tasks that serve Django's tasks framework, if Konik is one of its backends. Raises UsageError."""
     if not is_set_up():
         return []
-    from django.conf import settings
-    from django.utils.module_loading import autodiscover_modules
 
     # The settings do not name the module if they have a subclass of the backend, but its tasks have imported it.
     if _BACKEND not in sys.modules and _BACKEND not in repr(getattr(settings, "TASKS", None)):

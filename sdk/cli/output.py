@@ -15,6 +15,7 @@ from rich.console import Console, ConsoleOptions, RenderableType
 from rich.live import Live
 from rich.segment import Segment
 from rich.text import Text
+lazy import yaml
 
 from konik.api.inputs.escapes import CONTROL
 from konik.api.inputs.escapes import printable as printable
@@ -130,8 +131,6 @@ def print_note(line: str) -> None:
 
 
 def _yaml(found: dict[str, Any]) -> str:
-    import yaml  # Imported late, because it is slow to import and rarely needed.
-
     written: str = yaml.safe_dump(found, sort_keys=False, allow_unicode=True)
     return yaml.safe_dump(found, sort_keys=False) if CONTROL.search(written) else written
 

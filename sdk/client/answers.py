@@ -3,16 +3,14 @@
 import json
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from konik.api.pb import forms_pb2
 from konik.api.pb.forms_pb2 import AnswerList, ListAnswersRequest
 from konik.sdk.client.inbox import full_page
 from konik.sdk.client.open_forms import FormId
 from konik.sdk.resources.machine_version import require_konik
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 
 @dataclass(frozen=True, slots=True)

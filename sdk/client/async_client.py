@@ -4,7 +4,7 @@ import random
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import UTC, date, datetime, timedelta
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypeVar, Unpack, overload
+from typing import Any, Literal, TypeAlias, TypeVar, Unpack, overload
 from uuid import UUID
 
 import grpc
@@ -79,9 +79,7 @@ from konik.sdk.transport.connection import TIMEOUT_S, Connection
 from konik.sdk.values import rules
 from konik.sdk.values.conversion import to_value
 from konik.sdk.workflow_function import WorkflowFunction
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.tokens import Token
+lazy from konik.sdk.transport.tokens import Token
 
 log = logger(__name__)
 

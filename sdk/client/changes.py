@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final, Literal, cast, get_args, overload
+from typing import Any, Final, Literal, cast, get_args, overload
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -26,10 +26,7 @@ from konik.sdk.resources import owners
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import STATUSES, Status
 from konik.sdk.transport.interfaces import ApiClient
-
-if TYPE_CHECKING:
-    from konik.sdk.workflow_function import WorkflowFunction
-
+lazy from konik.sdk.workflow_function import WorkflowFunction
 
 Kind = Literal[
     "wf_run",

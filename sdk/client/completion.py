@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -20,10 +20,8 @@ from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.conversion import from_value, with_classes
 from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.schema import holds_envelope
-
-if TYPE_CHECKING:
-    from konik.sdk.language.tasks import Task
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.language.tasks import Task
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 
 async def complete(client: ApiClient, token: str, result: object, task: Task[Any] | None) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Literal, cast, get_args
+from typing import Any, Literal, cast, get_args
 
 import grpc
 from google.protobuf.empty_pb2 import Empty
@@ -29,9 +29,7 @@ from konik.sdk.client.open_forms import FormId, OpenForm, user_or_caller
 from konik.sdk.client.run_forms import is_for
 from konik.sdk.errors import FailedPrecondition, InvalidArgument, RequestError
 from konik.sdk.resources.machine_version import require_history, require_konik
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 Box = Literal["open", "mine", "groups", "answered"]
 VoteStatus = Literal["open", "decided", "timed_out", "cancelled"]

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from konik.api.pb import incidents_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING, BulkJob
@@ -25,9 +25,7 @@ from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.settings import keyring
-
-if TYPE_CHECKING:
-    from konik.sdk.workflow_function import WorkflowFunction
+lazy from konik.sdk.workflow_function import WorkflowFunction
 
 log = logger(__name__)
 

@@ -7,7 +7,7 @@ No message quotes a value.
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, get_type_hints
+from typing import Any, Final, get_type_hints
 
 import grpc
 
@@ -35,9 +35,7 @@ from konik.sdk.values.type_tree import (
     UnionOf,
     parts_of,
 )
-
-if TYPE_CHECKING:
-    from konik.sdk.workflow_function import WorkflowFunction
+lazy from konik.sdk.workflow_function import WorkflowFunction
 
 _ENVELOPE: Final = re.compile(r"([^:]+:)?(bytes|text|value):.+")
 _NOT_TEXT: Final = ("bool", "int", "float", "timedelta")

@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self
+from typing import Any, Final, NamedTuple, Self
 
 import grpc
 from google.protobuf.empty_pb2 import Empty
@@ -42,9 +42,7 @@ from konik.sdk.values import transfers
 from konik.sdk.values.codec.messages import document_of
 from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.narrowing import is_dict
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 SEPARATOR: Final = "~"
 """No run's id has it, and a URL needs no escape for it."""

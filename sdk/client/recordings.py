@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from google.protobuf.json_format import MessageToDict, ParseError
 from google.protobuf.message import Message
@@ -39,9 +39,7 @@ from konik.api.programs import tree, walker
 from konik.api.programs.serialization import parse_block
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.resources.searches import every_page
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 
 @dataclass

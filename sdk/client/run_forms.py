@@ -1,7 +1,7 @@
 """Finds forms by their run, their user or their group, and the form of an answer that names only its run."""
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import grpc
 
@@ -23,9 +23,7 @@ from konik.sdk.language.forms import form_name
 from konik.sdk.resources.machine_version import is_konik
 from konik.sdk.resources.searches import descendants, every_page, pages
 from konik.sdk.values.narrowing import is_dict
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 
 class Family(NamedTuple):

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import lru_cache, partial
 from types import FunctionType
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 from weakref import WeakKeyDictionary
 
 from konik.api.pb.run_requests_pb2 import RunWfRequest
@@ -25,9 +25,7 @@ from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.schedules import Repeated, Timing
 from konik.sdk.resources.starts import WithOptions, job_options
 from konik.sdk.values.typedefs import masks_whole_value, structs_in
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import MetadataClient
+lazy from konik.sdk.transport.interfaces import MetadataClient
 
 _PREPARED: WeakKeyDictionary[MetadataClient, set[object]] = WeakKeyDictionary()
 """The tasks and the `repr` of the limits that each client has made sure of."""

@@ -12,6 +12,7 @@ from konik.sdk.values import losses, rules
 from konik.sdk.values.conversion import from_value, require_readable
 from konik.sdk.values.schema import holds_envelope
 from konik.sdk.values.typedefs import task_type
+lazy from konik.sdk.registration.input_index import stored_path
 
 _CASES: Final = {number: name.lower().replace("time", "utc_time") for name, number in VariableType.items()}
 """The field of a VariableValue for each primitive type."""
@@ -54,8 +55,6 @@ class ArgumentType:
 
 def with_stored_paths(task: str, types: Mapping[str, Any], where: Mapping[str, object]) -> dict[str, object]:
     """Replaces the names of fields with their keys in JSON, which the cluster knows. Raises InvalidArgument."""
-    from konik.sdk.registration.input_index import stored_path  # Most programs never compile or search.
-
     known = {name: Any if task_type(each).is_any else each for name, each in types.items()}
     try:
         return {stored_path(task, known, path): value for path, value in where.items()}

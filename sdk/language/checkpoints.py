@@ -27,6 +27,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cached_property, partial
 from typing import Any, Final, Protocol, cast
+lazy import asyncio
 
 from konik.api.pb.ids_pb2 import CheckpointId
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun, ScheduledTask
@@ -126,7 +127,6 @@ class Parts:
         self._scheduled, self._checkpoints, self._own_caller = scheduled, checkpoints, _caller()
         self._asks_for_sealing = is_sealed
         self._lock = threading.RLock()
-        import asyncio  # A program that only defines workflows starts faster without it.
 
         self._loading = asyncio.Lock()
         self._saved: dict[tuple[object, ...], _Saved] | None = None if scheduled.total_observed_checkpoints else {}
@@ -331,8 +331,6 @@ def _place(position: int | None, name: str, repeat: int) -> str:
 
 def _caller() -> object:
     """The current asyncio task, or else the current thread."""
-    import asyncio
-
     with suppress(RuntimeError):
         if (task := asyncio.current_task()) is not None:
             return task

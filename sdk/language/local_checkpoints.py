@@ -7,6 +7,7 @@ from konik.api.pb.ids_pb2 import CheckpointId
 from konik.api.pb.task_requests_pb2 import PutCheckpointRequest, PutCheckpointResponse, ReportTaskRun
 from konik.api.pb.task_run_pb2 import Checkpoint
 from konik.objectstore.names import DEFAULT_TENANT
+lazy from konik.sdk.language import task_loop
 
 
 class LocalCheckpoints:
@@ -25,8 +26,6 @@ class LocalCheckpoints:
         return self.stored[id.checkpoint_number]
 
     def wait_for[T](self, call: Coroutine[Any, Any, T]) -> T:
-        from konik.sdk.language import task_loop  # Most programs never need asyncio.
-
         return task_loop.result_of(task_loop.start(call, task_loop.reentrant_loop()))
 
     def beat(self, heartbeat: ReportTaskRun) -> None:

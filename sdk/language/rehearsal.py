@@ -31,6 +31,7 @@ from konik.sdk.language.retries import RetryAfter, RetryPolicy
 from konik.sdk.language.task_context import TaskBlocks, TaskContext, activate
 from konik.sdk.source_files import is_stub
 from konik.sdk.values.annotations import may_be_none
+lazy from konik.sdk.language import task_loop
 
 ATTEMPTS_MAX = 10_000
 """Delays take no time in a local run, so a task with unlimited retries that never succeeds would spin for ever."""
@@ -152,8 +153,6 @@ def rehearse(events: Mapping[str, list[Any]] | None = None, *, retries: bool = T
 
     A failed task is retried as its options say, unless `retries` is false. The delays take no real time.
     """
-    from konik.sdk.language import task_loop  # Most programs never need asyncio, and start faster without it.
-
     has_loop = task_loop.running_loop() is not None
     started = Rehearsal({name: list(contents) for name, contents in (events or {}).items()}, retries=retries)
     with setting(_rehearsal, started), setting(_is_in_task, False), setting(_uses_task_loop, not has_loop):
@@ -330,16 +329,12 @@ def spawn(start: Callable[[], object], id: str | None = None) -> str:
 def _finish(result: object) -> object:
     """Runs a coroutine to its end, in the event loop of the workflow's other tasks."""
     if inspect.iscoroutine(result):
-        from konik.sdk.language import task_loop
-
         return task_loop.result_of(task_loop.start(result, task_loop.reentrant_loop()))
     return result
 
 
 async def _awaited[R](call: Coroutine[Any, Any, R]) -> R:
     """Awaits the call of an `async def` task."""
-    from konik.sdk.language import task_loop
-
     return await (task_loop.run(call) if _uses_task_loop.get() else call)
 
 

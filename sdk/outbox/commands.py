@@ -13,7 +13,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from datetime import date
 from decimal import Decimal
 from enum import Enum
-from typing import Any, Final, ParamSpec, cast
+from typing import Any, Final, cast
 from uuid import UUID, uuid4
 
 from google.protobuf.message import Message
@@ -52,7 +52,6 @@ JSON_ELEMENTS_MAX: Final = 600_000
 
 _RUN_ID: Final = re.compile(r"[-_/.:@+=]*[A-Za-z0-9][-_/.:@+=A-Za-z0-9]*")
 
-P = ParamSpec("P")
 type Startable[**P] = (
     WorkflowFunction[P, Any] | WithOptions[P, Any] | Task[Callable[P, Any]] | TaskStart[Callable[P, Any]]
 )

@@ -6,12 +6,13 @@ from contextlib import asynccontextmanager
 from dataclasses import fields
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, overload
+from typing import Any, Final, overload
 from uuid import UUID
 
 import sqlalchemy as sa
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.orm import Session, scoped_session
+lazy from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession, async_scoped_session
 
 from konik.sdk.arguments import NO_CONTENT
 from konik.sdk.client.async_client import Client
@@ -23,9 +24,6 @@ from konik.sdk.outbox.commands import Command, Send, Start, Startable, starts_of
 from konik.sdk.outbox.once import IGNORING, checked_answer, once_key, prune_before
 from konik.sdk.outbox.rows import NAME_CHARACTERS_MAX, ONCE_TABLE, OUTBOX_TABLE, Change, Row
 from konik.sdk.outbox.sqlalchemy_transactions import Database, require_transaction
-
-if TYPE_CHECKING:  # The module needs greenlet, which a blocking application may lack.
-    from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession, async_scoped_session
 
 __all__ = ["Outbox"]
 
@@ -257,7 +255,6 @@ async def _opened(engine: sa.Engine) -> AsyncGenerator[sa.Engine | AsyncEngine]:
     if not engine.dialect.is_async:
         yield engine  # A thread may still use the connection after a cancellation, so its last reference closes it.
         return
-    from sqlalchemy.ext.asyncio import AsyncEngine
 
     wrapped = AsyncEngine(engine)
     try:

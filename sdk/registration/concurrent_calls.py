@@ -3,6 +3,7 @@
 from collections.abc import Awaitable, Callable, Iterable
 from itertools import batched
 from typing import Final
+lazy import asyncio
 
 from konik.sdk.transport.interfaces import ApiClient
 
@@ -15,7 +16,6 @@ async def concurrently[Item, Found](
     """Returns the result for each item, or raises the error of the first item that has one."""
     if client._may_block:  # pyright: ignore[reportPrivateUsage]
         return [await call(item) for item in items]
-    import asyncio  # Importing asyncio at the top would make the SDK slow to import.
 
     found = list[Found]()
     for batch in batched(items, CONCURRENT_MAX, strict=False):

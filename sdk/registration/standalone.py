@@ -8,6 +8,7 @@ import math
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
+lazy import asyncio
 
 from konik.api.pb.standalone_pb2 import PutStandaloneTaskRequest
 from konik.api.pb.values_pb2 import VariableValue
@@ -36,6 +37,7 @@ from konik.sdk.registration.tasks import is_stub
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.schema import holds_envelope, is_masked
+lazy from konik.sdk.registration import input_index
 
 log = logger(__name__)
 
@@ -69,8 +71,6 @@ async def follow_rollbacks(client: ApiClient, tasks: Sequence[Task[Any]], versio
 
     The cluster does that for all other options. It cannot for these, because they need another permission.
     """
-    import asyncio  # Importing asyncio at the top would make the SDK slow to import.
-
     limited = {name: own for name, own in versions.items() if own.job.limits_digest}
     superseded = {name for name, each in limited.items() if each.job.is_superseded}
     while limited:
@@ -110,8 +110,6 @@ async def put(client: ApiClient, task: Task[Any], revision: int, *, is_of_caller
     if task.retention is not None:
         request.retention_seconds = math.ceil(task.retention.total_seconds())
     if task.searchable:
-        from konik.sdk.registration import input_index  # Few workers need it.
-
         types = {each.name: each.annotation for each in task.parameters if not each.is_context}
         request.searchable.extend(input_index.of_job(task.name, types, task.searchable))
     request.task.task_def_id.name, request.task.task_def_revision = task.name, revision

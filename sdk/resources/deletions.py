@@ -2,16 +2,14 @@
 
 from collections.abc import Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from konik.api.pb.bulk_job_pb2 import BulkDeleteWfRun, BulkJob, CreateBulkJobRequest
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.sdk.resources.machine_version import require_history
 from konik.sdk.resources.searches import count_runs, pages, search_request
 from konik.sdk.resources.timelines import OnProgress, Timeline, follow, no_progress
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 _PAGE_RUNS: Final = 1_000
 _STATUSES: Final = ("completed", "failed", "error", "exception", "paused", "halted")

@@ -3,7 +3,7 @@
 import builtins
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, cast, get_type_hints
+from typing import Any, cast, get_type_hints
 
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.node_run_pb2 import Failure as RecordedFailure
@@ -29,9 +29,7 @@ from konik.sdk.language.sealed_errors import opened
 from konik.sdk.language.stand_ins import StandIn
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.settings import keyring
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 Namespace = Mapping[str, object]
 """The globals of the workflow's module."""

@@ -1,7 +1,7 @@
 """Reads what a run has stored: its variables, its log lines, and the attempts of its tasks."""
 
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_TIMEOUT
 from konik.api.pb.ids_pb2 import WfRunId
@@ -15,9 +15,7 @@ from konik.sdk.errors import ValueAccessError, ValueConversionError
 from konik.sdk.names import TASK_OPTIONS
 from konik.sdk.resources.searches import pages
 from konik.sdk.values.conversion import from_value
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 
 async def main_variables(client: ApiClient, run: WfRunId) -> list[Variable]:

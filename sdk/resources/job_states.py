@@ -2,7 +2,6 @@
 
 import shlex
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from konik.api.pb.calls_pb2 import OpenCall
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR, HALTED, RUNNING, TASK_TIMEOUT
@@ -15,9 +14,7 @@ from konik.sdk.ids import wf_run_id_text
 from konik.sdk.language.sealed_errors import opened
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.resources.inspection import last_failed_attempt
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 
 def has_expired(run: WfRun) -> bool:

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 from konik.api.pb import bulk_job_pb2 as pb
 from konik.api.pb.bulk_control_pb2 import BulkControl
@@ -13,9 +13,7 @@ from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.sdk.errors import NotFound, WorkflowError
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import every_page
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient, SearchClient
+lazy from konik.sdk.transport.interfaces import ApiClient, SearchClient
 
 _POLL_S: Final = 0.2
 _ENDED_LISTED_MAX: Final = 20

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 from uuid import UUID
 
 from google.protobuf.message import Message
@@ -32,11 +32,8 @@ from konik.sdk.resources import masked_values, owners, repetitions
 from konik.sdk.resources.failures import Namespace, cause_of, handler_failed
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.values import rules
-
-if TYPE_CHECKING:
-    from konik.sdk.language.primitives import WorkflowEvent
-    from konik.sdk.transport.interfaces import ApiClient
-
+lazy from konik.sdk.language.primitives import WorkflowEvent
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 _REVEAL = "Give it a type without a mask, and write reveal(…) in the workflow"
 

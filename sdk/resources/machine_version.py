@@ -4,7 +4,7 @@ LittleHorse and old releases silently drop the fields that they do not know, so 
 """
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from weakref import WeakKeyDictionary
 
 from google.protobuf.empty_pb2 import Empty
@@ -14,9 +14,7 @@ from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest
 from konik.api.pb.overview_pb2 import MachineVersion
 from konik.sdk.errors import DeployError, RequestError, Unimplemented, WorkflowError
 from konik.sdk.resources.modules import LANGUAGE
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import Caller
+lazy from konik.sdk.transport.interfaces import Caller
 
 OLDEST: Final = 8
 """The machine version of release 0.8.0, the oldest that this SDK works with."""

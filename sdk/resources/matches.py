@@ -2,15 +2,13 @@
 
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 from konik.api.pb.enums_pb2 import LHStatus
 from konik.api.pb.overview_pb2 import FindRunsRequest, RunMatch, RunMatchList
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.resources.searches import pages
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import Caller
+lazy from konik.sdk.transport.interfaces import Caller
 
 Source = Literal["id", "input", "variable"]
 

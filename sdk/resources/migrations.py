@@ -5,7 +5,7 @@ import shlex
 from collections.abc import AsyncIterable, Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from konik.api.pb import bulk_migration_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BulkJob
@@ -20,9 +20,7 @@ from konik.sdk.resources import jobs, repairs, switches
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.migration_reports import VERDICTS, Finding, MigrationGroup, MigrationReport, group_of
 from konik.sdk.resources.searches import pages
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 log = logger(__name__)
 

@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from weakref import WeakKeyDictionary
 
 from google.protobuf.empty_pb2 import Empty
@@ -15,10 +15,7 @@ from konik.objectstore.names import Owner
 from konik.sdk.errors import KonikError, NotFound, PermissionDenied
 from konik.sdk.ids import PARENT_SEPARATOR, wf_run_id, wf_run_id_text
 from konik.sdk.values import settings, transfers
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
-
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 _confirmed_s: Final = WeakKeyDictionary["ApiClient", float]()
 """When each client last looked for collectors."""

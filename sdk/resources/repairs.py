@@ -4,7 +4,9 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
+
+lazy import grpc
 
 from konik.api.pb.ids_pb2 import NodeRunId, WfRunId
 from konik.api.pb.node_run_pb2 import NodeRun
@@ -30,11 +32,10 @@ from konik.sdk.values.conversion import to_value
 from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.records import is_record
 from konik.sdk.values.schema import holds_envelope
-
-if TYPE_CHECKING:
-    from konik.sdk.language.primitives import Callee, Event
-    from konik.sdk.language.tasks import Task
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.api.programs import walker
+lazy from konik.sdk.language.primitives import Callee, Event
+lazy from konik.sdk.language.tasks import Task
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 type Step = Task[Any] | Event[Any] | Callee | type | str | int
 
@@ -60,8 +61,6 @@ async def repair(client: ApiClient, run: WfRunId, action: RepairAction, reason: 
 
 async def rescue_after_cleanup(client: ApiClient, run: WfRun, accept: Iterable[str], reason: str) -> None:
     """Moves a failed run to its own version, which continues it. Raises FailedPrecondition if it stays."""
-    import grpc  # Imported late, as below.
-
     move = RepairAction.Migrate(wf_spec_id=run.wf_spec_id, accept=accept, failed=True)
     if not (verdict := (await repair(client, run.id, RepairAction(migrate=move), reason)).verdict).moves:
         missing = (
@@ -94,15 +93,11 @@ def require_fit(spec: WfSpec, values: Mapping[str, object], types: Mapping[str, 
 
     The cluster cannot tell: it ignores unknown fields, and gets a date or a Decimal as a string.
     """
-    import grpc  # Imported late, because a module that only defines workflows imports this one.
-
     for problem in _problems(spec, values, types):
         raise InvalidArgument("RepairWfRun", grpc.StatusCode.INVALID_ARGUMENT, problem)
 
 
 def _has_sealed_type(spec: WfSpec) -> bool:
-    from konik.api.programs import walker  # It loads msgspec, which a program's start does not need.
-
     return not _SEALED_KEYS.isdisjoint(walker.scalars_in(json.loads(spec.module or "{}")))
 
 

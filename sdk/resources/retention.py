@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -20,9 +20,7 @@ from konik.sdk.names import TASK_PREFIX
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import every_page, pages
 from konik.sdk.resources.timelines import OnProgress, Timeline, follow, no_progress
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 _PAGE_RUNS: Final = 1_000
 

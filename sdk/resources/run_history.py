@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from konik.api.pb import run_actions_pb2 as pb
 from konik.api.pb.ids_pb2 import WfRunId
@@ -11,9 +11,7 @@ from konik.sdk.errors import NotFound, PermissionDenied
 from konik.sdk.ids import wf_run_id_text
 from konik.sdk.resources.searches import pages
 from konik.sdk.values.codec.messages import document_of
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import Caller
+lazy from konik.sdk.transport.interfaces import Caller
 
 _PAGE: Final = 1_000
 

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol, cast, overload
+from typing import Any, Protocol, cast, overload
 from uuid import UUID
 
 from google.protobuf.empty_pb2 import Empty
@@ -51,10 +51,7 @@ from konik.sdk.resources.repairs import Step
 from konik.sdk.resources.searches import descendants
 from konik.sdk.resources.stream_readers import ADDRESS_LIFETIME, OnReset, StreamReader, signed_address
 from konik.sdk.values.conversion import from_value
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
-
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 POLL_FIRST_S, POLL_MAX_S, POLL_FACTOR = 0.02, 1.0, 1.3
 """The backoff between polls of an unfinished run, on a server that lacks AwaitWfRun."""

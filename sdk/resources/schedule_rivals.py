@@ -5,7 +5,6 @@ cannot check that, because schedules are spread over the partitions by their ids
 """
 
 from contextlib import aclosing
-from typing import TYPE_CHECKING
 
 from konik.api.pb.overview_pb2 import ListSchedulesRequest, ScheduleList
 from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
@@ -14,9 +13,7 @@ from konik.sdk.errors import PermissionDenied
 from konik.sdk.resources.schedule_ids import has_same_times, is_derived
 from konik.sdk.resources.searches import pages
 from konik.sdk.values.conversion import from_value
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 
 async def refusal(client: ApiClient, request: ScheduleWfRequest) -> str | None:

@@ -6,8 +6,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, TypeVar, cast, get_args
+from typing import Any, Generic, Literal, ParamSpec, TypeVar, cast, get_args
 from zoneinfo import ZoneInfo
+lazy import asyncio
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -34,9 +35,7 @@ from konik.sdk.values.codec.containers import INSTEAD
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.envelopes import envelopes_in
 from konik.sdk.values.transfers import owned_by
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 # Type parameters cannot declare a variance, and these classes' attributes would make them invariant.
 P = ParamSpec("P")
@@ -343,8 +342,6 @@ async def require_workflow_of(client: ApiClient, id: str, workflow: TypedWorkflo
 
 async def _in_thread[**P, T](function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
     """The first table of a zone takes too long for the event loop of a web service."""
-    import asyncio  # A program that only defines workflows starts without it.
-
     return await asyncio.to_thread(function, *args, **kwargs)
 
 

@@ -6,7 +6,6 @@ from contextlib import suppress
 from datetime import datetime
 from enum import Enum
 from typing import (
-    TYPE_CHECKING,
     Any,
     Final,
     Literal,
@@ -30,10 +29,7 @@ from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import is_record, record_of
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import Caller, SearchClient
-
+lazy from konik.sdk.transport.interfaces import Caller, SearchClient
 
 _INT_BITS: Final = 64
 _PAGE_IDS: Final = 1_000

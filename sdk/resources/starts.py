@@ -5,7 +5,7 @@ from contextlib import ExitStack, asynccontextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import Any, Final, Generic, Literal, ParamSpec, Protocol, TypeVar, cast, overload
 from uuid import UUID
 
 from konik.api.pb.ids_pb2 import ExternalEventDefId
@@ -31,10 +31,8 @@ from konik.sdk.resources.runs import Run, TypedWorkflow
 from konik.sdk.values import rules
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.transfers import NeedsTransfer, without_transfers
-
-if TYPE_CHECKING:
-    from konik.sdk.language.primitives import Event
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.language.primitives import Event
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 # Type parameters cannot declare a variance, and these classes' attributes would make them invariant.
 P = ParamSpec("P")

@@ -4,7 +4,7 @@ import math
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, Final, Self, cast
+from typing import Any, Final, Self, cast
 from urllib.parse import urlsplit
 
 from konik.api.pb.ids_pb2 import TaskRunId, WfRunId
@@ -14,10 +14,7 @@ from konik.sdk.ids import task_run_id_text, wf_run_id_text
 from konik.sdk.language.streams import Stream, decode
 from konik.sdk.resources.long_polls import OnGap, as_timedelta, on_missed
 from konik.sdk.resources.stream_retries import Retries, without_superseded
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
-
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 OnReset = Callable[[str], object]
 """Gets the idempotency key of a task whose pieces start again."""

@@ -4,7 +4,7 @@ from collections.abc import Container, Iterable
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 from konik.api.pb import bulk_migration_pb2 as pb
 from konik.api.pb.bulk_job_pb2 import BulkJob
@@ -20,9 +20,7 @@ from konik.sdk.resources.migration_reports import (
     findings_of,
     group_of,
 )
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 CHANGED_CHILDREN_MAX: Final = 100
 """The cluster's limit for one preview."""

@@ -3,16 +3,13 @@
 from bisect import bisect_right
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BulkJob
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk.errors import NotFound
 from konik.sdk.resources import jobs
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 OnProgress = Callable[[int, int], None]
 """Gets how many runs are done, and how many there are."""

@@ -7,7 +7,9 @@ one. A rescue would then make a new call with a new idempotency key and no check
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
+
+lazy import grpc
 
 from konik.api.pb.enums_pb2 import ERROR, TASK_PENDING, TASK_RUNNING, TASK_SCHEDULED, TASK_SUCCESS
 from konik.api.pb.ids_pb2 import WfRunId
@@ -26,9 +28,7 @@ from konik.sdk.values.codec.shape import Document
 from konik.sdk.values.codec.substitution import with_envelopes
 from konik.sdk.values.envelopes import envelopes_in, opened
 from konik.sdk.values.markers import Marking
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.interfaces import ApiClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 log = logger(__name__)
 
@@ -97,8 +97,6 @@ def _parts(document: Document) -> Iterator[Document]:
 
 def _report_new_call(call: TaskRun, name: str, value: VariableValue) -> None:
     """Raises if the call has an argument whose content the value keeps. Otherwise the new call is for the changes."""
-    import grpc  # Imported late, because a module that only defines workflows imports this one.
-
     problem = (
         f"a call of {call.task_def_id.name} in run {wf_run_id_text(call.id.wf_run_id)} has content of {name} under "
         "another key or in another object, so a rescue would make a new call and repeat its effects"

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from threading import Thread
 from typing import Any
+lazy from urllib.request import proxy_bypass
 
 import grpc
 import grpc.aio
@@ -86,7 +87,6 @@ def proxy_to(address: str) -> str | None:
     proxy = next((name for name in PROXY_VARIABLES if os.environ.get(name)), None)
     if proxy is None:
         return None
-    from urllib.request import proxy_bypass  # Slow to import, and few programs have a proxy.
 
     host, _ = host_and_port(address)
     return None if proxy_bypass(host) or _is_local(host) else proxy

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from datetime import timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from typing import Any, NamedTuple, Self
 
 import grpc
 import grpc.aio
@@ -46,9 +46,7 @@ from konik.sdk.transport.failover import ELSEWHERE, FailedTry, Metadata, Pause, 
 from konik.sdk.transport.pool import ChannelPool
 from konik.sdk.transport.shared_calls import Destination, SharedCalls, SharedStarts, SharedWaits
 from konik.sdk.transport.statuses import client_closed, denied_to
-
-if TYPE_CHECKING:
-    from konik.sdk.transport.tokens import Token
+lazy from konik.sdk.transport.tokens import Token
 
 SERVICE = "/littlehorse.LittleHorse/"
 OWN_PATHS = {

@@ -4,9 +4,11 @@ from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import grpc
+lazy from cryptography import x509
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.x509 import Certificate
 
 from konik.api.inputs.pem import (
     PORTABLE_KEYS,
@@ -18,9 +20,6 @@ from konik.api.inputs.pem import (
     read_key,
 )
 from konik.sdk.errors import SettingError
-
-if TYPE_CHECKING:
-    from cryptography.x509 import Certificate
 
 
 class TlsFiles:
@@ -94,7 +93,6 @@ def _principal(chain: bytes | None) -> str | bytes | None:
     """Returns the first common name, DNS name or email address, by which a node knows the caller."""
     if not (certificates := _certificates(chain)):
         return None
-    from cryptography import x509  # slow to import
 
     certificate = certificates[0]
     names = [each.value for each in certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)]
@@ -105,8 +103,6 @@ def _principal(chain: bytes | None) -> str | bytes | None:
 
 
 def _check_pair(certificate: str, chain: bytes, key: str, private_key: bytes) -> None:
-    from cryptography.exceptions import UnsupportedAlgorithm  # slow to import
-
     public_key = parse_key(private_key, Path(key)).public_key()
     if (kind := key_type(public_key)) not in PORTABLE_KEYS:
         raise SettingError(f"{key} is a key of type {kind}, which gRPC cannot use; use an RSA, P-256 or P-384 key")

@@ -13,6 +13,7 @@ import sys
 from collections.abc import Callable
 from importlib.util import find_spec
 from typing import Any, Final, NamedTuple
+lazy from ctypes import CDLL, CFUNCTYPE, byref, c_size_t, c_void_p
 
 IS_AVAILABLE: Final = sys.platform == "linux" and find_spec("_ctypes") is not None
 
@@ -39,7 +40,6 @@ if IS_AVAILABLE and hasattr(os, "register_at_fork"):
 
 def start_thread(target: Callable[[], None]) -> None:
     """Starts a native daemon thread. Raises MemoryError or OSError if the system has no resources for it."""
-    from ctypes import CDLL, CFUNCTYPE, byref, c_size_t, c_void_p
 
     def run(_: object) -> None:
         try:

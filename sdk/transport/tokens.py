@@ -11,6 +11,7 @@ import grpc
 
 from konik.api.inputs.documents import read_text
 from konik.sdk.errors import TokenError
+lazy from konik.sdk.transport.token_endpoint import TokenEndpoint
 
 Token = str | Callable[[], Awaitable[str]]
 """A token, or an async function that returns a currently valid one."""
@@ -38,8 +39,6 @@ class ClientCredentials:
         self, url: str, client_id: str, client_secret: str, *, scope: str | None = None, audience: str | None = None
     ) -> None:
         # Authlib is slow to import, and few programs need it.
-        from konik.sdk.transport.token_endpoint import TokenEndpoint
-
         self._endpoint = TokenEndpoint(url, client_id, client_secret, scope, audience)
         self._token = ""
         self._renew_at = self._expires_at = 0.0

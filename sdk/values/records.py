@@ -14,6 +14,9 @@ from contextlib import suppress
 from typing import Annotated, Any, Literal
 from weakref import WeakKeyDictionary
 
+lazy import attr
+lazy import msgspec
+
 from konik.sdk.values.annotations import replaced, substituted, type_bindings, unportable_constraints
 from konik.sdk.values.narrowing import class_of, is_subclass
 
@@ -174,8 +177,6 @@ def _namedtuple(kind: Any) -> Record:
 
 
 def _attrs(kind: Any) -> Record:
-    import attr
-
     hints = hints_of(kind)
 
     def field(of: Any) -> Field:
@@ -201,8 +202,6 @@ def _attrs(kind: Any) -> Record:
 
 
 def _msgspec(kind: Any) -> Record:
-    import msgspec
-
     hints, options = hints_of(kind), kind.__struct_config__
 
     def field(of: Any) -> Field:

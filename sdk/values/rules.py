@@ -24,6 +24,7 @@ from konik.sdk.values.late_constraints import EARLY_VALIDATORS, is_stripped
 from konik.sdk.values.narrowing import class_of
 from konik.sdk.values.records import hints_of, is_record, record_of
 from konik.sdk.values.schema import holds_envelope
+lazy from konik.sdk.values.notes import NoteReader, constraints_in
 
 VALIDATED: Final = FINAL_KEY
 """The `VariableValue.claim` of a value that needs no worker to validate it."""
@@ -56,8 +57,6 @@ def needing_python(annotation: Any) -> tuple[str, ...]:
 
 @lru_cache(_CACHED_MAX)
 def _needing_python(annotation: Any) -> tuple[str, ...]:
-    from konik.sdk.values.notes import NoteReader  # It imports msgspec, which defining a workflow does not need.
-
     reader = NoteReader(str, opens_envelopes=False)
     reader.read(annotation)
     return tuple(f"{place} ({rule})" if place else rule for place, rule in reader.unchecked.items())
@@ -140,8 +139,6 @@ def _problems(value: Any, annotation: Any, place: str) -> Iterator[str]:
 
 def _of_annotated(value: Any, annotation: Any, place: str) -> Iterator[str]:
     """As in pydantic, each rule judges what the earlier ones have made of the value."""
-    from konik.sdk.values.notes import constraints_in
-
     inner, *notes = typing.get_args(annotation)
     strips = isinstance(value, str) and is_stripped(annotation)
     value = value.strip() if strips else value

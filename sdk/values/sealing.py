@@ -13,12 +13,14 @@ from collections.abc import Generator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final, Self
+from typing import Final, Self
+
+lazy from cryptography.exceptions import InvalidTag
+lazy from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+lazy from cryptography.hazmat.primitives.hashes import SHA256
+lazy from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 from konik.sdk.errors import SettingError, ValueAccessError
-
-if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 KEYS: Final = "KONIK_SEALING_KEYS"
 KEY_BYTES: Final = 32
@@ -89,8 +91,6 @@ class Key:
 
     def open(self, sealed: bytes, label: str) -> bytes:
         """Raises ValueAccessError unless this key has sealed these bytes with this label."""
-        from cryptography.exceptions import InvalidTag
-
         try:
             return self._cipher(sealed[:_SALT_BYTES]).decrypt(_NONCE, memoryview(sealed)[_SALT_BYTES:], label.encode())
         except InvalidTag:
@@ -104,14 +104,9 @@ class Key:
         return hmac.digest(self._derived(b"", f"digest {purpose}"), data, "sha256")
 
     def _cipher(self, salt: bytes) -> AESGCM:
-        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-
         return AESGCM(self._derived(salt, "cipher"))
 
     def _derived(self, salt: bytes, purpose: str) -> bytes:
-        from cryptography.hazmat.primitives.hashes import SHA256
-        from cryptography.hazmat.primitives.kdf.hkdf import HKDF
-
         return HKDF(SHA256(), KEY_BYTES, salt, f"konik {purpose}".encode()).derive(self._secret)
 
 

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import AbstractContextManager
 from contextvars import ContextVar
 from typing import Final
+lazy import asyncio
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.task_requests_pb2 import ScheduledTask
@@ -109,7 +110,6 @@ async def converted[T](
         return without_transfers(convert)
     except NeedsTransfer:
         pass
-    import asyncio  # A program that only defines workflows starts faster without it.
 
     found = None if owner is None else await owner()
     with owned_by(_no_owner if found is None else lambda: found):

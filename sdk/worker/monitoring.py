@@ -11,6 +11,8 @@ from threading import Thread
 from typing import Any
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 
+lazy from prometheus_client import CONTENT_TYPE_LATEST, Counter, Gauge, Histogram, generate_latest
+
 from konik.api.pb.enums_pb2 import TaskStatus
 
 MISSING = b"Metrics need the Prometheus client: pip install prometheus-client\n"
@@ -37,8 +39,6 @@ class TaskMetrics:
 
 class _Metrics:
     def __init__(self) -> None:
-        from prometheus_client import Counter, Gauge, Histogram
-
         self.attempts = Counter("konik_worker_attempts", "Finished attempts, by status.", ["task", "status"])
         self.seconds = Histogram("konik_worker_attempt_seconds", "The duration of attempts.", ["task"])
         self.running = Gauge("konik_worker_attempts_running", "Attempts that are running.", ["task"])
@@ -98,8 +98,6 @@ class StatusServer:
             respond("503 Service Unavailable" if problem else "200 OK", [("Content-Type", "text/plain")])
             return [f"{problem or 'ready'}\n".encode()]
         if path == "/metrics" and has_prometheus():
-            from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
-
             respond("200 OK", [("Content-Type", CONTENT_TYPE_LATEST)])
             return [generate_latest()]
         respond("404 Not Found", [("Content-Type", "text/plain")])

@@ -24,6 +24,8 @@ from konik.server.cli import recovery_report
 from konik.server.cli.errors import CommandError
 from konik.server.telemetry import logs
 from konik.statemachine.version import UnknownVersion
+lazy from konik.server.cli.check import findings
+lazy from konik.server.cli.restores import restore_node
 
 _USER_ERRORS = (
     BackupRefused,
@@ -114,7 +116,6 @@ def check(
     """
     if platform.system() != "Linux":
         raise CommandError("a production node needs Linux; on this machine, use `konik dev`", 1)
-    from konik.server.cli.check import findings  # no other command needs its dependencies
 
     settings, prevented = _settings(config), False
     for warning in settings.warnings:
@@ -158,8 +159,6 @@ def restore(
 
     If the command is interrupted, run it again. No node starts on the directory until it has succeeded.
     """
-    from konik.server.cli.restores import restore_node  # a server must not load the SDK
-
     try:
         settings = _settings(config, node=node, data_dir=data_dir, cluster_id=cluster_id)
         typer.echo(restore_node(settings, source, to, paused=paused, key_files=key_file or ()))

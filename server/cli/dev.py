@@ -28,6 +28,11 @@ from konik.cluster.partitions.layout import PORT_STEP
 from konik.cluster.peers import removal
 from konik.server.cli.errors import CommandError
 from konik.statemachine.topology.routing import PARTITIONS_MAX
+lazy from konik.cluster.data_directory import has_data_directory
+lazy from konik.sdk.cli.main import main
+lazy from konik.server.auth import visitors
+lazy from konik.server.pki.ca import issue_for_client, issue_for_node
+lazy from konik.server.supervisor.child import exit_reason
 
 RESTART_SECONDS = 1.0
 STOP_SECONDS_MAX = 10.0
@@ -160,8 +165,6 @@ class DevCluster:
         self._check(members)
         self._certificates: Path | None = None
         if tls:
-            from konik.server.pki.ca import issue_for_client, issue_for_node
-
             self._certificates = issue_for_client(directory / CERTIFICATES, PRINCIPAL)
         self.nodes = []
         self._public_url = f"http://{HOST}:{first['public']}"
@@ -206,7 +209,6 @@ class DevCluster:
             if node.is_removed:
                 console.print(f"{node.name} was removed from the cluster, and has stopped")
                 return
-            from konik.server.supervisor.child import exit_reason
 
             console.print(f"{node.name} ended ({exit_reason(code)}); starting it again (its log: {node.log})")
             await asyncio.sleep(RESTART_SECONDS)
@@ -362,10 +364,6 @@ def run_node() -> None:
 
     It founds the cluster if the node has no data directory.
     """
-    from konik.cluster.data_directory import has_data_directory
-    from konik.sdk.cli.main import main
-    from konik.server.auth import visitors
-
     *_, configuration, _, name = sys.argv
     if not has_data_directory(Path(configuration).parent / name):
         sys.argv.append("--bootstrap")

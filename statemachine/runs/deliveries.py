@@ -1,7 +1,8 @@
 """Delivery records: what each side remembers of its recent exchanges with other partitions.
 
 A recovery can lose the end of one side's log. The other side's objects do not show what was lost, because a consumed
-event is deleted, and so is a NodeRun. Both sides therefore keep a record, and `commands/recovery_reviews/` compares the two.
+event is deleted, and so is a NodeRun. Both sides therefore keep a record, and
+`commands/recovery_reviews/` compares the two.
 
 The records belong to the log, so they outlive their WfRuns. A cluster with one partition writes none. A split leaves
 them in both halves, where those of the other half are ignored until they expire.

@@ -41,6 +41,9 @@ from konik.sdk.names import TASK_PREFIX
 from konik.sdk.resources.matches import best_matches
 from konik.sdk.resources.searches import STATES, every_page, search_request
 from konik.sdk.transport.connection import Connection
+lazy from konik.sdk.cli import exports
+lazy from konik.sdk.cli.commands.run_filters import filtered
+lazy from konik.sdk.cli.connection import ask_cluster
 
 PAGE = 1_000
 LISTED = 20
@@ -134,8 +137,6 @@ def list_runs(
     find: Callable[[Any], Awaitable[Matches]]
     if where or version is not None:
         # These import most of the SDK, which no other search needs.
-        from konik.sdk.cli.commands.run_filters import filtered
-        from konik.sdk.cli.connection import ask_cluster
 
         ask = partial(ask_cluster, server, certificates)
         find = filtered(request, version, where or [], listed)
@@ -157,8 +158,6 @@ async def _noting_the_limit[C: Connection](find: Callable[[C], Awaitable[Matches
 async def _export[C: Connection](
     find: Callable[[C], Awaitable[Matches]], inputs: list[str], destination: Destination, limit: int | None, client: C
 ) -> None:
-    from konik.sdk.cli import exports  # It imports most of the SDK.
-
     runs = ListRunRowsRequest(search=(await find(client)).search, inputs=inputs)
     await exports.write(client, ExportRequest(runs=runs), destination, limit)
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Annotated, Any
 
 import typer
+lazy from django.apps import apps
 
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.sdk.cli import django_project, loader
@@ -37,6 +38,10 @@ from konik.sdk.worker.processes.application import Served
 from konik.sdk.worker.signals import SIGNALS
 from konik.sdk.worker.worker import CLOSING_S, LAST_REPORTS_S, Worker
 from konik.sdk.workflow_function import WorkflowFunction
+lazy from konik.sdk.cli.reloader import run_reloading
+lazy from konik.sdk.outbox.django import Outbox
+lazy from konik.sdk.worker.django import DjangoConnections
+lazy from konik.sdk.worker.processes import init_process
 
 
 class Level(StrEnum):
@@ -147,8 +152,6 @@ def worker(
     if processes is None and (max_attempts_per_child or max_memory_per_child or preload):
         raise UsageError("--preload, --max-attempts-per-child and --max-memory-per-child need --processes")
     if sys.platform == "linux" and os.getpid() == 1:
-        from konik.sdk.worker.processes import init_process
-
         init_process.continue_in_child()
     of_worker = {
         "processes": processes,
@@ -168,8 +171,6 @@ def worker(
     options = _Options(places, of_worker, interceptor or [], register, reload, outbox, log_level, server, certificates)
     with suppress(KeyboardInterrupt):
         if reload:
-            from konik.sdk.cli.reloader import run_reloading
-
             run_reloading(partial(_work, options), loader.folders_of(places), grace + LAST_REPORTS_S + CLOSING_S)
         else:
             _work(options)
@@ -312,10 +313,6 @@ def _unique(items: list[Any]) -> list[Any]:
 def _outboxes(found: Sequence[loader.Loaded]) -> list[BaseOutbox]:
     outboxes = _unique([each for place in found for each in place.globals(BaseOutbox)])
     if not outboxes and django_project.is_set_up():
-        from django.apps import apps
-
-        from konik.sdk.outbox.django import Outbox
-
         return [Outbox()] if apps.is_installed(Outbox.__module__) else []
     return outboxes
 
@@ -331,7 +328,6 @@ def _django_tasks(options: _Options) -> list[Task[Any]]:
 def _django_interceptors() -> list[Interceptor]:
     if not django_project.is_set_up():
         return []
-    from konik.sdk.worker.django import DjangoConnections
 
     return [DjangoConnections()]
 

@@ -5,7 +5,7 @@ import logging
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs import tree, walker
@@ -14,9 +14,7 @@ from konik.sdk.language.validation import AutomaticValidation
 from konik.sdk.logs import logger
 from konik.sdk.registration.specs import nodes_of, programs_of, version_text
 from konik.sdk.values.notes import NoteReader
-
-if TYPE_CHECKING:
-    from konik.sdk.compiler.compiled import Compiled
+lazy from konik.sdk.compiler.compiled import Compiled
 
 log = logger(__name__)
 

@@ -5,6 +5,8 @@ from contextlib import suppress
 from copy import deepcopy
 from datetime import UTC, datetime, timedelta
 
+lazy import msgspec
+
 from konik.api.pb.ids_pb2 import StructDefId, WfRunId
 from konik.api.pb.values_pb2 import Array, Map, Struct, VariableValue
 from konik.api.programs import tag_groups
@@ -119,8 +121,6 @@ def document_of(value: VariableValue, *, with_tags: bool = False) -> Document:
 def parsed(text: str) -> Document:
     """Like `json.loads`. msgspec takes half the time, and leaves to `json` what it refuses, such as `NaN`."""
     if len(text) >= _LONG_TEXT_CHARACTERS:
-        import msgspec  # Imported late, because most programs have only short values.
-
         with suppress(msgspec.DecodeError, ValueError, RecursionError):
             return msgspec.json.decode(text)
     return json.loads(text)

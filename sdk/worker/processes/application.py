@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from types import ModuleType
 from typing import Any, NamedTuple, cast
+lazy from multiprocessing import spawn
 
 from konik.sdk.errors import WorkerError
 from konik.sdk.language.interceptors import Interceptor
@@ -50,8 +51,6 @@ class Application:
 
     def load(self) -> Served:
         """Imports the application. Raises whatever its code raises."""
-        from multiprocessing import spawn  # A worker with threads does not need it.
-
         global _is_loading
         _is_loading = True
         spawn.prepare(self._interpreter)

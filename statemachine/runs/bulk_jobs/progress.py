@@ -58,7 +58,7 @@ def recovered_since(job: BulkJob, scope: ReviewScope) -> list[int]:
 
 
 def awaits_review(context: Context, job: BulkJob) -> bool:
-    """Returns whether a running job must not continue, because `commands/recovery_reviews/bulk_jobs.py` will fail it."""
+    """Returns whether a running job must not continue, because the review after a recovery will fail it."""
     is_reviewed = version.WAIT_REVIEWS.is_active(context.txn)
     return is_reviewed and bool(recovered_since(job, deliveries.latest_review(context).scope))
 

@@ -3,18 +3,18 @@
 from konik.statemachine import machine, messages  # noqa: F401  The machine declares all kinds.
 
 TREATMENTS = {
-    "The run repeats its open waits, and a needless waiter declines its offer (commands/recovery_reviews/waits.py).": """
+    "The run repeats its open waits, and a needless waiter declines its offer (recovery_reviews/waits.py).": """
         WaitForCorrelatedEvent WaitNoMoreForCorrelatedEvent ConfirmWait WaitIsConfirmed""",
     "The run repeats the closing until it is answered.": "CloseWait WaitIsClosed",
     "Both sides compare their records of the offer.": "OfferEvent AnswerEventOffer OfferHandover AnswerHandover",
     "The repeated wait gets another copy. It is an incident if the event is gone.": "ForwardCorrelatedEventWithKey",
-    "Both sides compare their records of the step (commands/recovery_reviews/sent_events.py).": "SendEvent AnswerSentEvent",
-    "The schedule and its runs ask each other (commands/recovery_reviews/scheduled_runs.py).": """
+    "Both sides compare their records of the step (recovery_reviews/sent_events.py).": "SendEvent AnswerSentEvent",
+    "The schedule and its runs ask each other (recovery_reviews/scheduled_runs.py).": """
         StartScheduledRun RecordRefusedRun ReportScheduledRun""",
     "The schedule's next time sends it again.": "AbortScheduledRun",
     "Keys and claims repeat their permits (runs/permits/sweeps.py).": "AcquirePermit GrantPermit UpdatePermit",
     "The review advances each key, which sends it again.": "ReclaimPermit",
-    "Their jobs fail (commands/recovery_reviews/bulk_jobs.py).": """
+    "Their jobs fail (recovery_reviews/bulk_jobs.py).": """
         RunBatchOfBulkJob RecordBatchOfBulkJob RecordOutcomeOfIncidentAction ControlWfRunOfBulkJob""",
     "Nothing waits for it. The job lacks that count, and the run is in its incident.": "CountFailureAfterRescue",
     "Nothing waits for it. It is lost like an event from a client.": "ReturnBatchedEvent RecordEarlyEvent",

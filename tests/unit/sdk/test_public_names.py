@@ -9,7 +9,7 @@ import konik.sdk
 import konik.sdk.builder
 import konik.sdk.model
 
-TOOLS = {"TYPE_CHECKING", "import_module"}
+TOOLS = {"TYPE_CHECKING", "LazyImportType"}
 
 HEAVY = (
     "asyncio",
@@ -37,10 +37,8 @@ def test_a_program_that_defines_workflows_starts_without_the_rest() -> None:
 
 
 def test_type_checkers_see_the_names_that_are_imported_on_first_use() -> None:
-    block = next(each for each in ast.parse(inspect.getsource(konik.sdk)).body if isinstance(each, ast.If))
-    declared = {name.name: each.module.removeprefix("konik.sdk.") for each in block.body for name in each.names}
-    assert declared == konik.sdk._MODULES
-    assert all(name.asname == name.name for each in block.body for name in each.names)
+    names = [name for each in ast.parse(inspect.getsource(konik.sdk)).body for name in getattr(each, "names", ())]
+    assert sorted(name.asname for name in names if name.asname == name.name) == konik.sdk.__all__
 
 
 def test_names_and_their_modules_are_attributes_before_their_first_use() -> None:
