@@ -27,7 +27,9 @@ from konik.sdk.resources import machine_version
 from konik.sdk.values import rules
 from konik.statemachine import version
 from konik.statemachine.programs import language
+from konik.statemachine.storage import keys
 from konik.statemachine.version.release import FIELDS
+from konik.testing import Cluster
 from konik.testing.engine import Engine
 
 _KEYS_SINCE = {
@@ -158,3 +160,16 @@ def _for(engine, request, fingerprint_suffix):
             spec.fingerprint += fingerprint_suffix
             _encode_plainly(spec)
     return request
+
+
+def activate(cluster, number):
+    """Makes this version of the state machine the active one."""
+    cluster.engine.view.put(version.KEY, keys.number(number))
+    cluster.engine.machine.replaced()
+
+
+def cluster_of_version(number):
+    cluster = Cluster(retries=False)
+    activate(cluster, number)
+    machine_version._ACTIVE.clear()  # Its client has seen the newest version, and expects that versions only rise.
+    return cluster

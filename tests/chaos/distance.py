@@ -9,8 +9,8 @@ from statistics import median
 
 from konik.sdk import Client, Worker, task, workflow
 from konik.sdk.admin.leadership import transfer_leadership
+from tests.processes.datacenters import NEAREST_ROUND_TRIP_S, measure, started
 from tests.processes.server_processes import Cluster
-from tests.processes.test_datacenters import NEAREST_ROUND_TRIP_S, measure, started
 
 STEPS, JOBS, JOB_BYTES, BITS_PER_S = 20, 20, 500_000, 50e6
 

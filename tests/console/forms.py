@@ -1,11 +1,17 @@
 """What the browser tests of forms have in common."""
 
 import re
+import subprocess
+import sys
 
+import pytest
 from playwright.sync_api import expect
 
+from konik.bench.cluster import DEV_PORT_OFFSETS
 from tests.console.browsing import serious, take
 from tests.console.documents import SEEN
+from tests.polling import eventually
+from tests.ports import free_ports
 
 DESKTOP, PHONE = {"width": 1440, "height": 1080}, {"width": 390, "height": 1800}
 
@@ -36,3 +42,22 @@ def look_at_both_widths(page, picture):
         assert not (violations := serious(page)), violations
         assert page.evaluate("scrollTo(0, 0), document.documentElement.scrollWidth") <= size["width"]
         take(page, path)
+
+
+@pytest.fixture(scope="module")
+def port(tmp_path_factory):
+    (port,), log = free_ports(1, DEV_PORT_OFFSETS), tmp_path_factory.mktemp("dev") / "log"
+    command = [sys.executable, "-m", "konik.sdk.cli", "dev", "--port", str(port)]
+    with log.open("w") as output, subprocess.Popen(command, stdout=output) as process:
+        try:
+            eventually(lambda: "ready" in log.read_text(), "konik dev is ready", 120, log.read_text)
+            yield port
+        finally:
+            process.terminate()
+
+
+def opened(page, client, workflow, *arguments):
+    run = client.start(workflow, *arguments)
+    page.goto(f"/#/forms/{client.forms(run)[0].id}")
+    field(page, "I am").fill("ada")
+    return run

@@ -4,8 +4,8 @@ import pytest
 from playwright.sync_api import expect
 
 from konik.sdk import SyncClient
+from tests.workflows.editable_sources import PROGRAM
 from tests.workflows.shop import release
-from tests.workflows.test_changed_constants import PROGRAM
 
 pytestmark = pytest.mark.slow
 

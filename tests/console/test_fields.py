@@ -17,8 +17,7 @@ from konik.sdk.admin import roles
 from konik.server.cli.dev import HTTP_PORT_OFFSET
 from tests.console.browsing import answer, refusal
 from tests.console.documents import SEEN
-from tests.console.forms import button, expect_error, field, fill, look_at_both_widths
-from tests.console.test_forms import opened, port
+from tests.console.forms import button, expect_error, field, fill, look_at_both_widths, opened, port
 from tests.polling import eventually
 
 __all__ = ["port"]

@@ -15,14 +15,12 @@ import pytest
 from playwright.sync_api import expect
 from pydantic import BaseModel, SecretStr, field_validator
 
-from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.sdk import Event, File, Masked, SyncClient, Total, Var, ask, reveal, workflow
 from konik.server.cli.dev import HTTP_PORT_OFFSET
 from tests.console.browsing import answer
 from tests.console.documents import SEEN
-from tests.console.forms import DESKTOP, button, expect_error, field, fill, look_at_both_widths
-from tests.polling import eventually
-from tests.ports import free_ports
+from tests.console.forms import DESKTOP, button, expect_error, field, fill, look_at_both_widths, opened
+from tests.console.forms import port as port
 
 pytestmark = pytest.mark.slow
 
@@ -145,18 +143,6 @@ def sign_up() -> str:
 
 
 @pytest.fixture(scope="module")
-def port(tmp_path_factory):
-    (port,), log = free_ports(1, DEV_PORT_OFFSETS), tmp_path_factory.mktemp("dev") / "log"
-    command = [sys.executable, "-m", "konik.sdk.cli", "dev", "--port", str(port)]
-    with log.open("w") as output, subprocess.Popen(command, stdout=output) as process:
-        try:
-            eventually(lambda: "ready" in log.read_text(), "konik dev is ready", 120, log.read_text)
-            yield port
-        finally:
-            process.terminate()
-
-
-@pytest.fixture(scope="module")
 def client(port):
     with SyncClient(f"127.0.0.1:{port}") as client:
         for each in (agree, expense, hurry, replace_card, pay_out, sign_up):
@@ -179,13 +165,6 @@ def call(page, method, **request):
     response = page.request.post(f"/littlehorse.LittleHorse/{method}", data=request)
     assert response.ok, response.text()
     return response.json()
-
-
-def opened(page, client, workflow, *arguments):
-    run = client.start(workflow, *arguments)
-    page.goto(f"/#/forms/{client.forms(run)[0].id}")
-    field(page, "I am").fill("ada")
-    return run
 
 
 def test_every_kind_of_field_gives_the_value_that_was_entered(page, client):

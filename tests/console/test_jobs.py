@@ -9,7 +9,7 @@ from playwright.sync_api import expect
 from konik.api.pb.bulk_job_pb2 import BulkJob, BulkJobIdList
 from konik.statemachine.registry import METHODS, MethodKind
 from tests.console.browsing import answer, look
-from tests.workflows.test_bulk_jobs import Shop
+from tests.workflows.bulk_jobs import Shop
 
 pytestmark = pytest.mark.slow
 

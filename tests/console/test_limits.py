@@ -5,18 +5,12 @@ from datetime import timedelta
 import pytest
 from playwright.sync_api import expect
 
-from konik.sdk import Event, Limit, SyncClient, task, workflow
+from konik.sdk import Limit, SyncClient, workflow
 from tests.console.browsing import answer, serious, take
 from tests.console.clusters import working
+from tests.console.limited_workflows import done, sync, unused
 
 HOSTILE = "<img src=x onerror=alert(1)>/acme"
-imports, done = Limit("imports", concurrent=1), Event("done", str)
-
-
-@workflow
-def sync(customer: str, priority: int = 0) -> None:
-    with imports(customer, priority=priority):
-        done.wait(customer)
 
 
 ledger = Limit("ledger", concurrent=1)
@@ -26,11 +20,6 @@ ledger = Limit("ledger", concurrent=1)
 def divide(parts: int) -> None:
     with ledger("acme"):
         done.wait(str(1 / parts))
-
-
-@task
-def unused() -> None:
-    pass
 
 
 @pytest.fixture(scope="module")

@@ -10,8 +10,9 @@ from tests.console import subscriptions
 from tests.console.browsing import answer, begin, look, refusal, step, take
 from tests.console.clusters import working
 from tests.console.subscriptions import CARD, calls, declined, locked
+from tests.durations import DAY
 from tests.polling import eventually
-from tests.workflows.switches.test_periods import DAY, chain, once
+from tests.workflows.switches.periods import chain, once
 
 pytestmark = pytest.mark.slow
 

@@ -18,8 +18,8 @@ from playwright.sync_api import Page, Route, expect
 from konik.sdk import SyncClient
 from konik.server.http.connect import EVENTS, JSON, SERVED
 from tests.console.browsing import PATHS, open_run
+from tests.console.limited_workflows import sync
 from tests.console.sample import SECRET, Approval, bill, refund
-from tests.console.test_limits import sync
 from tests.polling import eventually
 
 pytestmark = pytest.mark.slow

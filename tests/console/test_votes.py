@@ -13,7 +13,7 @@ from konik.server.cli.dev import HTTP_PORT_OFFSET
 from tests.console.browsing import answer, assert_address_keeps_list, assert_unchanged_dialog_changes_nothing, refusal
 from tests.console.documents import SEEN
 from tests.console.forms import DESKTOP, button, field, fill, look_at_both_widths
-from tests.console.test_forms import port as port
+from tests.console.forms import port as port
 
 pytestmark = pytest.mark.slow
 

@@ -9,9 +9,9 @@ from playwright.sync_api import expect
 from konik.sdk import SyncClient
 from tests.console.browsing import answer, look
 from tests.console.clusters import working
-from tests.console.test_limits import unused
+from tests.console.limited_workflows import unused
 from tests.workflows.webhooks.shop import buy, payment
-from tests.workflows.webhooks.test_listener import OTHER, SECRET, standard
+from tests.workflows.webhooks.signatures import OTHER, SECRET, standard
 
 HOSTILE = "<img src=x onerror=alert(1)>"
 

@@ -8,7 +8,9 @@ from konik.api.pb.task_run_pb2 import TaskRun
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.variable_pb2 import Variable
 from konik.api.pb.wf_run_pb2 import ThreadRun, WfRun
+from konik.statemachine.storage import keys
 from konik.testing.engine import Engine
+from tests.engine.workshop import Cluster
 
 
 def run_of(engine: Engine, id: str = "run") -> WfRun:
@@ -73,3 +75,7 @@ def variable(engine: Engine, name: str, thread: int = 0, id: str = "run") -> Var
     variable_id = VariableId(wf_run_id=WfRunId(id=id), thread_run_number=thread, name=name)
     found: Variable = engine.get("GetVariable", variable_id, Variable)
     return found.value
+
+
+def is_being_filled(cluster: Cluster) -> bool:
+    return cluster.view.first(keys.META + b"filling", keys.META + b"filling\xff") is not None

@@ -9,7 +9,6 @@ from littlehorse.workflow import WorkflowThread
 from konik.api.pb.bulk_job_pb2 import (
     BULK_JOB_COMPLETED,
     BULK_JOB_RUNNING,
-    BulkDeleteWfRun,
     BulkJob,
     BulkJobIdList,
     CreateBulkJobRequest,
@@ -17,22 +16,17 @@ from konik.api.pb.bulk_job_pb2 import (
     GetBulkJobRequest,
     SearchBulkJobRequest,
 )
-from konik.api.pb.enums_pb2 import COMPLETED, ERROR, HALTED, RUNNING
+from konik.api.pb.enums_pb2 import ERROR, HALTED, RUNNING
 from konik.api.pb.ids_pb2 import BulkJobId
 from konik.api.pb.internal_pb2 import Timer
-from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, StopWfRunRequest
 from konik.api.pb.security_pb2 import PutTenantRequest
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.testing.engine import Refused
+from tests.engine.bulk_deletions import deletion, ends_at_once, runs
 from tests.engine.workshop import Cluster
-
-LATEST = Timestamp(seconds=10_000_000)
-
-
-def ends_at_once(wf: WorkflowThread) -> None: ...
 
 
 def works(wf: WorkflowThread) -> None:
@@ -41,14 +35,6 @@ def works(wf: WorkflowThread) -> None:
 
 def waits(wf: WorkflowThread) -> None:
     wf.wait_for_event("go")
-
-
-def deletion(
-    name: str = "wf", status: int = COMPLETED, earliest: int = 0, latest: Timestamp = LATEST
-) -> BulkDeleteWfRun:
-    made = BulkDeleteWfRun(wf_spec_name=name, earliest_start=Timestamp(seconds=earliest), latest_start=latest)
-    made.wf_run_status = status
-    return made
 
 
 def create(cluster: Cluster, id: str = "job", **operation: Any) -> BulkJob:
@@ -60,11 +46,6 @@ def create(cluster: Cluster, id: str = "job", **operation: Any) -> BulkJob:
 def job_of(cluster: Cluster, id: str = "job") -> BulkJob:
     job: BulkJob = cluster.get("GetBulkJob", GetBulkJobRequest(id=BulkJobId(id=id)), BulkJob)
     return job
-
-
-def runs(cluster: Cluster, **criteria: Any) -> list[str]:
-    found = cluster.get("SearchWfRun", SearchWfRunRequest(**criteria), WfRunIdList)
-    return [id.id for id in found.results]
 
 
 def jobs(cluster: Cluster, **criteria: Any) -> list[str]:

@@ -16,8 +16,8 @@ from konik.statemachine import dedup
 from konik.statemachine.registry import METHODS
 from konik.testing.engine import NODE, NONCE
 from tests.engine import key_writes
+from tests.engine.counting_view import CountingView
 from tests.engine.reading import status_of
-from tests.engine.test_what_steps_touch import CountingView
 from tests.engine.workshop import Cluster, compiled, value
 
 pytestmark = pytest.mark.slow

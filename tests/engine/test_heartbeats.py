@@ -9,7 +9,6 @@ from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from tests.engine.invariants import check_far_timers
 from tests.engine.reading import attempts, status_of
-from tests.engine.test_checkpoints import begin
 from tests.engine.workshop import Cluster, value
 
 
@@ -38,7 +37,7 @@ def is_over(cluster: Cluster, task: ScheduledTask) -> bool:
 
 
 def test_each_heartbeat_begins_the_timeout_anew(baking: Cluster) -> None:
-    task = begin(baking)
+    task = baking.poll("bake")
     for _ in range(3):
         baking.wait(9)
         beat(baking, task)
@@ -50,7 +49,7 @@ def test_each_heartbeat_begins_the_timeout_anew(baking: Cluster) -> None:
 
 
 def test_a_task_with_heartbeats_ends_as_others_do(baking: Cluster) -> None:
-    task = begin(baking)
+    task = baking.poll("bake")
     baking.wait(5)
     beat(baking, task)
     baking.report(task, output=value(None))
@@ -59,11 +58,11 @@ def test_a_task_with_heartbeats_ends_as_others_do(baking: Cluster) -> None:
 
 
 def test_the_time_of_a_new_attempt_does_not_begin_with_an_old_heartbeat(baking: Cluster) -> None:
-    first = begin(baking)
+    first = baking.poll("bake")
     beat(baking, first)
     baking.fail(first)
     baking.wait(9)
-    second = begin(baking)
+    second = baking.poll("bake")
     assert is_over(baking, first)
     baking.wait(9)
     assert attempts(baking, "0-1") == ["TASK_FAILED", "TASK_RUNNING"]
@@ -73,7 +72,7 @@ def test_the_time_of_a_new_attempt_does_not_begin_with_an_old_heartbeat(baking: 
 
 
 def test_a_worker_hears_that_its_run_was_deleted(baking: Cluster) -> None:
-    task = begin(baking)
+    task = baking.poll("bake")
     beat(baking, task)
     baking.delete()
     assert is_over(baking, task)
@@ -81,7 +80,7 @@ def test_a_worker_hears_that_its_run_was_deleted(baking: Cluster) -> None:
 
 def test_a_timeout_that_is_far_off_can_begin_anew(cluster: Cluster) -> None:
     begun(cluster, timeout_s=2 * limits.TIMER_FAR_MS // 1000)
-    task = begin(cluster)
+    task = cluster.poll("bake")
     cluster.wait(60)
     beat(cluster, task)
     check_far_timers(cluster.view)

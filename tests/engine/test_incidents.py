@@ -2,10 +2,9 @@
 
 import pytest
 
-from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BulkJob, GetBulkJobRequest
-from konik.api.pb.enums_pb2 import COMPLETED, TASK_FAILED, TASK_PENDING
+from konik.api.pb.enums_pb2 import COMPLETED, TASK_PENDING
 from konik.api.pb.ids_pb2 import WfRunId
-from konik.api.pb.incidents_pb2 import Incident, IncidentList, ListIncidentsRequest, ResolveIncidentRequest
+from konik.api.pb.incidents_pb2 import Incident, IncidentList, ResolveIncidentRequest
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.runs_pb2 import TerminateWfRunRequest
 from konik.api.pb.security_pb2 import (
@@ -17,12 +16,12 @@ from konik.api.pb.security_pb2 import (
     ServerACL,
     ServerACLs,
 )
-from konik.api.pb.task_run_pb2 import LHTaskError
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.testing.engine import Refused
+from tests.engine.incidents import crash, fail_runs, finish, incidents, resolve
 from tests.engine.invariants import check_incidents
 from tests.engine.workshop import Cluster, works
 
@@ -36,36 +35,8 @@ def prepare(cluster):
     cluster.put_workflow(lambda thread: thread.execute("flaky", retries=3), "retried")
 
 
-def crash(cluster, task_def, message="row 1 is locked"):
-    cluster.report(cluster.poll(task_def), status=TASK_FAILED, error=LHTaskError(message=message))
-
-
-def fail_runs(cluster, count):
-    for number in range(count):
-        cluster.start(f"run-{number}")
-        crash(cluster, "work", f"row {number} is locked")
-
-
-def incidents(cluster, name=""):
-    return cluster.get("ListIncidents", ListIncidentsRequest(wf_spec_name=name), IncidentList)
-
-
 def summary(cluster):
     return [(each.wf_spec_name, each.state, each.step.label, each.wf_runs) for each in incidents(cluster).results]
-
-
-def resolve(cluster, incident, action):
-    request = ResolveIncidentRequest(wf_spec_name=incident.wf_spec_name, id=incident.id, action=action)
-    return cluster.call("ResolveIncident", request, BulkJob)
-
-
-def finish(cluster, job):
-    for _ in range(100):
-        cluster.wait(limits.BACKGROUND_PAUSE_MS / 1000)
-        job = cluster.get("GetBulkJob", GetBulkJobRequest(id=job.id), BulkJob)
-        if job.status == BULK_JOB_COMPLETED:
-            return job.incident_resolution
-    raise AssertionError("the job does not end")
 
 
 def test_a_failed_child_thread_is_listed_and_rescued_at_its_task(cluster):

@@ -16,6 +16,7 @@ from konik.statemachine.storage import keys, tables
 from konik.statemachine.version import KNOWN, Change
 from konik.statemachine.version.release import THIS, NewIndex
 from konik.testing.engine import Refused
+from tests.engine.reading import is_being_filled
 from tests.engine.workshop import Cluster
 
 LATER = KNOWN + 1
@@ -65,10 +66,6 @@ def go_on(cluster: Cluster, moment: int) -> None:
 
 def index(cluster: Cluster) -> dict[bytes, bytes]:
     return dict(cluster.view.scan(keys.INDEX, keys.after(keys.INDEX)))
-
-
-def is_being_filled(cluster: Cluster) -> bool:
-    return cluster.view.first(keys.META + b"filling", keys.META + b"filling\xff") is not None
 
 
 @pytest.mark.parametrize("name", INDEXES)

@@ -10,9 +10,9 @@ from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
 from konik.api.pb.scheduled_wf_run_pb2 import ScheduledWfRun
 from konik.api.pb.values_pb2 import VariableValue
 from tests.engine.invariants import check_indexes
+from tests.engine.migration_plans import WAIT, apply, plan
 from tests.engine.reading import node_run, task_run, variable
-from tests.engine.test_migrations import WAIT, apply, plan
-from tests.engine.test_structs import ADDRESS, PERSON
+from tests.engine.struct_defs import ADDRESS, PERSON
 from tests.engine.workshop import Cluster, struct, value
 
 SECRET, MASK = "hunter2", value("*****")

@@ -10,69 +10,24 @@ from konik.api.pb.metadata_requests_pb2 import (
     ApplyWorkflowMigrationPlanRequest,
     DeleteWfSpecRequest,
     DeleteWorkflowMigrationPlanRequest,
-    MigrateWfSpecRequest,
     PutWorkflowMigrationPlanRequest,
 )
 from konik.api.pb.queries_pb2 import (
-    SearchWfRunRequest,
     SearchWorkflowMigrationPlanRequest,
-    WfRunIdList,
     WorkflowMigrationPlanIdList,
 )
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, ResumeWfRunRequest, RunWfRequest, StopWfRunRequest
-from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.pb.workflow_migration_pb2 import WorkflowMigrationPlan
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.testing.engine import Refused
 from tests.engine.invariants import check_indexes
+from tests.engine.migration_plans import WAIT, apply, found, migrate_all, plan, working
+from tests.engine.migration_plans import shop as shop
 from tests.engine.reading import history, node_run, node_status, run_of, status_of, thread, variable
-from tests.engine.test_narrow_permissions import go_on_as_clerk
 from tests.engine.workshop import Cluster, value
-
-WAIT = "1-paid-EXTERNAL_EVENT"
-
-
-def waiting(thread: WorkflowThread) -> None:
-    thread.wait_for_event("paid")
-    thread.execute("old")
-
-
-def working(thread: WorkflowThread) -> None:
-    thread.declare_str("note", default_value="none")
-    thread.execute("new")
-
-
-@pytest.fixture
-def shop(cluster: Cluster) -> Cluster:
-    """Version 0.0 waits for an event, 0.1 does a task instead."""
-    cluster.put_event_def("paid")
-    for name in ("old", "new"):
-        cluster.put_task_def(name)
-    cluster.put_workflow(waiting)
-    cluster.start()
-    cluster.put_workflow(working)
-    return cluster
-
-
-def plan(name: str = "plan", revision: int = 1, **nodes: str) -> PutWorkflowMigrationPlanRequest:
-    """From 0.0 to that revision, for the entrypoint."""
-    request = PutWorkflowMigrationPlanRequest(name=name, old_wfSpec=WfSpecId(name="wf"), revision=revision)
-    way = request.thread_migrations["entrypoint"]
-    way.new_thread_name = "entrypoint"
-    for old, new in (nodes or {WAIT: "1-new-TASK"}).items():
-        way.node_migrations[old].new_node_name = new
-    return request
-
-
-def apply(cluster: Cluster, to: str = "run", by: str = "plan", **variables: Any) -> WfRun:
-    request = ApplyWorkflowMigrationPlanRequest(id=WorkflowMigrationPlanId(name=by), wfRun_id=WfRunId(id=to))
-    for name, of in variables.items():
-        assignment = request.migration_vars_by_thread["entrypoint"].var_assignment_by_var_name[name]
-        assignment.literal_value.CopyFrom(value(of))
-    run: WfRun = cluster.call("ApplyWorkflowMigrationPlan", request, WfRun)
-    return run
+from tests.security.principals import go_on_as_clerk
 
 
 def test_a_thread_that_waits_goes_on_in_the_new_version(shop: Cluster) -> None:
@@ -85,11 +40,6 @@ def test_a_thread_that_waits_goes_on_in_the_new_version(shop: Cluster) -> None:
     assert not shop.event("paid").claimed
     shop.do("new")
     assert status_of(shop) == "COMPLETED"
-
-
-def found(cluster: Cluster, **wanted: Any) -> list[str]:
-    request = SearchWfRunRequest(wf_spec_name="wf", wf_spec_major_version=0, **wanted)
-    return [id.id for id in cluster.get("SearchWfRun", request, WfRunIdList).results]
 
 
 def test_a_run_that_has_moved_is_found_under_its_new_version_alone(shop: Cluster) -> None:
@@ -294,16 +244,6 @@ def test_plans_stay_as_they_are_and_are_found(shop: Cluster) -> None:
 
 
 ALL = WorkflowMigrationPlanId(name="wf-0-0-to-0-1")
-
-
-def migrate_all(cluster: Cluster, revision: int = 1, to: str = "1-new-TASK") -> WfSpec:
-    request = MigrateWfSpecRequest(old_wf_spec=WfSpecId(name="wf"))
-    request.migration.new_revision = revision
-    way = request.migration.thread_spec_migrations["entrypoint"]
-    way.new_thread_spec_name = "entrypoint"
-    way.node_migrations[WAIT].new_node_name = to
-    spec: WfSpec = cluster.call("MigrateWfSpec", request, WfSpec)
-    return spec
 
 
 def start_old(cluster: Cluster, id: str) -> None:

@@ -8,20 +8,13 @@ from konik.api.pb.bulk_job_pb2 import CreateBulkJobRequest
 from konik.api.pb.ids_pb2 import MetricWindowId
 from konik.api.pb.metrics_pb2 import MetricWindow
 from konik.api.pb.run_requests_pb2 import ScheduleWfRequest
-from konik.api.pb.security_pb2 import ACL_TASK, ACL_WORKFLOW, ALL_ACTIONS, PutPrincipalRequest, ServerACL, ServerACLs
+from konik.api.pb.security_pb2 import ACL_TASK, ALL_ACTIONS, PutPrincipalRequest, ServerACL, ServerACLs
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.statemachine.rejection import Code
 from konik.testing.engine import Refused
-from tests.engine.test_bulk_jobs import deletion, ends_at_once
+from tests.engine.bulk_deletions import deletion, ends_at_once
 from tests.engine.workshop import Cluster, compiled
-
-
-def go_on_as_clerk(cluster: Cluster, action: Any = ALL_ACTIONS, **names: str) -> None:
-    """Who may do that with workflows, and nothing else."""
-    acl = ServerACL(resources=[ACL_WORKFLOW], allowed_actions=[action], **names)
-    cluster.call("PutPrincipal", PutPrincipalRequest(id="clerk", global_acls=ServerACLs(acls=[acl])))
-    cluster.principal = "clerk"
-
+from tests.security.principals import go_on_as_clerk
 
 WITH_IDS = {
     "ScheduleWf": lambda id, name: ScheduleWfRequest(id=id, wf_spec_name=name, cron_expression="0 0 * * *"),

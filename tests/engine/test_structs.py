@@ -17,16 +17,8 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.rejection import Code
 from konik.testing.engine import Refused
 from tests.engine.reading import attempts, last_failure, status_of, task_run, variable
+from tests.engine.struct_defs import ADDRESS, PERSON
 from tests.engine.workshop import Cluster, fields, struct, value
-
-ADDRESS = "fields { key: 'city' value { field_type { primitive_type: STR } } }"
-PERSON = """
-    fields { key: 'name' value { field_type { primitive_type: STR } } }
-    fields { key: 'ssn' value { field_type { primitive_type: STR masked: true } is_nullable: true } }
-    fields { key: 'home' value { field_type { struct_def_id { name: 'address' version: -1 } } is_nullable: true } }
-    fields { key: 'visits' value { field_type { primitive_type: INT } default_value { int: 1 } } }
-"""
-
 
 ADA = struct("person", name="Ada", ssn="1815", home=struct("address", city="London"))
 

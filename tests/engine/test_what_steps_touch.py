@@ -2,7 +2,7 @@
 
 import gc
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from types import FrameType
 from typing import Any, NamedTuple
 
@@ -18,32 +18,9 @@ from konik.api.pb.run_requests_pb2 import StopWfRunRequest
 from konik.api.pb.workflow_event_pb2 import WorkflowEvent
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import node_run_part, task_run_part, workflow_event_key
-from konik.testing.engine import MemoryView
+from tests.engine.counting_view import CountingView
 from tests.engine.reading import status_of, thread
 from tests.engine.workshop import Cluster
-
-
-class CountingView(MemoryView):
-    """Counts the keys that are read and written."""
-
-    reads = writes = 0
-
-    def get(self, key: bytes) -> bytes | None:
-        self.reads += 1
-        return super().get(key)
-
-    def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
-        for pair in super().scan(start, stop):
-            self.reads += 1
-            yield pair
-
-    def put(self, key: bytes, value: bytes) -> None:
-        self.writes += 1
-        super().put(key, value)
-
-    def delete(self, key: bytes) -> None:
-        self.writes += 1
-        super().delete(key)
 
 
 class Cost(NamedTuple):

@@ -11,8 +11,8 @@ from konik.sdk.client.async_client import Client
 from konik.sdk.client.sync_client import SyncClient, SyncRun, SyncSchedule
 from konik.sdk.resources.runs import Run
 from konik.sdk.resources.schedules import Schedule
+from tests.unit.sdk.cli.command_tree import COMMANDS, KONIK
 from tests.unit.sdk.cli.terminal import konik
-from tests.unit.sdk.cli.test_errors import COMMANDS, KONIK
 
 ROOT = Path(__file__).parents[2]
 PAGE = ROOT / "docs/reference/actions.md"

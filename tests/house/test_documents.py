@@ -1,16 +1,15 @@
 """The reference is what the code says, and the site of the documents can be built: every link leads somewhere."""
 
-import ast
 import re
 import runpy
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 import konik.sdk
+from tests.house.source_texts import texts
 
 ROOT = Path(__file__).parents[2]
 
@@ -79,14 +78,3 @@ def test_the_messages_of_troubleshooting_are_those_that_people_see() -> None:
     }
     assert len(messages) > 15
     assert [message for message in messages if not any(message in text for text in said)] == []
-
-
-def texts(room: Path) -> Iterator[str]:
-    """What the modules of a room say, and the names of what the API has; what is put into a text is left out."""
-    for module in room.rglob("*.py"):
-        for node in ast.walk(ast.parse(module.read_text())):
-            if isinstance(node, ast.Constant) and isinstance(node.value, str):
-                yield node.value
-            elif isinstance(node, ast.JoinedStr):
-                yield "".join(str(part.value) if isinstance(part, ast.Constant) else "…" for part in node.values)
-    yield from (contract.read_text() for contract in room.rglob("*.proto"))

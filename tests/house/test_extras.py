@@ -3,21 +3,18 @@
 import re
 import subprocess
 import sys
-import tomllib
 from importlib import metadata
 
 import grimp
 import pytest
-from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 import konik.testing
 from konik.bench.cluster import DEV_PORT_OFFSETS
-from tests.house.test_wheel import PINS, ROOT, required
-from tests.house.test_wheel import wheel as wheel
+from tests.house.distribution import PINS, PROJECT, ROOT, declared
+from tests.house.distribution import wheel as wheel
 from tests.ports import free_ports
 
-PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 PACKAGES = [
     f"konik.{name}" for name in "api httpclient objectstore statemachine cluster sdk server bench testing".split()
 ]
@@ -46,13 +43,6 @@ OPTIONAL = {
     "littlehorse": ("server",),  # `konik bench` uses LittleHorse's client on request.
 }
 """The modules that Konik imports only when they are needed, with the extras that may lack them."""
-
-
-def declared(extra):
-    """The distributions that pyproject.toml installs for the extra, with those that they need."""
-    needed = [Requirement(line) for line in PROJECT["dependencies"] + PROJECT["optional-dependencies"].get(extra, [])]
-    names = {name for each in needed for name in (each.name, *required(each.name, frozenset(each.extras)))}
-    return set(map(canonicalize_name, names))
 
 
 @pytest.mark.slow

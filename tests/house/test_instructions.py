@@ -7,8 +7,8 @@ import pytest
 
 import konik.sdk
 import konik.testing
-from tests.house.test_documents import ROOT, texts
-from tests.unit.sdk.cli.test_errors import COMMANDS
+from tests.house.source_texts import ROOT, texts
+from tests.unit.sdk.cli.command_tree import COMMANDS
 
 FLAGS_OF_OTHERS = {"--data-binary", "--init", "--lazy-apps"}
 """Flags of curl, Docker and uWSGI."""

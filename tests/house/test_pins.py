@@ -8,7 +8,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from tests.house.test_extras import declared
+from tests.house.distribution import declared
 
 ROOT = Path(__file__).parents[2]
 

@@ -10,13 +10,11 @@ from pathlib import Path
 
 import pytest
 from _pytest.config import _iter_rewritable_modules
-from packaging.requirements import Requirement
 
 from konik.bench.cluster import DEV_PORT_OFFSETS
+from tests.house.distribution import PINS, required
+from tests.house.distribution import wheel as wheel
 from tests.ports import free_ports
-
-ROOT = Path(__file__).parents[2]
-PINS = ROOT / "tests" / "requirements"
 
 SHORT_SUITE = """
 import sys
@@ -49,33 +47,6 @@ assert type(theirs) is not type(ours)
 assert theirs.SerializeToString(deterministic=True) == ours.SerializeToString(deterministic=True), f"{theirs}{ours}"
 print("both say the same")
 """
-
-
-@pytest.fixture(scope="module")
-def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("wheel")
-    source = folder / "source"
-    tracked = subprocess.run(
-        ["git", "ls-files", "-co", "--exclude-standard", "-z"], cwd=ROOT, capture_output=True, check=True
-    ).stdout.split(b"\0")
-    for name in filter(None, tracked):
-        place = source / name.decode()
-        if (ROOT / name.decode()).is_file():
-            place.parent.mkdir(parents=True, exist_ok=True)
-            place.write_bytes((ROOT / name.decode()).read_bytes())
-    subprocess.run([sys.executable, "-m", "build", "-q", "--no-isolation", "--wheel", "-o", folder, source], check=True)
-    (built,) = folder.glob("*.whl")
-    return built
-
-
-def required(name: str, extras: frozenset[str] = frozenset()) -> set[str]:
-    """The distributions that one needs with these extras, and those that they need, by what is declared."""
-    found = set()
-    for line in metadata.requires(name) or ():
-        needed = Requirement(line)
-        if needed.marker is None or any(needed.marker.evaluate({"extra": extra}) for extra in {"", *extras}):
-            found |= {needed.name} | required(needed.name, frozenset(needed.extras))
-    return found
 
 
 def installed(wheel: Path, folder: Path, *extras: str) -> Path:

@@ -1,6 +1,5 @@
 """The Helm chart: its values and their schema, and what it renders, by the schemas of three versions of Kubernetes."""
 
-import json
 import re
 import subprocess
 from pathlib import Path
@@ -14,8 +13,8 @@ import yaml
 from konik.cluster.replica.replica import DRAIN_SECONDS_MAX, TRANSFER_SECONDS_MAX
 from konik.server.process import GRACE_SECONDS
 from tests import programs
+from tests.kubernetes.chart import CHART, SCHEMA
 
-CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"
 VERSIONS = ("1.32", "1.33", "1.34")
 """Of Kubernetes."""
 OF_OTHERS = ("cert-manager.io", "monitoring.coreos.com")
@@ -23,7 +22,6 @@ OF_OTHERS = ("cert-manager.io", "monitoring.coreos.com")
 
 VALUES = yaml.safe_load((CHART / "values.yaml").read_text())
 README = (CHART / "README.md").read_text()
-SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 FILES = [None, *sorted((CHART / "ci").glob("*.yaml"))]
 
 

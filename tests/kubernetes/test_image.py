@@ -14,7 +14,7 @@ import pytest
 
 from tests.polling import eventually
 from tests.ports import free_ports
-from tests.processes.test_container import documented
+from tests.processes.documents import documented
 
 ROOT = Path(__file__).parents[2]
 IMAGE = "localhost/konik-test:1"

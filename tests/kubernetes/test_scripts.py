@@ -4,33 +4,19 @@ import asyncio
 import os
 import runpy
 import subprocess
-import sys
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from konik.cluster.data_directory import has_data_directory
 from konik.cluster.peers import removal
+from tests.kubernetes.chart import BACKUP, FILES, restore
 from tests.processes.server_processes import Cluster
 from tests.releases.history import release
 from tests.unit.cluster.recovery.backup_making import backup_of, state
 
-FILES = Path(__file__).parents[2] / "deploy" / "helm" / "konik" / "files"
-BACKUP, OTHER = "konik-20260101T000000000000Z.backup", "konik-20260102T000000000000Z.backup"
+OTHER = "konik-20260102T000000000000Z.backup"
 NOBODY = "127.0.0.1:1"
-
-
-def restore(volume, name=BACKUP, **variables):
-    settings = {
-        "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
-        "KONIK_NODE": "n1",
-        "KONIK_CLUSTER_ID": "new",
-        "KONIK_DATA_DIR": str(volume / "data"),
-        "KONIK_MEMBERS": '{"n1": {"peer": "127.0.0.1:1", "client": "127.0.0.1:2"}}',
-    }
-    command = ["sh", "-ec", (FILES / "restore.sh").read_text(), "restore", str(volume.parent), name]
-    return subprocess.run(command, env=settings | variables, capture_output=True, text=True)
 
 
 @pytest.fixture

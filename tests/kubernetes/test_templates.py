@@ -2,8 +2,6 @@
 
 import json
 import shutil
-import subprocess
-from pathlib import Path
 
 import pytest
 import yaml
@@ -11,42 +9,14 @@ import yaml
 from konik.cluster.config.address import Address
 from konik.cluster.partitions.layout import peer_address
 from konik.statemachine.topology.routing import PARTITIONS_MAX
-from tests import programs
+from tests.kubernetes.chart import BACKUP, CERT_MANAGER, CHART, VOLUME, pod, pods, render, template
 from tests.releases.history import release
 
 pytestmark = pytest.mark.slow
 
-CHART = Path(__file__).parents[2] / "deploy" / "helm" / "konik"
-BACKUP = "konik-20260101T000000000000Z.backup"
-VOLUME = {"persistentVolumeClaim": {"claimName": "backups"}}
-CERT_MANAGER = {"source": "certManager", "certManager": {"nodes": {"name": "a"}, "clients": {"name": "b"}}}
 NIGHTLY = {"schedule": "@daily", "continuous": True, "verifySchedule": "@daily", "place": "s3://backups/konik"}
 FILES = {"http_files": "s3://example/konik"}
 PUBLIC_KEYS = ["age1" + 58 * letter for letter in "qp"]
-
-
-def template(values, *flags, chart=CHART):
-    programs.require("helm")
-    command = ["helm", "template", "konik", str(chart), "--namespace", "work", "--values", "-", *flags]
-    return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True)
-
-
-def render(*flags, chart=CHART, **values):
-    """The objects by kind and name."""
-    done = template(values, *flags, chart=chart)
-    assert done.returncode == 0, done.stderr
-    documents = yaml.load_all(done.stdout, yaml.CSafeLoader)
-    return {(each["kind"], each["metadata"]["name"]): each for each in documents if each}
-
-
-def pod(owner):
-    spec = owner["spec"].get("jobTemplate", owner)["spec"]
-    return spec.get("template", owner)
-
-
-def pods(objects):
-    owners = "StatefulSet", "Deployment", "Job", "CronJob", "Pod"
-    return [pod(each) for (kind, _), each in objects.items() if kind in owners]
 
 
 @pytest.mark.parametrize(

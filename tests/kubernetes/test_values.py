@@ -19,8 +19,7 @@ from konik.api.inputs.times import parse_time
 from konik.cluster.config import load
 from konik.sdk.cli.arguments import prepared
 from konik.sdk.cli.main import app
-from tests.kubernetes.test_chart import SCHEMA
-from tests.kubernetes.test_templates import BACKUP, CERT_MANAGER, VOLUME, pods, render
+from tests.kubernetes.chart import BACKUP, CERT_MANAGER, SCHEMA, VOLUME, pods, render
 
 KEY = "age12ps9z6zgxxqkaeetmzkkzsxp6kkhq5fajjmxptc2d839lz6p5u5q89ggpt"
 TAKE = {"backup.schedule": "@daily", "backup.volume": VOLUME}

@@ -9,6 +9,7 @@ from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Version, replayed
 from tests.migrations.edits import Edit
 from tests.migrations.programs import DEFINITIONS, HEADER
+from tests.migrations.written_cases import moved, version
 
 pytestmark = pytest.mark.slow
 
@@ -336,12 +337,6 @@ CASES = {
 STAYING = [name for name in CASES if name.startswith("a failed")]
 
 
-def version(body, options):
-    tasks = f"{DEFINITIONS['flaky']}\n{DEFINITIONS['slow']}\n"
-    tasks += 'hourly = Limit("hourly", concurrent=2, rate=Rate(1, per=timedelta(hours=1), burst=1))\n'
-    return Version(f"{HEADER}{tasks}@workflow({options})\ndef flow(key: str) -> None:\n{indent(body, '    ')}\n")
-
-
 @pytest.mark.parametrize("name", CASES)
 def test_a_run_moves_rightly_or_stays(name):
     *bodies, script = CASES[name]
@@ -389,14 +384,6 @@ def test_an_exit_at_which_a_handler_has_failed_has_the_result_of_the_new_code():
     comparison = replayed(Case(versions, script), [KEY], scripts.close)
     assert [violation for _, violation in comparison.failures] == []
     assert comparison.counts["moved"] == 1
-
-
-def moved(versions, *script):
-    """Returns the cluster at the end of a script in which the run has moved rightly."""
-    comparison = replayed(Case(tuple(versions), script), [KEY], lambda cluster: None)
-    assert [violation for _, violation in comparison.failures] == []
-    assert comparison.counts["moved"] == 1
-    return comparison.cluster
 
 
 @pytest.mark.parametrize("holds", ["", "hold_failures=timedelta(hours=1)"])

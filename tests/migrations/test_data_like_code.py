@@ -11,7 +11,7 @@ from konik.statemachine import version
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.plan.value_flows import Source
 from konik.testing import Cluster
-from tests.workflows.test_language_versions import cluster_of_version
+from tests.earlier_versions import cluster_of_version
 
 TYPED = version.TYPED_ANALYSES.version
 

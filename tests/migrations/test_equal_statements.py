@@ -5,7 +5,7 @@ import pytest
 from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, replayed
-from tests.migrations.test_cases import moved, version
+from tests.migrations.written_cases import moved, version
 
 QUEUED = "total = slow.options(queue='gpu')(1)"
 

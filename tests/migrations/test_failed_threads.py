@@ -5,49 +5,24 @@ from textwrap import indent
 
 import pytest
 
-from tests.migrations import scripts
-from tests.migrations.cluster import KEY, MOVE
-from tests.migrations.comparison import Case, Version, replayed
-from tests.migrations.test_cases import version
+from tests.migrations.written_cases import HANDLER, counts, guarded
 from tests.samples import sample
 
 pytestmark = pytest.mark.slow
 
 BRANCH = "def branch() -> None:"
-HANDLER = "@interrupt(poked, pauses=False)\ndef on_poked(content: str) -> None:"
 THREADS = {
     "failed branch": (BRANCH, "flaky(2)", "with parallel():\n    branch()\n    slow(1)"),
     "cancelled branch": (BRANCH, "own.wait(key)", "with parallel():\n    branch()\n    slow(1)\n    flaky(2)"),
     "failed handler": (HANDLER, "flaky(2)", "slow(1)\nown.wait(key)"),
 }
 """The head of a thread, its step, and the code of its parent, which raises the failure once `slow` has reported."""
-DEFINED = """\
-@dataclass
-class Approval:
-    text: str
-@workflow
-def child(key: str) -> None:
-    sleep(timedelta(minutes=10))
-@workflow"""
 COUNTING = "finally: count += 1"
-
-
-def guarded(body, clause):
-    return f"try:\n{indent(body, '    ')}\n{clause}" if clause else body
 
 
 def code(thread, clause, outer="except Exception:\n    paid.wait(key)\n    note(str(count))"):
     head, step, parent = THREADS[thread]
     return f"count = 0\n{head}\n    nonlocal count\n{indent(guarded(step, clause), '    ')}\n{guarded(parent, outer)}"
-
-
-def counts(old, new, *script):
-    script = *[(60, "interrupt", "poked", "first")] * (HANDLER in old), *script, (300, MOVE)
-    versions = tuple(Version(version(each, "").source.replace("@workflow", DEFINED)) for each in (old, new))
-    comparison = replayed(Case(versions, script), [KEY], scripts.close)
-    assert [violation for _, violation in comparison.failures] == []
-    assert comparison.counts["cases"] == 1
-    return comparison.counts
 
 
 @pytest.mark.parametrize("thread", THREADS)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.migrations.test_failed_threads import counts
+from tests.migrations.written_cases import counts
 from tests.samples import sample
 
 POKE, REPORT = (60, "interrupt", "nudged", "first"), (120, "report")

@@ -6,7 +6,7 @@ from konik.api.pb.repairs_pb2 import RepairAction
 from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE, ROOT, Cluster, compiled
 from tests.migrations.comparison import Case, replayed
-from tests.migrations.test_cases import version
+from tests.migrations.written_cases import version
 
 pytestmark = pytest.mark.slow
 

@@ -5,7 +5,7 @@ import pytest
 from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Version, replayed
-from tests.migrations.test_cases import version
+from tests.migrations.written_cases import version
 from tests.samples import sample
 
 LIMITS = 'gate, barrier = Limit("gate", concurrent=0), Limit("barrier", concurrent=0)\n'

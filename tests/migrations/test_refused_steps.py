@@ -5,8 +5,7 @@ import pytest
 from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, Version, replayed
-from tests.migrations.test_cases import version
-from tests.migrations.test_failed_threads import DEFINED, guarded
+from tests.migrations.written_cases import DEFINED, guarded, version
 from tests.samples import sample
 
 LATE = """\

@@ -5,7 +5,7 @@ import pytest
 from tests.migrations import laws, scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, replayed
-from tests.migrations.test_cases import version
+from tests.migrations.written_cases import version
 
 
 def test_the_twin_gets_a_rewind_whose_repetition_was_refused():

@@ -8,7 +8,7 @@ from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, replayed
 from tests.migrations.edits import Edit
-from tests.migrations.test_cases import moved, version
+from tests.migrations.written_cases import moved, version
 
 
 @pytest.mark.parametrize("ending", ["note(key)", "total = 2\nnote(str(total))"])

@@ -5,7 +5,7 @@ import pytest
 from tests.migrations import scripts
 from tests.migrations.cluster import KEY, MOVE
 from tests.migrations.comparison import Case, replayed
-from tests.migrations.test_cases import version
+from tests.migrations.written_cases import version
 
 HANDLER = "@interrupt(poked, pauses=False)\ndef on_poked(content: str) -> None:\n    slow(1)\n    note(content)\n"
 

@@ -9,7 +9,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from konik.sdk import Limit, SyncClient, sleep, workflow
 from tests.operations.machines import Machines, blocks
-from tests.operations.test_health_runbooks import PATIENT, addresses, configure, page
+from tests.operations.runbooks import PATIENT, addresses, configure, page
 from tests.polling import eventually
 
 pytestmark = pytest.mark.slow

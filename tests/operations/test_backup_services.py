@@ -1,24 +1,16 @@
 """The commands of the systemd unit and of the chart keep a continuous backup, which the chart's script restores."""
 
-import json
-import os
 import re
-import subprocess
-import sys
-from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
 
 from konik.cluster.data_directory import has_data_directory
 from konik.sdk.admin.encryption import is_encrypted, new_key
-from tests.kubernetes.test_scripts import FILES, restore
+from tests.kubernetes.chart import FILES, restore
+from tests.operations.services import PROGRAMS, SYSTEMD, latest_time, running
 from tests.polling import eventually
+from tests.processes.commands import konik
 from tests.processes.server_processes import Cluster
-from tests.processes.test_backup import konik
-
-SYSTEMD = Path(__file__).parents[2] / "deploy" / "systemd"
-PROGRAMS = Path(sys.executable).parent
 
 
 def of_the_unit(place, server, unit="konik-backup.service"):
@@ -30,20 +22,6 @@ def of_the_unit(place, server, unit="konik-backup.service"):
 
 def of_the_chart(place, server):
     return ["sh", FILES / "backup.sh", place, "--follow", "--keep=7d", "--base-every=1d", f"--server={server}"]
-
-
-@contextmanager
-def running(command, programs):
-    with subprocess.Popen(command, env=os.environ | {"PATH": f"{programs}:{os.environ['PATH']}"}) as process:
-        try:
-            yield process
-        finally:
-            process.terminate()
-
-
-def latest_time(place):
-    listed = subprocess.run([PROGRAMS / "konik", "backups", "list", place, "--output", "json"], capture_output=True)
-    return next((json.loads(line)["to"] for line in reversed(listed.stdout.splitlines())), None)
 
 
 @pytest.mark.slow

@@ -7,7 +7,7 @@ from konik.sdk.client.environment import from_environment
 from konik.sdk.errors import RequestError
 from konik.server.pki import ca
 from tests.operations.machines import Machines, blocks
-from tests.operations.test_health_runbooks import addresses, page
+from tests.operations.runbooks import addresses, page
 from tests.polling import eventually
 from tests.processes.health import health
 from tests.processes.published_client import PublishedClient

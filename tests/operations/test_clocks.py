@@ -3,7 +3,7 @@
 import pytest
 
 from tests.chaos import stepped_server
-from tests.operations.test_health_runbooks import PARTITIONED, START_SECONDS_MAX, Stepped, addresses, configure
+from tests.operations.runbooks import PARTITIONED, START_SECONDS_MAX, Stepped, addresses, configure
 from tests.polling import eventually
 from tests.processes.health import until_problems
 from tests.processes.server_processes import replicas_of

@@ -10,10 +10,10 @@ from konik.api.pb.security_pb2 import PutTenantRequest, Tenant
 from konik.sdk import SettingError, SyncClient
 from konik.sdk.client.tenant_watch import for_every_tenant
 from konik.testing import Cluster as Kit
-from tests.operations.test_backup_services import PROGRAMS, SYSTEMD, running
+from tests.operations.services import PROGRAMS, SYSTEMD, running
 from tests.polling import eventually
+from tests.processes.commands import done
 from tests.processes.server_processes import Cluster
-from tests.processes.test_backup import done
 
 
 @pytest.mark.slow

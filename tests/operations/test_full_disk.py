@@ -16,7 +16,7 @@ from littlehorse.model import DeleteWfRunRequest, LHStatus, RunWfRequest, WfRunI
 from littlehorse.workflow import WorkflowThread
 
 from tests.operations.machines import Machines, blocks
-from tests.operations.test_health_runbooks import PARTITIONED, addresses, configure
+from tests.operations.runbooks import PARTITIONED, addresses, configure
 from tests.polling import eventually
 from tests.processes.health import health, until_problems
 from tests.processes.published_client import PublishedClient, value

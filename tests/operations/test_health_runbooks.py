@@ -6,8 +6,6 @@ import shutil
 import signal
 import sys
 import time
-import urllib.error
-import urllib.request
 from collections.abc import Iterator
 from datetime import timedelta
 from pathlib import Path
@@ -23,6 +21,16 @@ from tests.chaos import stepped_server
 from tests.chaos.network import Network
 from tests.chaos.privileges import permitted_or_skipped
 from tests.operations.machines import Machines, blocks
+from tests.operations.runbooks import (
+    PARTITIONED,
+    PATIENT,
+    PEER_PORT,
+    START_SECONDS_MAX,
+    Stepped,
+    addresses,
+    configure,
+    page,
+)
 from tests.polling import eventually
 from tests.processes.health import until_problems
 from tests.processes.partitioned import children_of
@@ -31,10 +39,6 @@ from tests.releases.history import release
 pytestmark = pytest.mark.slow
 
 NAMES = ("konik-1", "konik-2", "konik-3", "konik-4")
-PEER_PORT, HTTP_PORT = 2011, 1822
-PATIENT = "min_election_timeout_s = 0.75\nmax_election_timeout_s = 1.5\n"
-PARTITIONED = f"partitions = 2\n{PATIENT}"
-START_SECONDS_MAX = 120.0
 DAY = timedelta(days=1)
 
 IMPATIENT = """
@@ -48,15 +52,6 @@ IMPATIENT_SERVER = (sys.executable, "-P", "-c", IMPATIENT, "server")
 
 Without `-P`, a release's interpreter would find the checkout's entry points in the working directory.
 """
-
-
-def addresses(machines: Machines) -> list[str]:
-    return [node.client for node in machines.running]
-
-
-def configure(machines: Machines, change) -> None:
-    for node in machines.nodes.values():
-        node.configuration.write_text(change(node.configuration.read_text()))
 
 
 def runbooks(machines: Machines, *problems: str) -> dict[str, str]:
@@ -118,19 +113,6 @@ def test_missing_vote(tmp_path: Path) -> None:
         until_problems(addresses(machines))
 
 
-class Stepped(Machines):
-    """Machines with clocks of their own, which `chronyc makestep` sets right."""
-
-    def clock(self, name: str) -> stepped_server.ClockStep:
-        return stepped_server.ClockStep(self.directory / f"{name}.clock")
-
-    def type(self, line: str, name: str = "konik-1") -> str:
-        if line != "chronyc makestep":
-            return super().type(line, name)
-        self.clock(name).seconds = 0.0
-        return ""
-
-
 def test_wrong_clock(tmp_path: Path) -> None:
     with Stepped(tmp_path) as machines:
         for name, node in machines.nodes.items():
@@ -169,16 +151,6 @@ def is_serving(machines: Machines, name: str) -> bool:
 
 def readiness(machines: Machines, name: str) -> tuple[int, str]:
     return page(machines, name, "/readyz")
-
-
-def page(machines: Machines, name: str, path: str) -> tuple[int, str]:
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        answer = direct.open(f"http://{machines.host(name)}:{HTTP_PORT}{path}", timeout=10)
-    except urllib.error.HTTPError as refusal:
-        answer = refusal
-    with answer:
-        return answer.status, answer.read().decode()
 
 
 def test_unreachable_link(tmp_path: Path, network: Network) -> None:

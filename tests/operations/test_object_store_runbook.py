@@ -5,7 +5,7 @@ import pytest
 
 from tests.mock_s3 import LOCATION, MockS3
 from tests.operations.machines import Machines, blocks
-from tests.operations.test_health_runbooks import HTTP_PORT, addresses, configure, page
+from tests.operations.runbooks import HTTP_PORT, addresses, configure, page
 from tests.polling import eventually
 from tests.processes.health import health
 from tests.s3_server import use_s3

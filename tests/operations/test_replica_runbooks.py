@@ -8,7 +8,7 @@ import pytest
 
 from konik.api.pb.cluster_pb2 import NodeStatus
 from tests.operations.machines import UNIT, Machines, blocks
-from tests.operations.test_runbooks import KEPT, PARTITIONS_SECONDS_MAX, nothing_is_lost
+from tests.operations.runbooks import KEPT, PARTITIONS_SECONDS_MAX, nothing_is_lost
 from tests.polling import eventually
 from tests.processes.partitioned import children_of, wait_for_exit
 from tests.processes.published_client import PublishedClient

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from littlehorse.model import GetLatestWfSpecRequest, LHStatus, RunWfRequest
+from littlehorse.model import LHStatus, RunWfRequest
 
 from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.sdk import SyncClient, task
@@ -17,6 +17,7 @@ from konik.server.pki import ca
 from tests.chaos.network import Network
 from tests.chaos.privileges import permitted_or_skipped
 from tests.operations.machines import PROGRAMS, Machines, blocks
+from tests.operations.runbooks import KEPT, PARTITIONS_SECONDS_MAX, nothing_is_lost
 from tests.polling import eventually
 from tests.processes import defective_server
 from tests.processes.health import health
@@ -24,8 +25,6 @@ from tests.processes.partitioned import children_of, wait_for_exit
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER
 
-KEPT = "kept"
-PARTITIONS_SECONDS_MAX = 180.0
 PARTITIONED = "partitions = 3\nmin_election_timeout_s = 1.5\nmax_election_timeout_s = 3.0\n"
 """Twelve processes may share two cores with other tests, so elections wait longer."""
 
@@ -38,12 +37,6 @@ def machines(tmp_path: Path) -> Iterator[Machines]:
         with PublishedClient(machines.nodes["konik-3"].client) as client:
             client.deploy(KEPT, lambda wf: None)
         yield machines
-
-
-def nothing_is_lost(machines: Machines) -> None:
-    for node in machines.running:
-        with PublishedClient(node.client) as client:
-            assert client.stub.GetLatestWfSpec(GetLatestWfSpecRequest(name=KEPT)).id.name == KEPT
 
 
 def test_the_runbooks_need_no_other_client() -> None:

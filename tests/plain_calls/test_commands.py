@@ -15,13 +15,13 @@ from typer.testing import CliRunner
 
 from konik.sdk.cli.main import app
 from tests.plain_calls import application
-from tests.plain_calls.test_sdk import Scope
+from tests.plain_calls.scope import Scope
 from tests.plain_calls.values import VALUES
 from tests.polling import eventually
 from tests.ports import free_ports
 from tests.processes.partitioned import PartitionedCluster
+from tests.unit.sdk.cli.command_tree import COMMANDS
 from tests.unit.sdk.cli.terminal import connect
-from tests.unit.sdk.cli.test_errors import COMMANDS
 
 SECRET = "whsec_" + 32 * "A"
 

@@ -1,8 +1,6 @@
 """A backup of a cluster that works, and a new cluster made from it when the old one is gone."""
 
 import re
-import subprocess
-import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -29,14 +27,13 @@ from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code
 from tests.polling import eventually
 from tests.processes.callers import GO, Callers, assert_states_agree, runs, waits_for_go
-from tests.processes.fork_server import run_konik
+from tests.processes.commands import done, refusal
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster
 from tests.samples import fuzzed
 
 pytestmark = pytest.mark.slow
 
-KONIK = (sys.executable, "-m", "konik.sdk.cli")
 DOCUMENTS = {"backup": "docs/operations/backups.md", "restore": "deploy/README.md"}
 EXAMPLES = {
     "konik.backup": "file",
@@ -48,26 +45,6 @@ EXAMPLES = {
 WORKFLOW, TASK = "waits-for-go", "held"
 HELD = "held-by-a-worker-of-the-old-cluster"
 OLD, NEW = "before", "after"
-COMMAND_SECONDS_MAX = 60.0
-
-
-def konik(*arguments: object) -> "subprocess.CompletedProcess[str]":
-    """What the command line says."""
-    return run_konik(*arguments, timeout=COMMAND_SECONDS_MAX)
-
-
-def done(*arguments: object) -> str:
-    """The same of a command that must succeed."""
-    ran = konik(*arguments)
-    assert ran.returncode == 0, ran.stderr
-    return ran.stdout
-
-
-def refusal(*arguments: object) -> str:
-    """The same of one that must not."""
-    ran = konik(*arguments)
-    assert ran.returncode == 1, ran.stdout
-    return ran.stderr
 
 
 def held(wf: WorkflowThread) -> None:

@@ -9,11 +9,11 @@ import pytest
 from littlehorse.model import LHStatus
 from littlehorse.workflow import WorkflowThread
 
+from tests.processes.http_calls import SERVICE, post
 from tests.processes.identity_provider import CLIENT
+from tests.processes.metrics import read
 from tests.processes.ports import FOREIGN, PLAIN, TOKENS, WEB, Ports
 from tests.processes.published_client import PublishedClient
-from tests.processes.test_http_api import SERVICE, post
-from tests.processes.test_metrics import read
 
 pytestmark = pytest.mark.slow
 

@@ -12,7 +12,7 @@ from konik.bench.cluster import DEV_PORT_OFFSETS
 from konik.sdk import SyncClient
 from tests.polling import eventually
 from tests.ports import free_ports
-from tests.processes.test_http_api import post
+from tests.processes.http_calls import post
 
 pytestmark = pytest.mark.slow
 

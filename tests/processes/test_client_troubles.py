@@ -26,10 +26,10 @@ from littlehorse.worker import LHTaskWorker
 
 from tests.polling import eventually
 from tests.processes.identity_provider import CLIENT, IdentityProvider
+from tests.processes.metrics import read
 from tests.processes.ports import FOREIGN, HOST, MUTUAL, PLAIN, TLS, TOKENS, Ports
 from tests.processes.published_client import PublishedClient, configuration
 from tests.processes.relay import Relay
-from tests.processes.test_metrics import read
 
 pytestmark = pytest.mark.slow
 

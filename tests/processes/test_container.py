@@ -15,11 +15,11 @@ import pytest
 from konik.api.pb.cluster_pb2 import LEADER, NodeStatus
 from tests.polling import eventually
 from tests.ports import free_ports
+from tests.processes.documents import DEPLOY, documented
 from tests.processes.server_processes import START_SECONDS_MAX, STOP_SECONDS_MAX, status_of
 
 pytestmark = pytest.mark.slow
 
-DEPLOY = Path(__file__).parents[2] / "deploy"
 KONIK = {"konik": [sys.executable, "-m", "konik.sdk.cli"]}
 
 
@@ -27,15 +27,6 @@ def instruction(name: str) -> list[str]:
     """What an instruction of the image says, as the list of words that it is."""
     found = re.findall(rf"^{name} (\[.*\])$", (DEPLOY / "Containerfile").read_text(), re.MULTILINE)
     return json.loads(found[-1]) if found else []
-
-
-def documented(here: dict[str, str]) -> dict[str, str]:
-    """The variables of the document, with what is `here` in the place of what is there."""
-    text = (DEPLOY / "README.md").read_text().partition("konik.env <<'END'\n")[2].partition("\nEND\n")[0]
-    for there, this in here.items():
-        assert there in text
-        text = text.replace(there, this)
-    return dict(line.split("=", 1) for line in text.splitlines())
 
 
 @contextmanager

@@ -16,8 +16,9 @@ from konik.sdk.admin.backup_locations import place
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, base_name, shown
 from tests.fuzzing import FIRST_SEED
 from tests.polling import eventually
+from tests.processes.commands import done, konik, refusal
+from tests.processes.fork_server import KONIK
 from tests.processes.partitioned import PartitionedCluster, children_of, wait_for_exit
-from tests.processes.test_backup import KONIK, done, konik, refusal
 from tests.s3_server import s3_server, use_s3
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio]

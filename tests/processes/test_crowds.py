@@ -12,18 +12,15 @@ from urllib.request import ProxyHandler, build_opener
 import grpc
 import psutil
 import pytest
-from littlehorse.model import LHStatus
 
 from tests.polling import eventually
+from tests.processes.crowds import GET_WF_RUN, MEGABYTE, memory, works
 from tests.processes.http2 import Idler, idlers
-from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER, Cluster, status_of
 
 pytestmark = pytest.mark.slow
 
-GET_WF_RUN = "/littlehorse.LittleHorse/GetWfRun"
 MESSAGE_BYTES_MAX = 8 << 20
-MEGABYTE = 1 << 20
 
 DESCRIPTORS = 1_024
 """What many systems give a process."""
@@ -74,13 +71,6 @@ def crowd() -> Iterator[Crowd]:
         yield crowd
 
 
-def works(address: str, id: str) -> None:
-    """A workflow is deployed and run there."""
-    with PublishedClient(address) as client:
-        client.deploy("nothing", lambda wf: None)
-        assert client.ended(client.run("nothing", id)).status == LHStatus.COMPLETED
-
-
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """Three nodes that may not have many descriptors."""
@@ -101,12 +91,6 @@ def test_nodes_find_each_other_and_commit_while_crowds_stand_at_every_port(clust
     third.kill()
     third.start()
     works(third.client, "behind-a-crowd")
-
-
-def memory(pid: int) -> int:
-    """The most that the process ever had, in bytes."""
-    (line,) = [line for line in Path(f"/proc/{pid}/status").read_text().splitlines() if line.startswith("VmHWM")]
-    return int(line.split()[1]) * 1024
 
 
 def test_a_small_message_that_unpacks_to_a_huge_one_is_not_unpacked(cluster: Cluster) -> None:

@@ -8,22 +8,16 @@ from itertools import count
 
 import pytest
 
-from konik.sdk import Client, Event, KonikError, Worker, task, workflow
+from konik.sdk import Client, Event, KonikError, Worker, workflow
 from tests.polling import eventually
+from tests.processes.datacenters import is_leading, measure, started
 from tests.processes.health import health
 from tests.processes.server_processes import Cluster
-from tests.processes.wide_area import WideArea
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio]
 
-NEAREST_ROUND_TRIP_S = 0.03
 
 deposited = Event("deposited", str)
-
-
-@task
-async def measure(text: str) -> int:
-    return len(text)
 
 
 @workflow
@@ -32,21 +26,6 @@ def ledger() -> list[str]:
     while (entry := deposited.wait("books")) != "end":
         entries.append(entry)
     return entries
-
-
-def started(cluster, bits_per_s):
-    near, middle, far = (node.name for node in cluster.nodes)
-    cluster.configure(preferred_leaders=[near, middle])
-    links = WideArea(
-        cluster, {(near, middle): NEAREST_ROUND_TRIP_S, (near, far): 0.07, (middle, far): 0.05}, bits_per_s
-    )
-    cluster.bootstrap()
-    eventually(lambda: is_leading(cluster.nodes[0]), "the preferred node leads", 60)
-    return links
-
-
-def is_leading(node):
-    return (status := node.status()) is not None and status.leader == node.name
 
 
 async def until(condition, what):

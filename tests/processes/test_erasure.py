@@ -7,15 +7,15 @@ import httpx
 import pytest
 
 from konik.sdk import Client, File, Worker, ask, collect_objects, configure_values, workflow
+from tests.compressed import frames_in
 from tests.polling import eventually
 from tests.processes import jumping_server
 from tests.processes.fork_server import run_konik
+from tests.processes.guests import keep_link, links, send
 from tests.processes.server_processes import Cluster
-from tests.processes.test_guests import keep_link, links, send
-from tests.processes.test_large_copies import blocks_in
 from tests.workflows.erasure.planted import MARKER, TASKS, Ballot, Person, Review, Risk, claim, lines, paid
 from tests.workflows.webhooks import shop
-from tests.workflows.webhooks.test_listener import SECRET, standard
+from tests.workflows.webhooks.signatures import SECRET, standard
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +32,7 @@ def places(directory):
 
     def has_marker(path):
         content = path.read_bytes() if path.is_file() else b""
-        return any(MARKER.lower().encode() in part.lower() for part in (bytes(path), content, *blocks_in(content)))
+        return any(MARKER.lower().encode() in part.lower() for part in (bytes(path), content, *frames_in(content)))
 
     return sorted(str(path.relative_to(directory)) for path in directory.rglob("*") if has_marker(path))
 

@@ -11,10 +11,10 @@ import requests
 
 from konik.sdk import SyncClient
 from tests import programs
+from tests.processes.documents import code_of_http_guide
+from tests.processes.example_builds import EXAMPLE, UNOPTIMISED
 from tests.processes.other_languages.callers.ledger import assess, book
 from tests.processes.server_processes import Cluster
-from tests.processes.test_json_routes import blocks
-from tests.processes.test_services_example import EXAMPLE, UNOPTIMISED
 
 pytestmark = pytest.mark.slow
 
@@ -28,7 +28,7 @@ EXPECTED = ["39.80", "rejected", "Refund ['new'] post"]
 @pytest.fixture(scope="module")
 def address(tmp_path_factory):
     folder = tmp_path_factory.mktemp("node")
-    (folder / "quotes_for_clients.py").write_text(blocks("python"))
+    (folder / "quotes_for_clients.py").write_text(code_of_http_guide("python"))
     with pytest.MonkeyPatch.context() as patch, Cluster(folder, 1, http_files=str(folder / "objects")) as cluster:
         patch.syspath_prepend(folder)
         with SyncClient(cluster.bootstrap().addresses) as client:
@@ -49,12 +49,12 @@ def run(address, tmp_path, monkeypatch):
 
 
 def write_caller(name, language, address, folder):
-    text = (CALLERS / name).read_text().replace("// The guide's recipe", blocks(language))
+    text = (CALLERS / name).read_text().replace("// The guide's recipe", code_of_http_guide(language))
     (folder / name).write_text(text.replace("localhost:4023", address))
 
 
 def command(start):
-    return next(shlex.split(line)[1:] for line in blocks("text").splitlines() if line.startswith(start))
+    return next(shlex.split(line)[1:] for line in code_of_http_guide("text").splitlines() if line.startswith(start))
 
 
 @pytest.mark.fuzz(minutes=1)
@@ -70,7 +70,7 @@ def test_java(run, address, tmp_path):
 
 @pytest.mark.fuzz(minutes=1)
 def test_go(run, address, tmp_path):
-    (tmp_path / "oapi.yaml").write_text(blocks("yaml"))
+    (tmp_path / "oapi.yaml").write_text(code_of_http_guide("yaml"))
     write_caller("main.go", "go", address, tmp_path)
     run("go", "mod", "init", "caller")
     run("go", "run", OAPI_CODEGEN, *command("oapi-codegen"))

@@ -1,39 +1,22 @@
 """A guest on real nodes: through a failover, and without a trace of the link."""
 
-import json
 from base64 import b32decode
-from contextlib import closing
-from http.client import HTTPConnection
-from queue import Queue
 
 import pytest
 
-from konik.sdk import Assignment, SyncClient, task
+from konik.sdk import SyncClient
 from konik.sdk.client.changes import KINDS
 from konik.statemachine.meta import signatures
+from tests.compressed import frames_in
 from tests.console.clusters import working
 from tests.polling import SECONDS_MAX, eventually
 from tests.processes.fork_server import run_konik
-from tests.processes.test_large_copies import blocks_in
-from tests.workflows.guests.harness import ADDRESS, mail, onboard
+from tests.processes.guests import keep_link, links, send
+from tests.workflows.guests.harness import ADDRESS, onboard
 
 pytestmark = pytest.mark.slow
 
 NAME = "Lovelace Engines Ltd"
-links = Queue()
-
-
-@task(name=mail.name)
-def keep_link(form: Assignment) -> None:
-    links.put(form.url)
-
-
-def send(address, token, route, **values):
-    body = json.dumps({"results": {name: {"str": value} for name, value in values.items()}})
-    headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-    with closing(HTTPConnection(address, timeout=SECONDS_MAX)) as connection:
-        connection.request("POST", f"/guest/{route}", body, headers)
-        return connection.getresponse().status
 
 
 def test_a_link_outlasts_a_failover_and_is_in_no_log_history_export_or_change(tmp_path):
@@ -73,7 +56,7 @@ def test_a_link_outlasts_a_failover_and_is_in_no_log_history_export_or_change(tm
     assert all(ADDRESS in text for text in shown.values()) and ADDRESS not in audit
     files = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
     assert sum(NAME.encode() in content for path, content in files.items() if "nodes" in path.parts) >= 3, "Raft logs"
-    blocks = {f"{path}, opened": b"".join(blocks_in(content)) for path, content in files.items()}
+    blocks = {f"{path}, opened": b"".join(frames_in(content)) for path, content in files.items()}
     assert any(NAME.encode() in content for content in blocks.values()), "the state"
     signature = b32decode(token[:32], casefold=True)[: signatures.BYTES]
     traces = (token[:24].encode(), signature, signature.hex().encode())

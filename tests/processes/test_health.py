@@ -9,10 +9,10 @@ import pytest
 
 from tests.polling import eventually
 from tests.processes.authority import Authority
+from tests.processes.commands import done, konik
 from tests.processes.health import health, names, staying_healthy, until_problems
 from tests.processes.partitioned import PartitionedCluster, children_of
 from tests.processes.server_processes import SERVER, Cluster
-from tests.processes.test_backup import done, konik
 from tests.releases.history import release
 
 pytestmark = pytest.mark.slow

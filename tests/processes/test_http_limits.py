@@ -15,8 +15,8 @@ from konik.cluster.config.resources import MINIMUM_BYTES, Memory
 from konik.sdk import SyncClient, task, workflow
 from konik.server.http.capacity import WAIT_BYTES
 from tests.polling import SECONDS_MAX, eventually
+from tests.processes.http_calls import post
 from tests.processes.server_processes import Cluster
-from tests.processes.test_http_api import post
 
 pytestmark = pytest.mark.slow
 

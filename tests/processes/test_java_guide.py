@@ -13,9 +13,8 @@ import pytest
 
 from konik.sdk import SyncClient, from_environment
 from tests import programs
-from tests.processes.test_other_languages import QUICK_JIT, RUN_SECONDS_MAX, installed
-from tests.processes.test_readme import blocks
-from tests.processes.test_services_example import EXAMPLE
+from tests.processes.documents import blocks
+from tests.processes.example_builds import EXAMPLE, QUICK_JIT, RUN_SECONDS_MAX, installed
 
 GUIDE = "docs/guides/other-languages.md"
 POM = EXAMPLE / "payments" / "pom.xml"

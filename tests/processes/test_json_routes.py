@@ -1,35 +1,30 @@
 """The JSON routes on real nodes. tests/workflows/json_routes/ has their rules."""
 
 import json
-import re
 import shlex
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from importlib import import_module
-from pathlib import Path
 
 import pytest
 
 from konik.sdk import SyncClient
 from tests.polling import eventually
-from tests.processes.test_http_api import post
+from tests.processes.documents import code_of_http_guide
+from tests.processes.http_calls import post
 from tests.workflows.json_routes.shop import cart
 
 pytestmark = pytest.mark.slow
 
-GUIDE = (Path(__file__).parents[2] / "docs" / "guides" / "http.md").read_text()
-
-
-def blocks(language):
-    return "".join(re.findall(rf"^```{language}\n(.*?)^```$", GUIDE, re.MULTILINE | re.DOTALL))
-
 
 def test_the_commands_of_the_guide_work(cluster, tmp_path, monkeypatch):
-    (tmp_path / "quotes_of_the_guide.py").write_text(blocks("python"))
+    (tmp_path / "quotes_of_the_guide.py").write_text(code_of_http_guide("python"))
     monkeypatch.syspath_prepend(tmp_path)
     with SyncClient(cluster.addresses) as client:
         client.deploy(import_module("quotes_of_the_guide").quote)
-    commands = blocks("sh").replace("localhost:4023", cluster.http[cluster.followers()[0].name]).splitlines()
+    commands = (
+        code_of_http_guide("sh").replace("localhost:4023", cluster.http[cluster.followers()[0].name]).splitlines()
+    )
     first, *_, last = (subprocess.check_output(shlex.split(each)) for each in commands)
     assert (json.loads(first)["result"], json.loads(last)["result"]) == ("39.80", "1800")
 

@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from konik.sdk import Limit, SyncClient, task, workflow
+from tests.processes.http_calls import post
 from tests.processes.server_processes import Cluster
-from tests.processes.test_http_api import post
 
 pytestmark = pytest.mark.slow
 

@@ -4,12 +4,11 @@ import asyncio
 from urllib.request import urlopen
 
 import pytest
-from typer.testing import CliRunner
 
 from konik.sdk import Client, Limit, SyncClient, Worker, parallel, task, workflow
-from konik.sdk.cli.main import app
 from tests.polling import eventually
 from tests.processes.client_clusters import client_cluster
+from tests.processes.commands import konik_in_process
 from tests.processes.published_client import PublishedClient
 
 pytestmark = pytest.mark.slow
@@ -49,33 +48,29 @@ def cluster(tmp_path_factory):
         yield cluster
 
 
-def konik(cluster, *words, exit_code=0):
-    ended = CliRunner().invoke(app, [*words, "--server", cluster.addresses[0]], env={"COLUMNS": "200"})
-    assert ended.exit_code == exit_code, ended.output
-    return " ".join(ended.output.replace("│", "").split())
-
-
 def test_an_operator_pauses_a_limit_sees_its_waiters_and_resumes_it(cluster):
     with SyncClient(cluster.addresses) as client:
         client.deploy(sync)
-        assert konik(cluster, "limit", "set", "imports", "--concurrent", "0") == "imports: paused"
+        assert konik_in_process(cluster, "limit", "set", "imports", "--concurrent", "0") == "imports: paused"
         runs = []
         for id in ("first", "second"):  # Requests from different partitions could overtake each other.
             runs.append(client.start(sync.options(id=id), "[b]acme"))
             eventually(lambda: client.limit(imports, "[b]acme").waiting == len(runs), f"{id} waits")
-        assert "imports 1 at once paused 2" in konik(cluster, "limit", "list")
-        assert "[b]acme 0 2" in konik(cluster, "limit", "show", "imports")
-        assert "second a block" in konik(cluster, "limit", "show", "imports", "[b]acme")
-        assert "waits for the limit imports with the key [b]acme, behind 1" in konik(cluster, "show", "second")
+        assert "imports 1 at once paused 2" in konik_in_process(cluster, "limit", "list")
+        assert "[b]acme 0 2" in konik_in_process(cluster, "limit", "show", "imports")
+        assert "second a block" in konik_in_process(cluster, "limit", "show", "imports", "[b]acme")
+        assert "waits for the limit imports with the key [b]acme, behind 1" in konik_in_process(
+            cluster, "show", "second"
+        )
         with urlopen(f"http://{next(iter(cluster.http.values()))}/metrics") as metrics:
             (line,) = [each for each in metrics.read().decode().splitlines() if each.startswith("konik_limit_waiters")]
         assert 'limit="imports"' in line and line.endswith(" 2.0")
-        changed = konik(cluster, "limit", "set", "imports", "--reset", "--rate", "600/Min")
+        changed = konik_in_process(cluster, "limit", "set", "imports", "--reset", "--rate", "600/Min")
         assert changed.startswith("imports: 1 at once, 600 per 1 min")
         assert [run.result(10) for run in runs] == [None, None]
-    assert "(strict)" in konik(cluster, "limit", "set", "imports", "--rate", "600/min")
-    assert "has no period" in konik(cluster, "limit", "set", "imports", "--rate", "10", exit_code=2)
-    assert "there is no limit exports" in konik(cluster, "limit", "show", "exports", exit_code=1)
+    assert "(strict)" in konik_in_process(cluster, "limit", "set", "imports", "--rate", "600/min")
+    assert "has no period" in konik_in_process(cluster, "limit", "set", "imports", "--rate", "10", exit_code=2)
+    assert "there is no limit exports" in konik_in_process(cluster, "limit", "show", "exports", exit_code=1)
 
 
 def test_a_limit_holds_for_a_worker_of_littlehorse(cluster):
@@ -103,6 +98,6 @@ async def test_a_call_waits_for_a_worker_of_its_queue(cluster):
             waiting = await client.start(routed.options(id="waiting"), "gpu")
             for queue in ("default", "disk-1"):
                 assert await (await client.start(routed, queue)).result(10) == "here"
-            assert "serves the queue gpu" in await asyncio.to_thread(konik, cluster, "show", "waiting")
+            assert "serves the queue gpu" in await asyncio.to_thread(konik_in_process, cluster, "show", "waiting")
         async with Worker(client, [where], queues=["gpu"]):
             assert await waiting.result(10) == "here"

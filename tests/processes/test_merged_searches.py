@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from konik.sdk import Client, Workflow
+from tests.processes.commands import konik_split
+from tests.processes.http_calls import Events, post
 from tests.processes.partitioned import PartitionedCluster, children_of
-from tests.processes.test_http_api import Events, post
-from tests.processes.test_split import konik_split
 
 pytestmark = pytest.mark.slow
 

@@ -1,16 +1,15 @@
 """What a running node measures of itself, as Prometheus reads it: all is there, and what should move has moved."""
 
 import threading
-import urllib.request
 from collections.abc import Iterator
 
 import pytest
 from littlehorse.model import PollTaskRequest, TaskDefId
-from prometheus_client.parser import text_string_to_metric_families
 
 from tests.polling import eventually
+from tests.processes.metrics import read
 from tests.processes.published_client import PublishedClient
-from tests.processes.server_processes import Cluster, Node
+from tests.processes.server_processes import Cluster
 
 pytestmark = pytest.mark.slow
 
@@ -48,18 +47,6 @@ RUNS = 120
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with Cluster(tmp_path_factory.mktemp("cluster"), checkpoint_commands=100, general_node="node-3") as cluster:
         yield cluster.bootstrap()
-
-
-def read(cluster: Cluster, node: Node) -> dict[tuple[str, ...], float]:
-    """By name and, for calls, method and status."""
-    with urllib.request.urlopen(f"http://{cluster.http[node.name]}/metrics", timeout=5) as answer:
-        families = list(text_string_to_metric_families(answer.read().decode()))
-    found = {}
-    for sample in (sample for family in families for sample in family.samples):
-        told = ("method", "status", "tenant", "task_def", "change", "path", "reason")
-        labels = (sample.labels[label] for label in told if label in sample.labels)
-        found[sample.name.removeprefix("konik_"), *labels] = sample.value
-    return found
 
 
 def test_the_figures_of_a_node_move_with_its_work(cluster: Cluster) -> None:

@@ -1,31 +1,19 @@
 """Published clients of other languages: each comes in over TLS with a token, and does something real."""
 
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from tests import programs
+from tests.processes.example_builds import QUICK_JIT, RUN_SECONDS_MAX, installed
 from tests.processes.ports import PLAIN, TOKENS, Ports
 from tests.processes.published_client import PublishedClient
 
 PROGRAMS = Path(__file__).parent / "other_languages"
-INSTALL_SECONDS_MAX = 300.0
-RUN_SECONDS_MAX = 60.0
-QUICK_JIT = "-XX:TieredStopAtLevel=1"
-"""The JVM's optimising compiler costs a short program more CPU time than it saves."""
 
 pytestmark = pytest.mark.slow
-
-
-def installed(program: Path, directory: Path, *command: str) -> None:
-    """Copies a program into `directory`, and installs its packages with `command`."""
-    programs.require(command[0])
-    shutil.copytree(program, directory)
-    environment = os.environ | {"MAVEN_OPTS": f"{QUICK_JIT} {os.environ.get('MAVEN_OPTS', '')}"}
-    subprocess.run(command, cwd=directory, env=environment, check=True, timeout=INSTALL_SECONDS_MAX)
 
 
 def says(directory: Path, *command: str, **variables: object) -> str:

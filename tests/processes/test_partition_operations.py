@@ -23,9 +23,9 @@ from littlehorse.workflow import WorkflowThread
 from konik.sdk import SyncClient, sleep, workflow
 from tests.polling import eventually
 from tests.processes.callers import runs
+from tests.processes.commands import done
 from tests.processes.partitioned import PartitionedCluster, children_of
 from tests.processes.published_client import PublishedClient, value
-from tests.processes.test_backup import done
 
 pytestmark = pytest.mark.slow
 

@@ -21,8 +21,9 @@ from konik.sdk import Client, ThreadBuilder, Workflow
 from konik.sdk.cli.main import app
 from konik.server.cli.dev import dev
 from tests.ports import free_ports
+from tests.processes.documents import DOCUMENTED_PORTS, blocks
 from tests.processes.server_processes import STOP_SECONDS_MAX
-from tests.unit.sdk.cli.test_errors import commands as commands_of
+from tests.unit.sdk.cli.command_tree import commands as commands_of
 
 ROOT = Path(__file__).parents[2]
 FOLDERS = ". docs docs/guides docs/operations docs/reference deploy deploy/helm/konik examples/workflows tests"
@@ -33,18 +34,11 @@ DOCUMENTS = sorted(
     for page in (ROOT / folder).glob("*.md")
     if not page.read_text().startswith("<!-- `make docs` writes") and page.name != "CHANGELOG.md"
 )
-FENCED = re.compile(r"^```(\w+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COMMAND = re.compile(r"`((?:make|konik) [^`]+)`")
 
 ENVIRONMENT = os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
-DOCUMENTED_PORTS = (2023, 2024, 2025)
 COMMANDS = {path[:length] for path, _ in commands_of(get_command(app)) for length in (1, 2)}
 """The words that call a command, or a group of them."""
-
-
-def blocks(document: str, language: str) -> list[str]:
-    """The examples of that language in a document."""
-    return [text for found, text in FENCED.findall((ROOT / document).read_text()) if found == language]
 
 
 def commands(document: str) -> list[str]:

@@ -10,9 +10,9 @@ from littlehorse.model import ExternalEventDefId, LHStatus, PutExternalEventRequ
 
 from tests.polling import eventually
 from tests.processes.callers import GO, Callers, assert_states_agree, runs, waits_for_go
+from tests.processes.commands import done, konik, refusal
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster, Node
-from tests.processes.test_backup import done, konik, refusal
 
 WORKFLOW = "waits-for-go"
 OLD, NEW = "before", "after"

@@ -10,10 +10,10 @@ from konik.sdk.admin.status import cluster_status
 from konik.sdk.admin.tolerance import failures_survived
 from tests.polling import eventually
 from tests.processes.callers import GO, Callers, waits_for_go
+from tests.processes.commands import konik_at
 from tests.processes.partitioned import START_SECONDS_MAX, PartitionedCluster, children_of, wait_for_exit
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import Cluster
-from tests.processes.test_supervisor import konik
 
 pytestmark = pytest.mark.slow
 
@@ -37,7 +37,7 @@ def test_with_five_replicas_the_loss_of_two_nodes_loses_no_call(tmp_path: Path) 
         with PublishedClient(cluster.nodes[0].client) as client:
             client.deploy("waits", waits_for_go)
         with Callers(cluster.addresses[:1], "waits", event=GO, each=1, paced=True) as early:
-            assert konik(cluster, "partition", "replicas", "5") == "5 replicas for each partition\n"
+            assert konik_at(cluster, "partition", "replicas", "5") == "5 replicas for each partition\n"
             early.wait_for_more(20)
         survives(cluster, 2)
 
@@ -57,7 +57,7 @@ def test_with_five_replicas_the_loss_of_two_nodes_loses_no_call(tmp_path: Path) 
             for callers in (early, late):
                 assert callers.failures == [] and callers.lost(client) == set()
         with pytest.raises(AssertionError, match="holds replicas and does not answer"):
-            konik(cluster, "partition", "replicas", "3", "--yes")
+            konik_at(cluster, "partition", "replicas", "3", "--yes")
 
 
 @pytest.mark.parametrize("partitions", [1, 2])
@@ -70,5 +70,5 @@ def test_a_cluster_keeps_the_number_that_it_was_founded_with(tmp_path: Path, par
         cluster.start()
         if partitions == 1:
             assert children_of(node) == {}
-            konik(cluster, "partition", "split", "0", "--yes")
-        assert konik(cluster, "partition", "replicas").startswith("5 replicas for each partition")
+            konik_at(cluster, "partition", "split", "0", "--yes")
+        assert konik_at(cluster, "partition", "replicas").startswith("5 replicas for each partition")

@@ -18,10 +18,11 @@ from typer.testing import CliRunner
 from konik.objectstore import names as object_names
 from konik.sdk import Event, File, SyncClient, workflow
 from konik.sdk.cli.main import app
-from tests.operations.test_backup_services import latest_time
+from tests.operations.services import latest_time
 from tests.polling import eventually
+from tests.processes.commands import done
+from tests.processes.fork_server import KONIK
 from tests.processes.server_processes import Cluster
-from tests.processes.test_backup import KONIK, done
 
 pytestmark = pytest.mark.slow
 

@@ -21,8 +21,8 @@ from konik.sdk.cli.main import app
 from konik.testing import replay
 from tests.polling import eventually
 from tests.processes.fork_server import run_konik
+from tests.processes.http_calls import post
 from tests.processes.server_processes import Cluster
-from tests.processes.test_http_api import post
 from tests.samples import sample
 
 pytestmark = pytest.mark.slow

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Client, LHStatus, ThreadBuilder, Worker, Workflow, task
+from konik.sdk import Client, LHStatus, ThreadBuilder, Worker, Workflow
 from tests.processes import task_worker
 from tests.processes.client_clusters import PARTITIONS
+from tests.processes.counting_workflow import deploy, ended
 from tests.processes.server_processes import Cluster, Node
 from tests.samples import sample
 
@@ -25,38 +25,11 @@ TASK_TIMEOUT_DEFAULT_S = 60
 RUNS = 30
 
 
-@task
-async def add_one(number: int) -> int:
-    """Counts on."""
-    return number + 1
-
-
-def count_to_three(wf: ThreadBuilder) -> None:
-    number = wf.declare_int("number", 0)
-    for _ in range(3):
-        number.assign(wf.execute("add-one", number))
-
-
 @pytest.fixture
 def leader(cluster: Cluster) -> Node:
     """The leader of a cluster of which all nodes run."""
     cluster.start()
     return cluster.leader()
-
-
-async def deploy(client: Client) -> Worker:
-    """Registers task and workflow; the worker is ready to run."""
-    worker = Worker(client, [add_one])
-    await worker.register()
-    await Workflow("count-to-three", count_to_three).register(client)
-    return worker
-
-
-async def ended(client: Client, run: WfRunId) -> WfRun:
-    async with asyncio.timeout(SECONDS_MAX):
-        while (found := await client.get_wf_run(run)).status == LHStatus.RUNNING:
-            await asyncio.sleep(0.02)
-        return found
 
 
 @pytest.mark.slow

@@ -14,9 +14,9 @@ from tests.compressed import frames_in
 from tests.processes.client_clusters import client_cluster
 from tests.shared_lists import SharedList
 from tests.workflows.envelopes.clinic import KEY, files
+from tests.workflows.sealing.faults import FAULTS, call, call_async, flow
 from tests.workflows.sealing.marker import MARKER, has_marker, sentry_of_the_guide, watching
 from tests.workflows.sealing.shapes import SUPPORTED, build
-from tests.workflows.sealing.test_errors import FAULTS, call, call_async, flow
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio, pytest.mark.filterwarnings("ignore")]
 

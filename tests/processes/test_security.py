@@ -20,10 +20,10 @@ from littlehorse.model import (
 from tests.operations.machines import PROGRAMS, Machines
 from tests.ports import free_ports
 from tests.processes.authority import Authority
+from tests.processes.documents import blocks
 from tests.processes.fork_server import run_konik
 from tests.processes.published_client import configuration
 from tests.processes.server_processes import Cluster
-from tests.processes.test_readme import blocks
 
 pytestmark = pytest.mark.slow
 

@@ -6,15 +6,12 @@ import re
 import shlex
 import shutil
 import signal
-import subprocess
 import sys
 from collections import defaultdict
-from contextlib import contextmanager, suppress
 from datetime import datetime, timedelta
 from pathlib import Path
 from unittest.mock import ANY
 
-import psutil
 import pytest
 
 from konik.bench.cluster import DEV_PORT_OFFSETS
@@ -22,26 +19,18 @@ from konik.sdk import SyncClient, workflow
 from tests import programs
 from tests.polling import eventually
 from tests.ports import free_ports
+from tests.processes.example_builds import UNOPTIMISED, copy_of_example, make, running
 from tests.processes.other_languages.records.kinds import SPECIMEN, Kinds, echo
 from tests.processes.server_processes import Cluster, status_of
 from tests.protoc import PROTOC
 
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).parents[2]
-EXAMPLE = ROOT / "examples" / "services"
 RECORDS = Path(__file__).parent / "other_languages" / "records"
 
 SECONDS_MAX = 180.0
 """The Java worker reopens its polls once a minute, and one such heartbeat may fail."""
 
-UNOPTIMISED = {
-    "CGO_ENABLED": "0",
-    "GOGC": "400",
-    # With -trimpath, Go's cache also serves a copy in another directory.
-    "GOFLAGS": "'-gcflags=all=-N -l -dwarf=false' -ldflags=-s -tags=grpcnotrace -trimpath",
-    "JDK_JAVA_OPTIONS": programs.BRIEF_JVM,
-}
 TOTALS = ("49.20", "7.00", "12.30", "29.90")
 PARCELS, DOWNLOAD, DECLINED, REFUNDED = CUSTOMERS = range(4)
 
@@ -54,29 +43,6 @@ def example(tmp_path, monkeypatch):
         monkeypatch.setenv(name, value)
     monkeypatch.setenv("PROTOC", shlex.join(PROTOC))
     return copy_of_example(tmp_path)
-
-
-def copy_of_example(folder):
-    """It lacks the output of earlier builds."""
-    generated = [Path(each).name for each in (EXAMPLE / ".gitignore").read_text().split()]
-    ignored = shutil.ignore_patterns("build", "node_modules", *generated)
-    (folder / "deploy").symlink_to(ROOT / "deploy")
-    return shutil.copytree(EXAMPLE, folder / "examples" / "services", ignore=ignored)
-
-
-def make(example, *targets):
-    subprocess.run(["make", "-s", f"PYTHON={sys.executable}", *targets], cwd=example, check=True)
-
-
-@contextmanager
-def running(*command, **options):
-    with psutil.Popen(command, **options) as process:
-        try:
-            yield process
-        finally:
-            for each in (process, *process.children(recursive=True)) if process.is_running() else ():
-                with suppress(psutil.NoSuchProcess):
-                    each.kill()
 
 
 def child(process, argument):

@@ -2,7 +2,6 @@
 
 import asyncio
 import socket
-import subprocess
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
@@ -18,7 +17,7 @@ from konik.cluster.partitions import layout
 from konik.sdk import Client
 from konik.sdk.admin.partitions import follow_split, latest_split, start_split
 from tests.polling import eventually
-from tests.processes.fork_server import run_konik
+from tests.processes.commands import konik_split
 from tests.processes.partitioned import PartitionedCluster, children_of
 from tests.processes.server_processes import Cluster
 from tests.releases import stored
@@ -31,10 +30,6 @@ pytestmark = pytest.mark.slow
 LOAD = failover.Settings(kills=0, rate=8.0, callers=3, graceful=False, streams=2)
 SECONDS_MAX = 180
 NODE_RUNS_PER_RUN = 5
-
-
-def konik_split(address: str, partition: int) -> subprocess.CompletedProcess[str]:
-    return run_konik("partition", "split", partition, "-y", "--server", address, timeout=SECONDS_MAX)
 
 
 @asynccontextmanager

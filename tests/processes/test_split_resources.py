@@ -19,9 +19,9 @@ from konik.cluster.store.checkpoint import deletion_growth_bytes
 from konik.sdk import Client
 from konik.sdk.admin.compaction import compact_replica
 from tests.polling import eventually
+from tests.processes.commands import konik_split
 from tests.processes.published_client import PublishedClient, value
 from tests.processes.server_processes import Cluster
-from tests.processes.test_split import konik_split
 
 pytestmark = pytest.mark.slow
 

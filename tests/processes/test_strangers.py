@@ -18,9 +18,9 @@ from konik.server.grpc.admin import BACKUP_PATH
 from konik.server.grpc.methods import RPCS
 from konik.server.grpc.work_stream import PATH as WORK_PATH
 from tests.polling import eventually
+from tests.processes.crowds import GET_WF_RUN, MEGABYTE, memory, works
 from tests.processes.http2 import DATA, END_HEADERS, HEADERS, PREFACE, SETTINGS, frame, headers
 from tests.processes.ports import PLAIN, TOKENS, WEB, Ports
-from tests.processes.test_crowds import GET_WF_RUN, MEGABYTE, memory, works
 
 pytestmark = pytest.mark.slow
 

@@ -13,21 +13,15 @@ import pytest
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.sdk import Client, LHStatus
 from tests.polling import eventually
-from tests.processes.fork_server import run_konik
+from tests.processes.commands import konik_at
+from tests.processes.counting_workflow import deploy, ended
 from tests.processes.partitioned import START_SECONDS_MAX, PartitionedCluster, children_of, wait_for_exit
 from tests.processes.server_processes import NOT_FORKED, Node
-from tests.processes.test_sdk import deploy, ended
 
 pytestmark = pytest.mark.slow
 
 RUNS = 12
 """The ids of these runs cover all partitions."""
-
-
-def konik(cluster: PartitionedCluster, *arguments: str) -> str:
-    ran = run_konik(*arguments, "--server", ",".join(cluster.addresses), timeout=2 * START_SECONDS_MAX)
-    assert ran.returncode == 0, ran.stdout + ran.stderr
-    return ran.stdout
 
 
 def start_runs(cluster: PartitionedCluster) -> list[WfRunId]:
@@ -132,9 +126,9 @@ def test_replicas_move_to_a_new_node_and_off_a_removed_one(tmp_path: Path) -> No
     with PartitionedCluster(tmp_path, size=4, partitions=2, zones=zones, later=1) as cluster:
         runs = start_runs(cluster.bootstrap())
         cluster["node-4"].start("--join")
-        konik(cluster, "member", "add", "node-4")
+        konik_at(cluster, "member", "add", "node-4")
         plan = eventually(
-            lambda: (shown := konik(cluster, "rebalance", "--dry-run")).count("node-4") and shown, "a plan"
+            lambda: (shown := konik_at(cluster, "rebalance", "--dry-run")).count("node-4") and shown, "a plan"
         )
         assert "1. partition 1: move a replica from node-1 to node-4" in plan
         assert cluster.placements()[1] == ["node-1", "node-2", "node-3"]
@@ -150,13 +144,13 @@ def test_replicas_move_to_a_new_node_and_off_a_removed_one(tmp_path: Path) -> No
         cluster.leader().kill()
         cluster["node-4"].signal(signal.SIGCONT)
         cluster.start()
-        assert "evenly spread" in konik(cluster, "rebalance", "--yes")
+        assert "evenly spread" in konik_at(cluster, "rebalance", "--yes")
         assert cluster.placements()[1] == ["node-2", "node-3", "node-4"]
         eventually(lambda: stored(cluster["node-1"]) == [], "the old replica is deleted")
         assert (cluster["node-1"].data / "partitions" / "1.audit-1").exists()
-        assert konik(cluster, "audit", "-o", "json").count('"RunWf"') == RUNS
+        assert konik_at(cluster, "audit", "-o", "json").count('"RunWf"') == RUNS
 
-        konik(cluster, "member", "remove", "node-3")
+        konik_at(cluster, "member", "remove", "node-3")
         assert cluster["node-3"].ended(START_SECONDS_MAX) == 0
         assert cluster.placements()[1] == ["node-1", "node-2", "node-4"]
         cluster["node-2"].terminate()  # Only replicas that have moved are left.
@@ -177,7 +171,7 @@ def test_callers_get_no_error_while_leading_and_dead_nodes_are_removed(tmp_path:
         async with Client(node.client) as client:
             worker = await deploy(client)
             working = asyncio.create_task(worker.run())
-            change = asyncio.create_task(asyncio.to_thread(konik, cluster, *command))
+            change = asyncio.create_task(asyncio.to_thread(konik_at, cluster, *command))
             while not change.done():
                 started = await asyncio.gather(*(client.run_wf("count-to-three") for _ in range(4)))
                 assert {(await ended(client, run.id)).status for run in started} == {LHStatus.COMPLETED}

@@ -10,8 +10,8 @@ import pytest_asyncio
 from konik.sdk import Client, Limit, RunFailed, Worker, task, workflow
 from konik.sdk.worker import permits
 from konik.sdk.worker.leases import Lease
+from tests.processes.commands import konik_in_process
 from tests.processes.partitioned import PartitionedCluster
-from tests.processes.test_limit_commands import konik
 from tests.shared_lists import SharedList
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio]
@@ -95,8 +95,10 @@ async def test_a_wait_is_shown_and_ends_with_an_abort_or_its_worker(cluster, cli
     async with Worker(client, [enter], processes=processes):
         aborted, orphan = await enters.start(client, "aborted", 600), await enters.start(client, "orphan", 4)
         await counts_become(client, 0, 2)
-        assert "enter waits for the limit gate" in await asyncio.to_thread(konik, cluster, "show", aborted.id)
-        assert "a block in a task" in await asyncio.to_thread(konik, cluster, "limit", "show", "gate")
+        assert "enter waits for the limit gate" in await asyncio.to_thread(
+            konik_in_process, cluster, "show", aborted.id
+        )
+        assert "a block in a task" in await asyncio.to_thread(konik_in_process, cluster, "limit", "show", "gate")
         await aborted.abort()
         monkeypatch.setattr(Lease, "beat", lambda *_: None)  # The cluster sees nothing else of a dead worker.
         for run, message in ((aborted, "abort"), (orphan, "(?i)time")):

@@ -15,7 +15,7 @@ import pytest
 from konik.bench.cluster import DEV_PORT_OFFSETS
 from tests.polling import eventually
 from tests.ports import free_ports
-from tests.processes.test_readme import DOCUMENTED_PORTS
+from tests.processes.documents import DOCUMENTED_PORTS
 
 PAGE = Path(__file__).parents[2] / "docs" / "tutorial.md"
 PROGRAMS = Path(sys.executable).parent

@@ -20,8 +20,8 @@ import pytest
 from konik.sdk import SyncClient
 from tests import programs
 from tests.polling import SECONDS_MAX, eventually
+from tests.processes.example_builds import EXAMPLE, copy_of_example, make, running
 from tests.processes.server_processes import Cluster
-from tests.processes.test_services_example import EXAMPLE, copy_of_example, make, running
 
 pytestmark = pytest.mark.slow
 

@@ -15,7 +15,7 @@ from konik.sdk import SyncClient
 from tests.polling import eventually
 from tests.processes.health import health
 from tests.processes.server_processes import Cluster
-from tests.workflows.webhooks.test_listener import SECRET, standard
+from tests.workflows.webhooks.signatures import SECRET, standard
 
 pytestmark = pytest.mark.slow
 

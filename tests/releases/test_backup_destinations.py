@@ -14,8 +14,8 @@ from konik.sdk.admin.continuous_backup import owners
 from konik.sdk.admin.continuous_backup.catalogue import shown
 from konik.statemachine.version import KNOWN
 from tests.polling import eventually
+from tests.processes.commands import done
 from tests.processes.server_processes import SERVER, Cluster
-from tests.processes.test_backup import done
 from tests.releases.api import Api
 from tests.releases.history import RELEASE_0_5, release
 from tests.releases.test_upgrade import SECONDS_MAX, WORKFLOW, deploy, old_cluster, start

@@ -9,10 +9,10 @@ from konik.cluster.config import ConfigurationError
 from konik.statemachine.version import KNOWN
 from tests.polling import eventually
 from tests.processes.callers import GO, Callers, assert_states_agree
+from tests.processes.commands import konik_in_process as konik
 from tests.processes.health import until_problems
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER, Cluster
-from tests.processes.test_limit_commands import konik
 from tests.releases import finishing, stored
 from tests.releases.api import Api
 from tests.releases.history import LAST_RELEASE, release

@@ -7,8 +7,8 @@ import pytest
 from konik.sdk import SyncClient
 from konik.statemachine.version import KNOWN
 from tests.polling import eventually
+from tests.processes.commands import konik_in_process as konik
 from tests.processes.server_processes import SERVER
-from tests.processes.test_limit_commands import konik
 from tests.releases.history import release
 from tests.releases.recording import paused_limits
 from tests.releases.recording.paused_limits import CANARIES, regions, roll_out

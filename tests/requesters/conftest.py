@@ -4,7 +4,7 @@ import pytest
 
 from konik.testing import Cluster
 from tests.requesters import purchases
-from tests.security.test_people import Calls
+from tests.security.form_matrix import Calls
 
 
 class SettlingCalls(Calls):

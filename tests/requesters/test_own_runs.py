@@ -34,8 +34,7 @@ from tests.requesters.purchases import (
     send,
     start,
 )
-from tests.security.form_matrix import OWNER, acls, succeed
-from tests.security.test_people import Calls, put
+from tests.security.form_matrix import OWNER, Calls, acls, put, succeed
 
 VISITOR = CallerIdentity("vera", (), is_login=True, is_visitor=True)
 """A user of `konik dev`, who is a requester of every workflow."""

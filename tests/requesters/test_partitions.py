@@ -11,7 +11,7 @@ from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
 from tests.engine.partitions.splitting import Splitting
 from tests.requesters.purchases import ADA, BOB, answer, clarify, decide, grant, own, purchase, send, start
-from tests.security.test_people import Calls
+from tests.security.form_matrix import Calls
 
 
 def routed(cluster):

@@ -5,7 +5,7 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.statemachine import version
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
-from tests.engine.test_index_filling import is_being_filled
+from tests.engine.reading import is_being_filled
 from tests.engine.workshop import Cluster
 
 

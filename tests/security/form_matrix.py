@@ -11,6 +11,7 @@ from konik.api.pb.security_pb2 import ServerACLs
 from konik.sdk import ask, workflow
 from konik.sdk.admin.roles import ROLES
 from konik.server.grpc.methods import SERVICES
+from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.rejection import Code
 from konik.statemachine.security.identity import CallerIdentity
 
@@ -162,3 +163,23 @@ def _is_listed(call, caller, form, page):
             return False
         page = succeed(call, caller, "ListForms", bookmark=page.bookmark)
     return True
+
+
+class Calls:
+    def __init__(self, engine):
+        self.engine, self.logged = engine, None
+
+    def __call__(self, caller, method, /, client_id=None, **fields):
+        engine, request = self.engine, METHODS[method].request(**fields)
+        arguments = method, engine.tenant, caller.pack(), request.SerializeToString()
+        if METHODS[method].kind is MethodKind.QUERY:
+            result = engine.machine.query(*arguments)
+        else:
+            self.logged = engine.command(method, request, client_id, principal=engine.machine.narrowed(*arguments))
+            (result,) = engine.apply(self.logged)
+        assert not engine.unexpected, engine.unexpected
+        return result.code, RESPONSES[method].FromString(result.body) if result.code is Code.OK else result.message
+
+
+def put(call, id, granted):
+    succeed(call, OWNER, "PutPrincipal", id=id, per_tenant_acls={"default": granted}, overwrite=True)

@@ -6,8 +6,7 @@ from konik.statemachine import version
 from konik.statemachine.rejection import Code
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing.engine import Engine
-from tests.security.form_matrix import EVERYTHING, OWNER, succeed
-from tests.security.test_people import Calls
+from tests.security.form_matrix import EVERYTHING, OWNER, Calls, succeed
 
 ROOT = CallerIdentity("root")
 CALLERS = {

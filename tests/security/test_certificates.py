@@ -14,9 +14,9 @@ from konik.cluster.config.address import Address
 from konik.cluster.peers.tls import TlsFiles
 from konik.server.auth.callers import Listener, by_certificate
 from tests.security.forgery import CALLS, SERVES, Certificate
-from tests.unit.cluster.peers.test_transport import anew, complaint, pair
+from tests.unit.cluster.peers.members import anew, complaint, pair
 from tests.unit.server.conftest import FakeServing
-from tests.unit.server.test_listeners import called_by, listening
+from tests.unit.server.listeners import called_by, listening
 
 pytestmark = [pytest.mark.asyncio, pytest.mark.filterwarnings("ignore:Attribute's length")]
 

@@ -5,8 +5,7 @@ import pytest
 from konik.sdk import ask, workflow
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster
-from tests.security.form_matrix import CALLERS, OWNER, SIGNS, SignOff, grant_roles, request_for, stored, succeed
-from tests.security.test_people import Calls
+from tests.security.form_matrix import CALLERS, OWNER, SIGNS, Calls, SignOff, grant_roles, request_for, stored, succeed
 from tests.workflows.guests.harness import mail
 
 GUEST = CallerIdentity("sam", is_guest=True)

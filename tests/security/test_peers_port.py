@@ -17,7 +17,7 @@ from konik.cluster.peers import tls
 from konik.cluster.peers import transport as transports
 from konik.cluster.peers.wire import HELLO_BYTES_MAX, LENGTH_BYTES, NUMBERS, Hello
 from konik.cluster.raft.membership import Membership
-from tests.unit.cluster.peers.test_transport import CLUSTER, NOWHERE, SECONDS_MAX, Member, certificate, running
+from tests.unit.cluster.peers.members import CLUSTER, NOWHERE, SECONDS_MAX, Member, certificate, running
 
 pytestmark = pytest.mark.asyncio
 

@@ -20,36 +20,21 @@ from tests.security.form_matrix import (
     EXPECTED,
     GRANTS,
     OWNER,
-    RESPONSES,
     YES,
+    Calls,
     SignOff,
     acls,
     grant_roles,
     login,
     open_form,
     payment,
+    put,
     row,
     stored,
     succeed,
 )
 
 SAM, FIONA = CALLERS["reviewer"], login("fiona", "credit", "reviewer")
-
-
-class Calls:
-    def __init__(self, engine):
-        self.engine, self.logged = engine, None
-
-    def __call__(self, caller, method, /, client_id=None, **fields):
-        engine, request = self.engine, METHODS[method].request(**fields)
-        arguments = method, engine.tenant, caller.pack(), request.SerializeToString()
-        if METHODS[method].kind is MethodKind.QUERY:
-            result = engine.machine.query(*arguments)
-        else:
-            self.logged = engine.command(method, request, client_id, principal=engine.machine.narrowed(*arguments))
-            (result,) = engine.apply(self.logged)
-        assert not engine.unexpected
-        return result.code, RESPONSES[method].FromString(result.body) if result.code is Code.OK else result.message
 
 
 @pytest.fixture
@@ -62,10 +47,6 @@ def call(kit):
     kit.deploy(payment)
     grant_roles(calls := Calls(kit.engine))
     return calls
-
-
-def put(call, id, granted):
-    succeed(call, OWNER, "PutPrincipal", id=id, per_tenant_acls={"default": granted}, overwrite=True)
 
 
 @pytest.mark.parametrize("action", EXPECTED)

@@ -4,75 +4,15 @@ import pytest
 
 from konik.cluster.maintenance.apply_lag import LAG_ENTRIES_MAX
 from konik.cluster.maintenance.fitness import GRACE_SECONDS
-from konik.cluster.raft.ready import Settings
 from tests.sim.faults import stop
-from tests.sim.node import Node
-from tests.sim.test_founders import FOREVER, Founders, core
-from tests.sim.world import START_TIME
+from tests.sim.founders import FOREVER, HOURS, Cluster
 
-HOURS = 7_200.0
 REASONS = {
     "ahead": "the clock of A is 7,200.0 s ahead of the others",
     "behind": "the clock of A is 7,200.0 s behind the others",
     "backlog": "A has a backlog of entries to apply",
 }
 each_flaw = pytest.mark.parametrize("flaw", REASONS)
-
-
-class Watched(Node):
-    def _on_change(self):
-        if self.services.is_leader:
-            self.cluster.elected.add(self.name)
-        super()._on_change()
-
-
-class Cluster(Founders):
-    """A gets the flaws, because by its name it is the first to campaign, and the first choice of a transfer."""
-
-    node_class = Watched
-
-    def __init__(self, directory):
-        super().__init__(directory)
-        self.settings, self.drift, self.compares_states = Settings(), 0.0, False
-        self.checkpoint_commands = self.tail_entries = 10_000
-        self.elected = set()
-
-    def skew_seconds(self):
-        return 0.0
-
-    def start(self, node, flaw=None):
-        node.start()
-        node.time.step({"ahead": HOURS, "behind": -HOURS}.get(flaw, 0.0))
-        if flaw == "backlog":
-            node.services.applier.pause()
-
-    def run(self, seconds):
-        self.world.run(self.world.now + seconds)
-
-    def working_leader(self):
-        self.wait(lambda: any(node.services.callers.proposer.leader_clock for node in self.leaders()), "a leader works")
-        [leader] = self.leaders()
-        return leader
-
-    def write(self):
-        """Commits an entry, and returns by how many seconds its time is wrong."""
-        self.run(0.1)
-        services = self.working_leader().services
-        services.callers.proposer.tick()
-        self.run(0.1)
-        return round(services.machine.time_ms / 1000 - START_TIME - self.world.now)
-
-    def restart_a(self, flaw):
-        self.a.crash()
-        self.write()
-        self.start(self.a, flaw)
-        self.run(1.0)
-
-    def leave_only_a_electable(self):
-        self.network.block([("C", "B")], FOREVER)
-        self.write()
-        self.c.crash()
-        assert core(self.a).log.last > core(self.b).log.last
 
 
 @pytest.fixture

@@ -1,65 +1,11 @@
 """A founder that is bootstrapped again after losing its disk is refused, even by a node that never met it."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from konik.cluster.raft.core import Core
-from tests.sim.faults import BACKGROUND_FAULTS
-from tests.sim.node import Node
-from tests.sim.nodes import Nodes
-
-SECONDS = 5.0
-FOREVER = 1e6
-SEED = 1
-"""A seed with three nodes."""
-
-
-class Founders(Nodes):
-    """Three nodes without faults, which the test starts itself."""
-
-    def __init__(self, directory: Path) -> None:
-        super().__init__(SEED, directory, BACKGROUND_FAULTS)
-        self.a, self.b, self.c = self.nodes
-
-    def wait(self, holds: Callable[[], bool], what: str) -> None:
-        self._until(holds, SECONDS, lambda: f"timed out waiting until {what}")
-
-    def let_time_pass(self) -> None:
-        self.world.run(self.world.now + SECONDS)
-
-    def leads(self, node: Node) -> bool:
-        return self.leaders() == [node]
-
-    def make_leader(self, node: Node) -> None:
-        self.wait(lambda: len(self.leaders()) == 1, "a node leads")
-        (leader,) = self.leaders()
-        if leader is not node:
-            assert leader.services is not None and leader.services.driver.transfer(node.name)
-            self.wait(lambda: self.leads(node), f"{node.name} leads")
-
-    def agree(self, *nodes: Node) -> None:
-        """Waits until the nodes have the same log, and have committed all of it."""
-
-        def same() -> bool:
-            logs = [core(node).log.last for node in nodes]
-            return {*logs} == {core(node).commit for node in nodes} and len({*logs}) == 1
-
-        self.wait(same, "they have the same log")
-
-    def bootstrap_again(self, node: Node) -> None:
-        """Empties the node's disk and starts it as a founder, which an operator must not do."""
-        node.crash()
-        founders = node.founders
-        node.lose_disk(node.name.lower().encode() * 16)
-        node.founders = founders
-        node.start()
-
-
-def core(node: Node) -> Core:
-    assert node.services is not None
-    return node.services.driver.core
+from tests.sim.founders import FOREVER, Founders, core
 
 
 @pytest.fixture

@@ -6,8 +6,7 @@ from konik.cluster.journal.segments import Retention
 from konik.cluster.maintenance.fitness import GRACE_SECONDS
 from konik.cluster.maintenance.write_stalls import STALL_SECONDS
 from konik.cluster.raft.ready import Settings
-from tests.sim.test_fitness import Cluster
-from tests.sim.test_founders import core
+from tests.sim.founders import Cluster, core
 
 SMALL = Settings(log_bytes=5_000, window_bytes=1_000, batch_bytes=500)
 """The log in memory holds about 35 entries."""

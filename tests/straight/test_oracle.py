@@ -3,36 +3,20 @@
 import os
 import subprocess
 import sys
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
 import pytest
 
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.task_run_pb2 import TaskRun
 from konik.statemachine.entry import Delivery, KeyChanged, QueueChanged, TransactionOutput, ok
-from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import tables
 from konik.testing.engine import Engine
 from tests.straight import oracle
+from tests.straight.faults import increase, plant, put
 
 KEY = tables.task_def_key("default", "ship")
 A, B = QueueChanged(b"a"), QueueChanged(b"b")
-
-
-def put(engine, *names):
-    engine.apply(*(engine.command("PutTaskDef", METHODS["PutTaskDef"].request(name=name)) for name in names))
-
-
-def plant(machine, fault):
-    """Calls `fault` at the end of each command, with the machine, the entry's progress and the command's outputs."""
-    run = machine._calls.run
-
-    def faulty(progress, command, results):
-        outputs = list(run(progress, command, results))
-        fault(machine, progress, outputs)
-        return outputs
-
-    machine._calls.run = faulty
 
 
 def emit(*groups):
@@ -40,10 +24,6 @@ def emit(*groups):
         outputs[:0] = [TransactionOutput(None, None, effects) for effects in groups]
 
     return fault
-
-
-def increase(counter):
-    return lambda machine, progress, outputs: setattr(progress, counter, getattr(progress, counter) + 1)
 
 
 @contextmanager
@@ -151,17 +131,10 @@ def test_an_entry_must_stop_both_machines_or_neither():
         put(engine, "charge")
 
 
-def swallow_a_difference():
-    engine = Engine()
-    plant(engine.machine, increase("work"))
-    with suppress(BaseException):
-        put(engine, "ship")
-
-
 @pytest.mark.slow
 def test_the_variable_fails_any_test_that_swallows_a_difference(tmp_path, pytestconfig):
     test = tmp_path / "test_it.py"
-    test.write_text("from tests.straight.test_oracle import swallow_a_difference as test_it")
+    test.write_text("from tests.straight.faults import swallow_a_difference as test_it")
     command = [sys.executable, "-m", "pytest", "-p", "tests.conftest", test]
     environment = os.environ | {"KONIK_ORACLE": "1"}
     ran = subprocess.run(command, cwd=pytestconfig.rootpath, env=environment, capture_output=True, text=True)

@@ -7,8 +7,8 @@ import pytest
 from konik.sdk import workflow
 from konik.statemachine.indexing import samples
 from konik.statemachine.storage import keys
+from tests.earlier_versions import cluster_of_version
 from tests.straight import oracle
-from tests.workflows.test_language_versions import cluster_of_version
 
 
 @workflow(retention=timedelta(minutes=1))

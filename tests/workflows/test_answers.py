@@ -24,10 +24,9 @@ from konik.statemachine.indexing import index_keys, indexes
 from konik.statemachine.machine import Machine
 from konik.statemachine.storage import keys, tables
 from konik.testing import Cluster
-from tests.earlier_versions import with_language
+from tests.earlier_versions import cluster_of_version, with_language
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows.test_inbox import TERMS, Vote, agree, bank, dated, grant, login, undated, vote
-from tests.workflows.test_language_versions import cluster_of_version
+from tests.workflows.inboxes import TERMS, Vote, agree, bank, dated, grant, login, undated, vote
 
 TITLE = '=1+1 "Zoë"\x1b[2J'
 GIVEN = (

@@ -1,28 +1,26 @@
 """A bulk job acts on exactly the runs that its caller has listed, and reports the outcome for each."""
 
 from datetime import timedelta
-from itertools import groupby
 
 import pytest
 
 from konik.api.pb.bulk_control_pb2 import ControlWfRunsRequest
 from konik.api.pb.bulk_job_pb2 import BULK_JOB_COMPLETED, BULK_JOB_FAILED, BULK_JOB_RUNNING, BulkJob, GetBulkJobRequest
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
-from konik.api.pb.overview_pb2 import CountRecentRunsRequest, RecentRuns, RunList
-from konik.api.pb.queries_pb2 import SearchWfRunRequest
+from konik.api.pb.overview_pb2 import CountRecentRunsRequest, RecentRuns
 from konik.api.pb.runs_pb2 import StartedBulkJobs
 from konik.api.pb.security_pb2 import READ, RUN, WRITE_METADATA
 from konik.sdk import sleep, task, undo, workflow
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
-from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
-from tests.engine import test_incidents as built
+from tests.engine import incidents as built
 from tests.engine import workshop
-from tests.engine.test_narrow_permissions import go_on_as_clerk
+from tests.security.principals import go_on_as_clerk
+from tests.workflows.bulk_jobs import has_rows, listed, request_for
 from tests.workflows.retracing.library import DAY
-from tests.workflows.test_run_history import WHY, told
+from tests.workflows.run_records import WHY, told
 
 SECOND = timedelta(seconds=1)
 BROKEN = set()
@@ -60,17 +58,6 @@ def held_order(cents: int) -> None:
     sleep(DAY)
 
 
-def listed(engine, **search):
-    return engine.get_all("ListRuns", SearchWfRunRequest(**search), RunList)
-
-
-def request_for(action, runs):
-    request = ControlWfRunsRequest(action=action, reason=WHY)
-    for name, group in groupby(runs, lambda run: run.wf_spec_id.name):
-        request.selections.add(wf_spec_name=name, runs=[{"id": run.id, "instance": run.instance} for run in group])
-    return request
-
-
 def start(engine, action, runs):
     return engine.call("ControlWfRuns", request_for(action, runs), StartedBulkJobs).jobs
 
@@ -90,10 +77,6 @@ def finish(engine, job):
 
 def reasons(explained):
     return {line.wf_run_id.id: line.reason for line in explained}
-
-
-def has_rows(engine):
-    return any(key.startswith(keys.BULK_SELECTION) for key in engine.view.pairs)
 
 
 def builder_runs(count, name="wf", engine=None):

@@ -5,14 +5,12 @@ from unittest.mock import patch
 
 import pytest
 
-from konik.api.pb.bulk_job_pb2 import BulkJob, CreateBulkJobRequest, DeleteBulkJobRequest
-from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
-from konik.api.pb.enums_pb2 import COMPLETED, ERROR
-from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
+from konik.api.pb.bulk_job_pb2 import DeleteBulkJobRequest
+from konik.api.pb.enums_pb2 import ERROR
 from konik.api.pb.internal_pb2 import RaiseVersion
 from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest, MigrateWfSpecRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, RUN, WRITE_METADATA, PutPrincipalRequest
-from konik.sdk import Event, Limit, NotFound, PermissionDenied, WorkflowError, task, to_value, undo, workflow
+from konik.sdk import Limit, NotFound, PermissionDenied, WorkflowError, to_value, undo, workflow
 from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import limits, version
 from konik.statemachine.commands import bulk_jobs
@@ -24,41 +22,15 @@ from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from konik.testing.engine import Refused
+from tests.workflows.bulk_jobs import RUNS, Shop, bad, charge, done, go, good
 
 pytestmark = pytest.mark.slow
-
-go = Event("go", str)
-RUNS = 30
-
-
-@task(retries=0)
-def charge(cents: int) -> int:
-    if cents < 0:
-        raise ValueError("a negative amount")
-    return cents
-
-
-@workflow(name="order")
-def good(key: str, cents: int = 100) -> int:
-    go.wait(key)
-    return charge(cents)
-
-
-@workflow(name="order")
-def bad(key: str, cents: int = 100) -> int:
-    go.wait(key)
-    return charge(cents * 100)
 
 
 @workflow(name="order")
 def newer(key: str, cents: int = 100) -> int:
     go.wait(key)
     return charge(cents + 1)
-
-
-@workflow
-def done() -> int:
-    return 1
 
 
 lock = Limit("lock", concurrent=1)
@@ -80,61 +52,6 @@ def owes() -> None:
 @workflow(hold_failures=timedelta(days=1))
 def parent(key: str) -> int:
     return good(key, -1)
-
-
-class Shop:
-    """Has waiting runs of `good`, three that have failed, and `bad` as the current version."""
-
-    def __init__(self):
-        self.cluster = cluster = Cluster(good, done, retries=False)
-        self.engine, self.client = cluster.engine, EngineClient(cluster.engine)
-        self.runs = [cluster.start(good, f"k{number}") for number in range(RUNS)]
-        self.failed = [cluster.start(good, f"f{number}", -1) for number in range(3)]
-        for number in range(3):
-            cluster.send(go, f"f{number}", "")
-            cluster.start(done)
-        cluster.deploy(bad)
-
-    def migrate(self, **options):
-        request = MigrateWfRunsRequest(migrate={"wf_spec_id": {"name": "order", "revision": 1}, **options})
-        return self.engine.call("MigrateWfRuns", request, BulkJob).id.id
-
-    def resolve(self, action, **repair):
-        (incident,) = self.cluster.incidents()
-        request = ResolveIncidentRequest(wf_spec_name="order", id=incident.id, action=action, repair=repair or None)
-        return self.engine.call("ResolveIncident", request, BulkJob).id.id
-
-    def delete(self, name="done", status=COMPLETED, id=None):
-        period = {"earliest_start": {"seconds": 1}, "latest_start": {"seconds": 10**10}}
-        operation = {"wf_spec_name": name, "wf_run_status": status, **period}
-        return self.engine.call(
-            "CreateBulkJob", CreateBulkJobRequest(id=id, bulk_delete_wf_run=operation), BulkJob
-        ).id.id
-
-    def job(self, id):
-        return next(job for job in run_blocking(self.client.bulk_jobs()) if job.id == id)
-
-    def cancel(self, id):
-        return run_blocking(self.client.cancel_bulk_job(id))
-
-    def step(self, entries=1):
-        """Applies the next entries that are due. Internal errors collect in `engine.unexpected`."""
-        for _ in range(entries):
-            self.engine.now_ms = max(self.engine.now_ms, self.engine.next_due_ms())
-            self.engine.apply()
-
-    def until_ended(self, id):
-        for _ in range(10 * RUNS):
-            if (job := self.job(id)).state != "running":
-                return job
-            self.step()
-        raise AssertionError(f"{job} does not end")
-
-    def overcharged(self):
-        self.cluster.skip(timedelta(minutes=1))
-        for number in range(RUNS):
-            self.cluster.send(go, f"k{number}", "")
-        return sum(run.result != 100 for run in self.runs)
 
 
 @pytest.fixture

@@ -7,24 +7,16 @@ import pytest
 from konik.sdk import SCHEDULED_TIME, InvalidArgument, WorkflowError, task, workflow
 from konik.statemachine.timing import dialects
 from konik.testing import Cluster
-from tests.workflows.test_language_versions import activate
+from tests.durations import DAY, HOUR, MINUTE
+from tests.earlier_versions import activate
+from tests.workflows.scheduled_bills import bill, times
 
 NOW = datetime(2027, 3, 26, 12, tzinfo=UTC)
-MINUTE, HOUR, DAY = timedelta(minutes=1), timedelta(hours=1), timedelta(days=1)
-
-
-@workflow
-def bill(time: datetime) -> list[datetime]:
-    return [time, datetime.now(UTC)]
 
 
 def begin(when, **options):
     cluster = Cluster(bill, now=NOW, retries=False)
     return cluster, cluster.start(bill.every(when, **options), SCHEDULED_TIME)
-
-
-def times(schedule, format="%d %H:%M"):
-    return [run.result[0].strftime(format) for run in schedule.runs]
 
 
 @pytest.mark.parametrize(

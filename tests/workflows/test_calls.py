@@ -8,15 +8,15 @@ import pytest
 from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.enums_pb2 import TASK_PENDING
-from konik.api.pb.queries_pb2 import ListTaskRunsRequest, ListUserTaskRunRequest, TaskRunList, UserTaskRunList
+from konik.api.pb.queries_pb2 import ListUserTaskRunRequest, UserTaskRunList
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RescueThreadRunRequest
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.sdk import ask, parallel, sleep, task, task_context, to_value, workflow
-from konik.statemachine import version
-from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.earlier_versions import activate
 from tests.engine import invariants
+from tests.workflows.run_records import task_runs
 
 SECOND = timedelta(seconds=1)
 
@@ -93,14 +93,6 @@ def rescue(cluster, run):
 
 def delete(cluster, run):
     cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=run.id), Empty)
-
-
-def task_runs(cluster, run):
-    return cluster.engine.get("ListTaskRuns", ListTaskRunsRequest(wf_run_id=run.id), TaskRunList).results
-
-
-def activate(cluster, number):
-    cluster.engine.view.put(version.KEY, keys.number(number))
 
 
 @pytest.mark.parametrize("flow", [pay, pay_in_a_child, pay_in_a_branch])

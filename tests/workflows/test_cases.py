@@ -8,7 +8,6 @@ from typing import Annotated
 
 import pytest
 
-from konik.api.pb.security_pb2 import PutPrincipalRequest, ServerACLs
 from konik.sdk import (
     Answer,
     Assignment,
@@ -33,11 +32,11 @@ from konik.sdk import (
     undo,
     workflow,
 )
-from konik.sdk.admin import roles
 from konik.sdk.values.conversion import from_value, to_value
-from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster
+from tests.security.principals import with_role
 from tests.workflows.json_routes.harness import Gateway
+from tests.workflows.uploads import PNG, name_of
 
 HOUR = timedelta(hours=1)
 
@@ -410,14 +409,6 @@ def test_the_same_question_after_a_timeout_starts_empty():
     assert kit.forms()[0].user is None
 
 
-def with_role(kit, name, role, groups=(), led=()):
-    """Returns a caller that has only this role."""
-    acls = ServerACLs(acls=roles.ROLES[role].acls.acls)
-    acls.acls[0].user_groups.extend(led)
-    kit.engine.call("PutPrincipal", PutPrincipalRequest(id=name, per_tenant_acls={"default": acls}))
-    return CallerIdentity(name, tuple(groups), is_login=True).pack()
-
-
 def test_a_lead_passes_on_the_forms_of_their_groups_and_cannot_take_them():
     kit = Cluster(billed, voted)
     kit.start(billed)
@@ -465,9 +456,6 @@ def filed(photo: File, secret: Masked[File] | None = None) -> Upload:
     return ask(Upload, group="board", show=photo)
 
 
-PNG = b"\x89PNG\r\n\x1a\n..."
-
-
 @pytest.fixture
 def desk(tmp_path):
     configure_values(objects=tmp_path)
@@ -478,10 +466,6 @@ def desk(tmp_path):
 
 def uploaded(http, path, content):
     return http.post(f"/v1/{path}/files?filename=a.png", content, content_type="image/png")
-
-
-def name_of(file):
-    return file["content"]["$stored"].rpartition("/")[2]
 
 
 def test_json_callers_upload_and_fetch_files(desk):

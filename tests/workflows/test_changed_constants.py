@@ -7,44 +7,10 @@ import pytest
 
 from konik.sdk import WorkflowSyntaxError
 from konik.sdk.cli.differences import workflow_difference
+from tests.workflows.editable_sources import PROGRAM
 from tests.workflows.shop import release
 
 pytestmark = pytest.mark.slow
-
-PROGRAM = """
-import enum
-from dataclasses import dataclass
-from datetime import timedelta
-from decimal import Decimal
-from typing import Annotated, NamedTuple
-from konik.sdk import Limit, Var, reveal, sleep, task, workflow
-
-Secret = Annotated[str, Var(masked=True)]
-
-@dataclass(frozen=True, slots=True)
-class Tariff:
-    cents: int
-    token: Secret = ""
-
-@task
-def charge(cents: int) -> None: ...
-
-@task
-def log_in(token: Secret) -> None: ...
-
-@task
-def book(tariff: Tariff) -> None: ...
-
-@workflow
-def session(token: Secret) -> None:
-    log_in(token)
-
-{constant}
-
-@workflow
-def bill(key: str{parameters}) -> None:
-    {use}
-"""
 
 
 @pytest.fixture

@@ -14,9 +14,8 @@ from konik.sdk.language import primitives
 from konik.sdk.language.attempts import run_blocking
 from konik.testing.client import EngineClient
 from tests.samples import sample
-from tests.workflows.switches.test_periods import act_with
-from tests.workflows.test_limits import Desk
-from tests.workflows.test_shared_limits import desk_of_version_3, user
+from tests.security.principals import act_with
+from tests.workflows.limited_workflows import Desk, desk_of_version_3, user
 
 each_way = pytest.mark.parametrize("way", ["register", "deploy"])
 
@@ -77,7 +76,7 @@ def test_a_caller_who_may_not_read_the_others_must_force_a_change(desk, readable
 
 PROGRAM = """
 from konik.sdk import task
-from tests.workflows.test_shared_limits import user
+from tests.workflows.limited_workflows import user
 
 @task
 def note() -> str:

@@ -17,37 +17,12 @@ from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.workflows.deploys.pairs import cluster_of_0_2
+from tests.workflows.editable_sources import APPENDED, DAILY, INSERTED, TYPES
 from tests.workflows.shop import edited, release
 
 pytestmark = pytest.mark.slow
 
-DAILY = "0 8 * * *"
 
-TYPES = """\
-from dataclasses import dataclass
-from datetime import timedelta
-from enum import Enum, auto
-from typing import Annotated, NamedTuple, TypedDict
-
-from konik.sdk import Event, Failure, Var, ask, struct, task, workflow
-
-go = Event("go", str)
-
-class Action(Enum):
-    KEEP = auto()
-    REFUND = auto()
-
-class Place(NamedTuple):
-    lat: float
-    lon: float
-
-@dataclass
-class Scope:
-    region: str
-"""
-
-INSERTED = "    REFUND =", "    DELETE = auto()\n    REFUND ="
-APPENDED = "REFUND = auto()\n", "REFUND = auto()\n    DELETE = auto()\n"
 EXCHANGED = "KEEP = auto()\n    REFUND", "REFUND = auto()\n    KEEP"
 WITH_TOTALS = "    region: str\n", "    region: str\n    with_totals: bool = False\n"
 

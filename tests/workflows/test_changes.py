@@ -10,6 +10,7 @@ import pytest
 
 from konik.sdk import NotFound, Var, WorkflowError, parallel, task, task_context, workflow
 from konik.testing import Cluster
+from tests.workflows.run_records import unread
 
 
 def charged(card: str) -> str:
@@ -39,10 +40,6 @@ def double(n: int) -> int:
 @workflow
 def doubles(count: int) -> list[int]:
     return [double(n) for n in parallel(range(count))]
-
-
-def unread(client, name="feed"):
-    return list(client.changes(name, follow=False))
 
 
 def test_the_changes_of_a_child_have_the_id_of_its_root_and_its_retention_deletes_both():

@@ -26,10 +26,10 @@ from konik.sdk import (
 from konik.statemachine import limits
 from konik.statemachine.storage import tables
 from konik.testing import Cluster
+from tests.earlier_versions import activate, cluster_of_version
 from tests.engine import invariants
-from tests.engine.test_incidents import incidents
-from tests.workflows.test_language_versions import activate, cluster_of_version
-from tests.workflows.test_retraceable_history import repairs
+from tests.engine.incidents import incidents
+from tests.workflows.run_records import repairs
 
 SECOND, HOUR, DAY = timedelta(seconds=1), timedelta(hours=1), timedelta(days=1)
 

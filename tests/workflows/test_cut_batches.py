@@ -6,29 +6,19 @@ from itertools import product
 
 import pytest
 
-from konik.sdk import Aborted, Event, first, interrupt, parallel, sleep, task, timeout, workflow
+from konik.sdk import Aborted, first, interrupt, parallel, sleep, timeout, workflow
 from konik.sdk.client.recordings import record
 from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import version
 from konik.statemachine.storage import keys
 from konik.testing import Cluster, replay
 from konik.testing.client import EngineClient
+from tests.durations import HOUR, MINUTE
 from tests.samples import sample
+from tests.workflows.batch_workflows import cut, drains, poke, row, store, stored
 from tests.workflows.python import module_of
 
 pytestmark = pytest.mark.slow
-
-MINUTE, HOUR = timedelta(minutes=1), timedelta(hours=1)
-row, poke = Event("row", str, queue=100), Event("poke", int)
-
-
-@task
-def store(rows: list[str]) -> None: ...
-
-
-@workflow
-def drains() -> None:
-    store(row.collect("k", quiet=HOUR))
 
 
 @workflow
@@ -109,18 +99,6 @@ def stores_in_except() -> None:
             sleep(HOUR)
     except Aborted, TimeoutError:
         store(rows)
-
-
-def stored(cluster):
-    return [each for call in cluster.calls if call[0] == "store" for each in call[1]]
-
-
-def cut(cluster, run, how):
-    if how == "poke":
-        cluster.interrupt(run, poke, 0)
-    elif how != "time":
-        getattr(cluster, how)(run)
-    cluster.skip(2 * MINUTE)
 
 
 RETURNED = [(loses, "time"), (loops, "poke"), (drains, "abort"), (drains, "terminate"), (cleans_up, "abort")]
@@ -242,7 +220,8 @@ def test_a_child_that_has_lost_during_a_handler_does_not_finish_its_batch(child,
 CLEANS_UP = """
 import logging
 from konik.sdk import Aborted, parallel, workflow
-from tests.workflows.test_cut_batches import HOUR, row, store
+from tests.durations import HOUR
+from tests.workflows.batch_workflows import row, store
 
 @workflow
 def flow() -> None:

@@ -29,10 +29,9 @@ from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration import declarations
 from konik.sdk.registration import workflows as registration
 from konik.testing import Cluster
-from tests.earlier_versions import sdk_of_any_version
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.samples import sample
 from tests.workflows.python import module_of
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 pytestmark = pytest.mark.slow
 

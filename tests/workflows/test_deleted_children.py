@@ -9,8 +9,7 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import sleep, spawn, workflow
 from konik.statemachine import limits
 from konik.testing import Cluster
-from tests.earlier_versions import sdk_of_any_version
-from tests.workflows.test_language_versions import cluster_of_version
+from tests.earlier_versions import cluster_of_version, sdk_of_any_version
 
 HOUR = timedelta(hours=1)
 

@@ -8,9 +8,10 @@ from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_workflows
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
+from tests.security.principals import act_with
+from tests.workflows.editable_sources import APPENDED, DAILY, INSERTED, TYPES
 from tests.workflows.shop import edited, release
-from tests.workflows.switches.test_periods import act_with, chain, in_advance, in_arrears, repriced, started
-from tests.workflows.test_changed_types import APPENDED, DAILY, INSERTED, TYPES
+from tests.workflows.switches.periods import chain, in_advance, in_arrears, repriced, started
 
 REVIEW = """
 decided = Event("decided", Action)

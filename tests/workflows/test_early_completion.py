@@ -8,8 +8,9 @@ from konik.api.pb.limits_pb2 import AcquireTaskPermitRequest, ReleaseTaskPermitR
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.sdk import FailedPrecondition, Failure, RetryAfter, task, to_value, workflow
 from konik.sdk.language.completion import token_of
+from tests.durations import MINUTE, SECOND
 from tests.samples import sample
-from tests.workflows.test_task_permits import MINUTE, SECOND, Office, lock
+from tests.workflows.limited_workflows import Office, lock
 
 
 class Refused(Failure): ...

@@ -3,7 +3,6 @@
 import json
 from dataclasses import dataclass, field
 from datetime import timedelta
-from decimal import Decimal
 
 import pytest
 from pydantic import BaseModel, SecretStr
@@ -20,21 +19,12 @@ from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.sdk import Event, InvalidArgument, Masked, ask, reveal, struct, task, workflow
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.workflows.masked_accounts import ADA, Account, bill, paid
 
 MASK = "*****"
 REFUSAL = "the value itself, not its mask"
 NIGHTLY = ScheduledWfRunId(id="nightly")
-paid = Event("paid", str)
 unlocked = Event("unlocked", Masked[str])
-
-
-@dataclass
-class Account:
-    name: str
-    iban: Masked[str]
-    limit: int = 0
-    pin: Masked[int] | None = None
-    extras: Masked[dict[str, object]] = field(default_factory=dict)
 
 
 @struct
@@ -48,14 +38,7 @@ class Login(BaseModel):
     password: SecretStr
 
 
-ADA = Account("Ada", "DE02", 500, 4711, {"fee": Decimal("1.50")})
 SHOWN = {"name": "Ada", "iban": MASK, "limit": 500, "pin": MASK, "extras": MASK}
-
-
-@workflow
-def bill(account: Account) -> str:
-    paid.wait("key")
-    return reveal(f"{account.name} {account.iban} {account.limit} {account.pin} {account.extras}")
 
 
 @task

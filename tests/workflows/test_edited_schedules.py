@@ -7,8 +7,8 @@ import pytest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import SCHEDULED_TIME, AlreadyExists, InvalidArgument, WorkflowError, task
 from konik.testing import Cluster
-from tests.workflows.switches.test_periods import act_with
-from tests.workflows.test_language_versions import activate
+from tests.earlier_versions import activate
+from tests.security.principals import act_with
 
 NOW = datetime(2027, 3, 1, 7, tzinfo=UTC)
 SECOND, HOUR, DAY, WEEK = timedelta(seconds=1), timedelta(hours=1), timedelta(days=1), timedelta(weeks=1)

@@ -9,9 +9,7 @@ import pytest
 from konik.api.pb.queries_pb2 import SearchUserTaskRunRequest, UserTaskRunIdList
 from konik.api.pb.user_task_pb2 import CompleteUserTaskRunRequest
 from konik.sdk import (
-    Aborted,
     Event,
-    Failure,
     RunFailed,
     ask,
     first,
@@ -20,22 +18,18 @@ from konik.sdk import (
     sleep,
     spawn,
     task,
-    timeout,
     to_value,
-    undo,
     wait_until,
     workflow,
 )
 from konik.testing import Cluster, rehearse
+from tests.durations import HOUR
 from tests.workflows.python import locally, outcome_of, same_as_python
+from tests.workflows.stoppable_orders import deliver, limits, note, order
 
 pytestmark = pytest.mark.slow
 
-HOUR = timedelta(hours=1)
 paid, moved = Event("paid", str), Event("moved", str)
-
-
-class Lost(Failure): ...
 
 
 @dataclass
@@ -44,40 +38,8 @@ class Review:
     verdict: str = "no"
 
 
-@task
-def note(text: str) -> str:
-    if text == "lost":
-        raise Lost
-    return text
-
-
 def notes(cluster):
     return [call[1] for call in cluster.calls]
-
-
-@workflow
-def deliver(item: str) -> None:
-    undo(note, f"recall {item}")
-    try:
-        if item == "slow":
-            sleep(24 * HOUR)
-        note(item)
-    finally:
-        note(f"close {item}")
-
-
-@workflow
-def order(items: list[str]) -> None:
-    undo(note, "refund")
-    try:
-        for item in parallel(items):
-            deliver(item)
-    except Exception:
-        note("failed")
-        raise
-    except Aborted as aborted:
-        note(f"aborted: {aborted}")
-        raise
 
 
 def test_an_abort_reaches_the_children_first_and_then_compensates():
@@ -170,26 +132,6 @@ def test_wait_until_keeps_its_timeout():
     cluster.interrupt(in_time, moved, "Rome")
     cluster.skip(3 * HOUR)
     assert (late.result, in_time.result) == (sells("condition"), "Rome") == ("too late", "Rome")
-
-
-@workflow(deadline=10 * HOUR)
-def limits(inner: int, outer: int, afterwards: int) -> None:
-    undo(note, "undone")
-    try:
-        with timeout(outer * HOUR):
-            try:
-                with timeout(inner * HOUR):
-                    try:
-                        sleep(3 * HOUR)
-                    except Exception:
-                        note("an Exception is not a deadline")
-                    finally:
-                        note("closed")
-            except TimeoutError:
-                note("inner")
-    except TimeoutError:
-        note("outer")
-    sleep(afterwards * HOUR)
 
 
 @pytest.mark.parametrize(

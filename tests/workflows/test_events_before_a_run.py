@@ -4,13 +4,13 @@ from datetime import timedelta
 
 import pytest
 
-from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest
 from konik.sdk import Event, WorkflowError, first, interrupt, restart, sleep, spawn, task, workflow
 from konik.sdk.client.recordings import record
 from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster, replay
 from konik.testing.client import EngineClient
 from tests.samples import sample
+from tests.workflows.run_records import dropped
 
 DAY = timedelta(days=1)
 cancelled = Event("cancelled", str, queue=10, before_run=False)
@@ -65,11 +65,6 @@ def handles() -> None:
         note(text)
 
     sleep(DAY)
-
-
-def dropped(cluster, run):
-    listed = cluster.engine.get("ListExternalEvents", ListExternalEventsRequest(wf_run_id=run.id), ExternalEventList)
-    return [each.content.str for each in listed.results if each.dropped_reason == "it was sent before the run started"]
 
 
 @pytest.mark.parametrize("flow", sample([races, waits, collects, restarts, calls], every=2), ids=lambda flow: flow.name)

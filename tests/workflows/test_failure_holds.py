@@ -1,17 +1,15 @@
 """With `hold_failures`, an error that no `except` will catch waits for an operator before any clean-up runs."""
 
-from dataclasses import dataclass
 from datetime import timedelta
 from typing import Annotated
 
 import pytest
 
-from konik.api.pb.node_run_pb2 import FailureHold, Repair
+from konik.api.pb.node_run_pb2 import Repair
 from konik.sdk import (
     Aborted,
     Event,
     FailedPrecondition,
-    Failure,
     Request,
     RunFailed,
     Var,
@@ -21,89 +19,19 @@ from konik.sdk import (
     parallel,
     reveal,
     sleep,
-    task,
-    task_context,
     timeout,
     undo,
     wait_until,
     workflow,
 )
 from konik.statemachine import limits
-from konik.testing import Cluster
-from tests.engine import invariants
+from tests.durations import DAY, HOUR
+from tests.workflows.held_failures import HOLD, Declined, Desk, bank, charge, note, saga
 
 pytestmark = pytest.mark.slow
 
-HOUR, DAY = timedelta(hours=1), timedelta(days=1)
-HOLD = 3 * DAY
 moved, paid = Event("moved", str), Event("paid", str)
 asked = Request("asked", str, int)
-
-
-class Declined(Failure):
-    pass
-
-
-@dataclass
-class Bank:
-    error: Exception | None = None
-    keys: tuple[str, ...] = ()
-
-
-bank = Bank()
-
-
-@task
-def charge(amount: int = 1) -> int:
-    bank.keys += (task_context().idempotency_key,)
-    if bank.error is not None:
-        raise bank.error
-    return amount
-
-
-@task
-def note(text: str) -> None: ...
-
-
-class Desk(Cluster):
-    """A cluster whose bank is down, with one run."""
-
-    def __init__(self, flow, *args):
-        super().__init__(flow, retries=False)
-        bank.error, bank.keys = ConnectionError("the bank is down"), ()
-        self.kit = self.start(flow.options(id="run"), *args)
-
-    def fix(self):
-        bank.error = None
-
-    @property
-    def notes(self):
-        return [call[1] for call in self.calls if call[0] == "note"]
-
-    @property
-    def held(self):
-        """The steps and the numbers of runs of the incidents of held runs."""
-        invariants.check_incidents(self.engine.view)
-        invariants.check_far_timers(self.engine.view)
-        return [(each.step, each.runs) for each in self.incidents() if each.state == "held"]
-
-    @property
-    def holds(self):
-        return [FailureHold.Outcome.Name(each.hold.outcome) for each in self.kit._node_runs() if each.HasField("hold")]
-
-    def fails_with(self, text):
-        assert self.held == [] and self.kit.status in ("ERROR", "EXCEPTION")
-        with pytest.raises(RunFailed, match=text):
-            _ = self.kit.result
-
-
-@workflow(hold_failures=HOLD)
-def saga() -> int | None:
-    undo(note, "undo")
-    try:
-        return charge()
-    finally:
-        note("finally")
 
 
 def test_an_uncaught_error_holds_the_run_before_any_clean_up():

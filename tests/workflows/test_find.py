@@ -8,12 +8,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from konik.api.pb.enums_pb2 import STR
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest
-from konik.api.pb.overview_pb2 import FindRunsRequest, RunMatchList
+from konik.api.pb.overview_pb2 import RunMatchList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
-from konik.api.pb.security_pb2 import PutPrincipalRequest
-from konik.sdk import Event, InvalidArgument, PermissionDenied, Var, task, to_value, workflow
+from konik.sdk import Event, InvalidArgument, PermissionDenied, Var, task, workflow
 from konik.statemachine import limits
 from konik.statemachine.context import Reader
 from konik.statemachine.indexing import indexes
@@ -24,9 +22,10 @@ from konik.statemachine.queries.shared.typed_text import folded
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.engine.workshop import compiled
+from tests.security.principals import act_as_reader
+from tests.workflows.searches import LINK, ids, paged_ids, pages, parcel, start
 
 moved = Event("moved", str)
-LINK = "https://files.example.com/customers/documents/2030/applications/signed/"
 
 
 @dataclass
@@ -38,15 +37,6 @@ class Customer:
 @workflow
 def loan(customer: Customer) -> None:
     moved.wait("never")
-
-
-def parcel(wf):
-    address = wf.declare_str("address").searchable()
-    wf.declare_str("pin", "hunter").searchable().masked()
-    wf.declare_json_obj("sender", {"town": "Quito"}).searchable_on("$.town", STR)
-    wf.declare_json_arr("notes", [{"link": "see " + LINK}]).searchable()
-    wf.sleep(3600)
-    address.assign("Lima")
 
 
 @workflow
@@ -65,37 +55,6 @@ def cluster():
     cluster = Cluster(loan, renamed, mail)
     cluster.engine.call("PutWfSpec", compiled(parcel, "parcel"))
     return cluster
-
-
-def start(cluster, id, flow, *arguments):
-    if flow is parcel:
-        address = {"address": to_value(*arguments)}
-        cluster.engine.call("RunWf", RunWfRequest(wf_spec_name="parcel", id=id, variables=address))
-    else:
-        cluster.start(flow.options(id=id), *arguments)
-    cluster.skip(timedelta(seconds=1))
-
-
-def ids(cluster, text, **options):
-    return [each.id for each in cluster.find(text, **options).runs]
-
-
-def pages(cluster, text, limit=1):
-    request, found = FindRunsRequest(text=text, limit=limit), []
-    while not found or request.bookmark:
-        found.append(cluster.engine.get("FindRuns", request, RunMatchList))
-        request.bookmark = found[-1].bookmark
-    return found
-
-
-def paged_ids(cluster, text, limit=1):
-    return [each.run.id.id for page in pages(cluster, text, limit) for each in page.results]
-
-
-def act_as_reader(cluster, **names):
-    acl = {"resources": ["ACL_WORKFLOW"], "allowed_actions": ["READ"], **names}
-    cluster.engine.call("PutPrincipal", PutPrincipalRequest(id="sam", per_tenant_acls={"default": {"acls": [acl]}}))
-    cluster.engine.principal = "sam"
 
 
 def test_equal_matches_come_first_and_then_the_newest_of_any_workflow(cluster):

@@ -20,10 +20,11 @@ from konik.statemachine.storage import keys
 from konik.statemachine.values.text import latin_ascii, words
 from konik.statemachine.values.text.render import index_text
 from konik.testing import Cluster
+from tests.earlier_versions import activate
 from tests.engine import invariants
 from tests.engine.workshop import compiled
-from tests.workflows.test_find import act_as_reader, ids, paged_ids, pages, start
-from tests.workflows.test_language_versions import activate
+from tests.security.principals import act_as_reader
+from tests.workflows.searches import ids, paged_ids, pages, start
 
 HOUR = timedelta(hours=1)
 REPORT = (

@@ -36,10 +36,9 @@ from konik.sdk.errors import PermissionDenied, WorkflowSyntaxError
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from konik.testing import Cluster, rehearse, replay
-from tests.earlier_versions import sdk_of_any_version
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
+from tests.security.principals import act_with
 from tests.workflows.retracing.library import DAY, HOUR, check, deploy, findings, moved, note, paid, started
-from tests.workflows.switches.test_periods import act_with
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 Secret = Annotated[str, Var(masked=True)]
 TO_HEADS = [reassign(2 * DAY, group="heads")]

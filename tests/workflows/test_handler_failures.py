@@ -23,8 +23,7 @@ from konik.sdk import (
 )
 from konik.statemachine import limits
 from konik.testing import Cluster
-from tests.earlier_versions import sdk_of_any_version
-from tests.workflows.test_language_versions import activate, cluster_of_version
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 
 pytestmark = pytest.mark.slow
 

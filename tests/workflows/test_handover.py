@@ -19,12 +19,12 @@ from konik.statemachine.runs import wf_runs
 from konik.statemachine.storage.tables import wf_spec_key
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.durations import HOUR
 from tests.samples import sample
 from tests.workflows.generated import library
 from tests.workflows.generated.comparison import load
 from tests.workflows.generated.writer import written
-from tests.workflows.test_migration import HOUR, Approval, Upgrade, note, paid, release, waiting
-from tests.workflows.test_random_migrations import outcome, renamed
+from tests.workflows.migrated_runs import Approval, Upgrade, note, outcome, paid, release, renamed, waiting
 
 poked = Event("poked", int)
 

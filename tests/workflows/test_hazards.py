@@ -7,9 +7,9 @@ import pytest
 
 from konik.sdk import Limit, RetryAfter, WorkflowSyntaxError, task, workflow
 from konik.testing import Cluster
+from tests.earlier_versions import activate
 from tests.workflows.branches.library import HEAD
 from tests.workflows.python import module_of
-from tests.workflows.test_language_versions import activate
 
 MORE = """
 import logging

@@ -10,8 +10,8 @@ from konik.api.pb.run_actions_pb2 import ListRunActionsRequest, RunAction, RunAc
 from konik.sdk import Event, Request, ask, interrupt, reassign, sleep, timeout, wait_until, workflow
 from konik.statemachine.queries import derived_actions
 from konik.testing import Cluster
+from tests.earlier_versions import cluster_of_version
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows.test_language_versions import cluster_of_version
 
 HOUR = timedelta(hours=1)
 paid = Event("paid", str)

@@ -1,89 +1,28 @@
 """A bulk job sets variables of all runs of an incident, rewinds them or migrates them."""
 
 import asyncio
-from datetime import timedelta
 
 import pytest
 
 from konik.api.pb.bulk_job_pb2 import BulkJob, GetBulkJobRequest
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
-from konik.sdk import FailedPrecondition, Failure, WorkflowError, task, to_value, undo, wait_until, workflow
+from konik.sdk import FailedPrecondition, WorkflowError, to_value, wait_until, workflow
 from konik.statemachine import limits
 from konik.statemachine.entry import Accepted, Command, CommandId
 from konik.statemachine.security import audit
 from konik.statemachine.storage import keys
-from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.engine import invariants
-from tests.workflows.test_failure_holds import Desk
-from tests.workflows.test_repair_permission import compensations, owing
+from tests.workflows.held_failures import Desk, compensations, owing
+from tests.workflows.incident_workflows import checked_share, fixed_total, look_up, old_total, share, with_runs
 
 pytestmark = pytest.mark.slow
-
-HOLD = timedelta(days=3)
-
-
-class Declined(Failure):
-    pass
-
-
-@task
-def look_up() -> int:
-    return 120
-
-
-@task
-def close() -> None: ...
-
-
-@task
-def check() -> None: ...
-
-
-@workflow(hold_failures=HOLD)
-def share(seats: int, note: str = "") -> int:
-    if seats < 0:
-        raise Declined()
-    price = look_up()
-    undo(close)
-    return price // seats
-
-
-@workflow(name="share", hold_failures=HOLD)
-def checked_share(seats: int, note: str = "") -> int:
-    check()
-    price = look_up()
-    undo(close)
-    return price // max(seats, 1)
-
-
-@workflow(name="total")
-def old_total(steps: int) -> int:
-    total = 0
-    for _ in range(steps):
-        total += look_up()
-    return total // 0
-
-
-@workflow(name="total")
-def fixed_total(steps: int) -> int:
-    total = 0
-    for _ in range(steps):
-        total += look_up()
-    return total
 
 
 @workflow
 def gate(level: int) -> int:
     wait_until(lambda: level > 0)
     return level
-
-
-def with_runs(flow, *inputs):
-    cluster = Cluster(flow, retries=False)
-    for number, each in enumerate(inputs):
-        cluster.start(flow.options(id=f"run-{number}"), each)
-    return cluster
 
 
 def outcome(cluster, **repair):

@@ -36,9 +36,9 @@ from konik.sdk.resources import modules
 from konik.sdk.values import losses
 from konik.statemachine import version
 from konik.testing import Cluster
+from tests.earlier_versions import activate, cluster_of_version
 from tests.workflows.python import outcome_of, same_as_python
 from tests.workflows.shop import release
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 HASHABLE = [
     *(None, True, 7, 2.5, "a", "2027-01-05", Decimal("19.90"), UUID(int=5), date(2027, 1, 5), time(8, 30), b"\xff\x00"),
@@ -250,9 +250,9 @@ def test_a_refusal_names_its_path():
     assert "Model._visits" in next(losses.losses_in(model, Model))
 
 
-PROGRAM = """
+PROGRAM = f"""
 from datetime import timedelta
-from tests.workflows.test_kept_classes import *
+from {__name__} import *
 from konik.sdk import *
 
 BOXES = dict(a=Box())
@@ -266,7 +266,7 @@ def in_java(row: dict) -> None: ...
 
 @workflow
 def flow(box: Box, color: Color) -> None:
-    {}
+    {{}}
 """
 
 
@@ -299,13 +299,13 @@ def test_a_person_and_a_declared_task_get_the_json_of_a_record(tmp_path):
     assert cluster.form(cluster.forms()[0].id).shown == {"box": {"data": 1}, "n": 1}
 
 
-EARLIER = """
-from tests.workflows.test_kept_classes import *
+EARLIER = f"""
+from {__name__} import *
 
 @workflow
 def flow(key: str) -> list:
     changed.wait(key)
-    return [stock(), color()["color"]] if {} else [stock()]
+    return [stock(), color()["color"]] if {{}} else [stock()]
 """
 
 

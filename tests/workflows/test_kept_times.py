@@ -8,7 +8,7 @@ from konik.api.pb.forms_pb2 import Form, GetFormRequest
 from konik.sdk import ask, reassign, reminder, task, workflow
 from konik.sdk.client.open_forms import FormId
 from konik.testing import Cluster
-from tests.workflows.test_kept_work import Review, fetch
+from tests.workflows.reviews import Review, fetch
 
 DAY = timedelta(days=1)
 AGAIN = ["again:review"]

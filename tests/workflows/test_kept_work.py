@@ -13,6 +13,7 @@ from konik.statemachine import version
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.workflows.json_routes.harness import Gateway
+from tests.workflows.reviews import Review, fetch
 
 HOUR = timedelta(hours=1)
 DRAFT = {"note": "two hours of work"}
@@ -21,19 +22,9 @@ EMPTY = (None, {}, 0)
 
 
 @dataclass
-class Review:
-    note: str
-
-
-@dataclass
 class Verdict:
     note: str
     reasons: list[str] = field(default_factory=list)
-
-
-@task
-def fetch() -> list[str]:
-    return ["roof", "floor", "door"]
 
 
 @task

@@ -13,11 +13,10 @@ from konik.sdk.language.attempts import run_blocking
 from konik.sdk.resources import machine_version
 from konik.sdk.resources.modules import LANGUAGE, language_of
 from konik.statemachine import version
-from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import task_def_key
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
-from tests.earlier_versions import sdk_of_any_version, with_language
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version, with_language
 from tests.workflows.python import outcome_of
 
 pytestmark = pytest.mark.slow
@@ -45,18 +44,6 @@ def reads() -> str:
 @workflow
 def without_repeats(names: list[str]) -> list[str]:
     return list(dict.fromkeys(names))
-
-
-def activate(cluster, number):
-    cluster.engine.view.put(version.KEY, keys.number(number))
-    cluster.engine.machine.replaced()
-
-
-def cluster_of_version(number):
-    cluster = Cluster(retries=False)
-    activate(cluster, number)
-    machine_version._ACTIVE.clear()  # Its client has seen the newest version, and expects that versions only rise.
-    return cluster
 
 
 def current(cluster):

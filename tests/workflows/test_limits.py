@@ -5,13 +5,10 @@ from datetime import timedelta
 from typing import Annotated
 
 import pytest
-from google.protobuf.empty_pb2 import Empty
 
 from konik.api.pb.limits_pb2 import ClaimList, DeleteLimitRequest, LimitKeyList, ListClaimsRequest, ListLimitKeysRequest
-from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import (
     DeployError,
-    Event,
     KonikError,
     Limit,
     NotFound,
@@ -21,7 +18,6 @@ from konik.sdk import (
     Var,
     WorkflowSyntaxError,
     first,
-    from_value,
     interrupt,
     parallel,
     restart,
@@ -34,78 +30,23 @@ from konik.sdk import (
 )
 from konik.statemachine import meta
 from konik.statemachine.storage import keys
-from konik.testing import Cluster
+from tests.durations import HOUR, SECOND
 from tests.engine import permits
+from tests.workflows.limited_workflows import Desk, fail_on, go, guarded, lock, note, other, pair, poke
 
 pytestmark = pytest.mark.slow
 
-SECOND, HOUR = timedelta(seconds=1), timedelta(hours=1)
 
-lock, other = Limit("lock", concurrent=1), Limit("other", concurrent=1)
-pair = Limit("pair", concurrent=2)
 api = Limit("api", rate=Rate(10, per=SECOND, burst=10))
-go, poke = Event("go", str, queue=10), Event("poke", str)
-
-
-@task
-def note(text: str) -> None: ...
 
 
 @task(limit=pair, timeout=10 * SECOND)
 def push(text: str) -> None: ...
 
 
-class Desk(Cluster):
-    """Checks the invariants after each call. With `holds`, attempts run until the test reports them."""
-
-    def __init__(self, *flows, holds=False, retries=False, **options):
-        super().__init__(*flows, retries=retries, **options)
-        self.api, self.running = self.sync_client(), {}
-        if holds:
-            self._worker.on_delivery = lambda each: self.running.update({from_value(each.variables[0].value): each})
-
-    def _do(self, command):
-        answer = super()._do(command)
-        permits.check_at_rest(self.engine.view)
-        return answer
-
-    def begin(self, flow, *names, **inputs):
-        return [self.start(flow.options(id=name), name, **inputs) for name in names]
-
-    def finish(self, text, report="report"):
-        getattr(self.engine, report)(self.running.pop(text))
-        self.skip(timedelta())
-        permits.check_at_rest(self.engine.view)
-
-    def delete(self, run):
-        self._do(self._client.call("DeleteWfRun", DeleteWfRunRequest(id=run.id), Empty))
-
-    @property
-    def texts(self):
-        return [call[1] for call in self.calls]
-
-
-@workflow
-def guarded(name: str, key: str = "") -> None:
-    with lock(key):
-        note(name)
-        if go.wait(name) == "fail":
-            note.options(retries=0)("fails")
-        note(f"{name} leaves")
-    go.wait(name)
-
-
 @workflow
 def pushes(name: str) -> None:
     push(name)
-
-
-def fail_on(word):
-    def replacement(text):
-        if text == word:
-            raise ConnectionError(word)
-
-    return replacement
 
 
 # Concurrency

@@ -9,8 +9,9 @@ from rich.console import Console
 
 from konik.sdk import Event, KonikError, Limit, NotFound, first, interrupt, parallel, sleep, undo, wait_until, workflow
 from konik.sdk.cli.commands.incidents import _incident_table
+from tests.durations import HOUR, SECOND
 from tests.engine import permits
-from tests.workflows.test_limits import HOUR, SECOND, Desk, fail_on, go, guarded, lock, note, pair, poke
+from tests.workflows.limited_workflows import Desk, fail_on, go, guarded, lock, note, pair, poke
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,7 @@
 """Runs of workflow functions that migrate to a new version."""
 
 from contextlib import suppress
-from dataclasses import dataclass, field, make_dataclass
+from dataclasses import field, make_dataclass
 from datetime import date, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -10,19 +10,11 @@ from uuid import UUID
 
 import pytest
 
-from konik.api.pb.ids_pb2 import VariableId, WfSpecId
-from konik.api.pb.metadata_requests_pb2 import (
-    ApplyWorkflowMigrationPlanRequest,
-    GetLatestWfSpecRequest,
-    MigrateWfSpecRequest,
-    PutWorkflowMigrationPlanRequest,
-)
+from konik.api.pb.ids_pb2 import VariableId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.variable_pb2 import Variable
-from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import (
-    Event,
     Failure,
     Workflow,
     ask,
@@ -31,96 +23,22 @@ from konik.sdk import (
     sleep,
     task,
     timeout,
-    to_value,
     undo,
     wait_until,
     workflow,
 )
-from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.durations import HOUR
 from tests.samples import sample
-
-paid = Event("paid", int)
-HOUR = timedelta(hours=1)
+from tests.workflows.migrated_runs import Approval, Upgrade, note, paid, release, waiting
 
 
 class Declined(Failure):
     pass
 
 
-@dataclass
-class Approval:
-    approved: bool
-
-
-@task
-def note(text: str) -> str:
-    return text
-
-
-@task
-def release(text: str) -> None: ...
-
-
 @task
 def refund(text: str) -> None: ...
-
-
-class Upgrade:
-    """A run of `old`, and a cluster that also has `new`."""
-
-    def __init__(self, old, new, *arguments):
-        self.old, self.new = workflow(name="order")(old), workflow(name="order")(new)
-        self.cluster = Cluster(self.old, retries=False)
-        self.run = self.cluster.start(self.old, *arguments)
-        self.cluster.deploy(self.new, force=True)
-        self.version = self.cluster.engine.get("GetLatestWfSpec", GetLatestWfSpecRequest(name="order"), WfSpec).id
-
-    def nodes(self, source, target):
-        """Finds the first node of each version whose name contains the text."""
-        specs = (each.compiled.request.thread_specs["entrypoint"] for each in (self.old, self.new))
-        steps = ([name for name, node in spec.nodes.items() if not node.HasField("nop")] for spec in specs)
-        return [
-            min(n for n in names if text in n) for names, text in zip(steps, (source, target or source), strict=True)
-        ]
-
-    def migrate_all(self, source, target=None):
-        source, target = self.nodes(source, target)
-        request = MigrateWfSpecRequest(old_wf_spec=WfSpecId(name="order"))
-        request.migration.new_major_version = self.version.major_version
-        request.migration.new_revision = self.version.revision
-        thread = request.migration.thread_spec_migrations["entrypoint"]
-        thread.new_thread_spec_name, thread.node_migrations[source].new_node_name = "entrypoint", target
-        self.cluster.engine.call("MigrateWfSpec", request)
-        self.cluster.skip(timedelta(seconds=1))
-
-    def plan(self, source, target, thread="entrypoint"):
-        plan = PutWorkflowMigrationPlanRequest(name="plan", old_wfSpec=WfSpecId(name="order"))
-        plan.major_version, plan.revision = self.version.major_version, self.version.revision
-        plan.thread_migrations[thread].new_thread_name = thread
-        plan.thread_migrations[thread].node_migrations[source].new_node_name = target
-        self.cluster.engine.call("PutWorkflowMigrationPlan", plan)
-
-    def migrate(self, source, target=None, **values):
-        self.plan(*self.nodes(source, target))
-        request = ApplyWorkflowMigrationPlanRequest(id={"name": "plan"}, wfRun_id=self.run.id)
-        for name, value in values.items():
-            given = request.migration_vars_by_thread["entrypoint"].var_assignment_by_var_name[name]
-            given.literal_value.CopyFrom(to_value(value))
-        self.cluster.engine.call("ApplyWorkflowMigrationPlan", request)
-        self.cluster.skip(timedelta(0))
-
-    def pay(self, *amounts):
-        for amount in amounts:
-            self.cluster.send(paid, "key", amount)
-
-    @property
-    def wf_run(self):
-        return self.cluster.engine.get("GetWfRun", self.run.id, WfRun)
-
-    @property
-    def has_migrated(self):
-        return self.wf_run.wf_spec_id == self.version
 
 
 def test_variables_the_iterator_and_compensations_carry_over():
@@ -178,11 +96,6 @@ def test_nested_loops_over_one_list_and_the_locals_of_a_helper_stay_apart():
     upgrade.migrate("paid")
     upgrade.pay(2, 3, 4)
     assert upgrade.run.result == ["xx1", "xy2", "yx3", "yy4", "end"]
-
-
-def waiting() -> str:
-    sleep(HOUR)
-    return "old"
 
 
 def test_an_unchanged_wait_keeps_its_timer():

@@ -5,7 +5,8 @@ from rich.console import Console
 
 from konik.sdk import Limit, WorkflowError, undo, workflow
 from konik.sdk.cli.commands.incidents import _incident_table
-from tests.workflows.test_limits import HOUR, Desk, fail_on, go, note
+from tests.durations import HOUR
+from tests.workflows.limited_workflows import Desk, fail_on, go, note
 
 
 def printing(*, lock, hold=None):

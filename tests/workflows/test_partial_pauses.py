@@ -3,7 +3,8 @@
 import pytest
 
 from konik.sdk import InvalidArgument, Rate
-from tests.workflows.test_limits import SECOND, Desk, guarded, lock
+from tests.durations import SECOND
+from tests.workflows.limited_workflows import Desk, guarded, lock
 
 
 @pytest.fixture

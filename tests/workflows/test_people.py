@@ -7,10 +7,9 @@ import pytest
 from konik.api.pb.security_pb2 import ACL_USER_TASK, ACL_WORKFLOW, READ, PutPrincipalRequest, ServerACL, ServerACLs
 from konik.sdk import PermissionDenied, ask, workflow
 from konik.testing import Cluster
-from tests.earlier_versions import sdk_of_any_version
+from tests.earlier_versions import cluster_of_version, sdk_of_any_version
+from tests.security.principals import with_role
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows.test_cases import with_role
-from tests.workflows.test_language_versions import cluster_of_version
 
 
 @dataclass

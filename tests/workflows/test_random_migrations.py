@@ -1,57 +1,20 @@
 """A random workflow has the same outcome if it migrates, at any step, to a copy whose temporaries are renamed."""
 
-from datetime import timedelta
-
 import pytest
-from google.protobuf import text_format
 
-from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
+from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import (
-    ApplyWorkflowMigrationPlanRequest,
-    PutWfSpecRequest,
     PutWorkflowMigrationPlanRequest,
 )
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.testing import Cluster, Run
+from konik.testing import Cluster
 from tests.samples import fuzzed
 from tests.workflows.generated import library
 from tests.workflows.generated.comparison import load
 from tests.workflows.generated.writer import written
+from tests.workflows.migrated_runs import outcome, renamed
 
 pytestmark = pytest.mark.slow
-
-
-def renamed(spec):
-    """Swaps the names of the temporaries among themselves, so that each name gets another meaning."""
-    request = PutWfSpecRequest(name=spec.id.name, entrypoint_thread_name="entrypoint", module=spec.module)
-    for name, thread in spec.thread_specs.items():
-        request.thread_specs[name].CopyFrom(thread)
-    slots = [name for name in spec.thread_specs["entrypoint"].temporaries if name[1:].isdigit()]
-    text = text_format.MessageToString(request)
-    for old, new in zip(slots, reversed(slots), strict=True):
-        text = text.replace(f'\\"{old}\\"', f'\\"<{new}>\\"')
-    for name in slots:
-        text = text.replace(f"<{name}>", name)
-    request = text_format.Parse(text, PutWfSpecRequest())
-    request.thread_specs["entrypoint"].temporaries.append("%unused")
-    return request
-
-
-def outcome(cluster, flow, id, plan=None):
-    cluster.calls.clear()
-    request = flow.request(5, 3)
-    request.id, request.major_version, request.revision = id, 0, 0
-    cluster.engine.call("RunWf", request)
-    run = Run(cluster.engine, WfRunId(id=id), str)
-    if plan is not None and run.status == "RUNNING":
-        cluster.engine.call("PutWorkflowMigrationPlan", plan)
-        apply = ApplyWorkflowMigrationPlanRequest(id={"name": plan.name}, wfRun_id=run.id)
-        cluster.engine.call("ApplyWorkflowMigrationPlan", apply)
-    cluster.skip(timedelta(0))
-    cluster.skip(timedelta(days=30))
-    read = run.read()
-    ending = (read.status, read.thread_runs[0].output, read.failure.classes[:1], repr(cluster.calls))
-    return ending, len(read.old_wf_spec_versions)
 
 
 def migrations(seed):

@@ -4,27 +4,23 @@ import textwrap
 
 import pytest
 
-from konik.sdk import task
 from konik.statemachine import version
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
+from tests.durations import HOUR, MINUTE
 from tests.samples import sample
+from tests.workflows.batch_workflows import bill, cut, drains, row, store, stored
 from tests.workflows.python import module_of
-from tests.workflows.test_cut_batches import HOUR, MINUTE, cut, drains, row, store, stored
 
 pytestmark = pytest.mark.slow
-
-
-@task
-def bill(count: int) -> None: ...
 
 
 HEAD = """
 import logging
 from contextlib import suppress
 from konik.sdk import Aborted, interrupt, parallel, sleep, timeout, workflow
-from tests.workflows.test_cut_batches import HOUR, MINUTE, poke, row, store
-from tests.workflows.test_read_batches import bill
+from tests.durations import HOUR, MINUTE
+from tests.workflows.batch_workflows import bill, poke, row, store
 
 def take():
     return row.collect("k", quiet=HOUR)

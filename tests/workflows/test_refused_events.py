@@ -12,9 +12,8 @@ from konik.sdk import Event, FailedPrecondition, TaskFailed, first, interrupt, s
 from konik.statemachine import version
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
-from tests.earlier_versions import sdk_of_any_version
-from tests.workflows.test_events_before_a_run import dropped
-from tests.workflows.test_language_versions import activate, cluster_of_version
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
+from tests.workflows.run_records import dropped
 
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
 KEY = "6F9619FF-8B86-D011-B42D-00C04FC964FF"

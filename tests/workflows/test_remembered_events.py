@@ -7,8 +7,9 @@ import pytest
 from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest
 from konik.sdk import AlreadyExists, Event, Request, configure_values, interrupt, restart, sleep, workflow
 from konik.statemachine import limits
+from tests.durations import HOUR
 from tests.workflows.envelopes.clinic import KEY, Secret
-from tests.workflows.test_limits import HOUR, Desk, go, note
+from tests.workflows.limited_workflows import Desk, go, note
 
 offer, ask = Event("offer", str, queue=10, expires=HOUR), Request("ask", str, str)
 

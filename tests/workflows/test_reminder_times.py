@@ -7,8 +7,7 @@ import pytest
 
 from konik.sdk import Event, WorkflowSyntaxError, ask, interrupt, parallel, reassign, reminder, sleep, task, workflow
 from konik.testing import Cluster, rehearse
-from tests.earlier_versions import sdk_of_any_version
-from tests.workflows.test_language_versions import cluster_of_version
+from tests.earlier_versions import cluster_of_version, sdk_of_any_version
 
 DAY = timedelta(days=1)
 MONDAY = datetime(2027, 1, 4, tzinfo=UTC)

@@ -9,12 +9,12 @@ from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.runs_pb2 import FailWfRunRequest, RetryCompensationsRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
-from konik.sdk import FailedPrecondition, PermissionDenied, undo, workflow
+from konik.sdk import FailedPrecondition, PermissionDenied
 from konik.statemachine.rejection import Code
 from konik.testing.engine import Engine, Refused
 from tests.engine.python import specs
 from tests.engine.workshop import Cluster as Workshop
-from tests.workflows.test_failure_holds import Declined, Desk, bank, charge, saga
+from tests.workflows.held_failures import Desk, bank, compensations, owing, saga
 
 
 def principal(*actions, name=""):
@@ -27,18 +27,6 @@ def act_as(desk, *actions, name=""):
     desk.engine.principal = "anonymous"
     desk.engine.call("PutPrincipal", principal(*actions, name=name))
     desk.engine.principal = "ada"
-
-
-@workflow
-def owing() -> None:
-    undo(charge, 1)
-    undo(charge, 2)
-    raise Declined()
-
-
-def compensations(desk):
-    (incident,) = (each for each in desk.incidents(owing) if each.step == "undo charge")
-    return incident
 
 
 ACTIONS = {

@@ -7,10 +7,11 @@ from itertools import permutations
 import pytest
 
 from konik.sdk import Event, FailedPrecondition, interrupt, sleep, workflow
+from tests.durations import HOUR, MINUTE
 from tests.earlier_versions import unchecked_values
 from tests.samples import sample
-from tests.workflows.test_cut_batches import HOUR, MINUTE, drains, poke, row, store, stored
-from tests.workflows.test_limits import Desk
+from tests.workflows.batch_workflows import drains, poke, row, store, stored
+from tests.workflows.limited_workflows import Desk
 
 pytestmark = pytest.mark.slow
 

@@ -6,7 +6,6 @@ from typing import Annotated
 import pytest
 
 from konik.api.pb.node_run_pb2 import Repair
-from konik.api.pb.queries_pb2 import ListNodeRunsRequest, NodeRunList
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import Var, from_value, parallel, sleep, task, workflow
 from konik.statemachine import limits, version
@@ -14,7 +13,8 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import KEPT_VALUES
 from konik.testing import Cluster
 from tests.engine import invariants
-from tests.workflows.test_migration import Upgrade
+from tests.workflows.migrated_runs import Upgrade
+from tests.workflows.run_records import history, repairs
 
 SECOND = timedelta(seconds=1)
 
@@ -45,14 +45,6 @@ def count_down(left: int, unchanged: int, pin: Annotated[str | None, Var(masked=
 
 def kept(cluster):
     return [(from_value(each.value), each.masked) for _, each in invariants.objects(cluster.engine.view, KEPT_VALUES)]
-
-
-def history(cluster, run):
-    return cluster.engine.get("ListNodeRuns", ListNodeRunsRequest(wf_run_id=run.id), NodeRunList).results
-
-
-def repairs(cluster, run):
-    return [(each.id.thread_run_number, one.kind) for each in history(cluster, run) for one in each.repairs]
 
 
 def test_a_run_of_plain_tasks_keeps_nothing_more():

@@ -10,7 +10,7 @@ from konik.sdk.language.rehearsal import EndlessRetries
 from konik.statemachine.runs.tasks.history import latest_number
 from konik.testing import Cluster, rehearse
 from konik.testing.engine import Refused
-from tests.workflows.test_calls import task_runs
+from tests.workflows.run_records import task_runs
 
 pytestmark = pytest.mark.slow
 

@@ -14,9 +14,10 @@ from konik.sdk import SCHEDULED_TIME, Calendar, InvalidArgument, WorkflowError, 
 from konik.statemachine.timing import cron
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.durations import DAY, HOUR
+from tests.earlier_versions import activate
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows.test_calendar_schedules import DAY, HOUR, bill, times
-from tests.workflows.test_language_versions import activate
+from tests.workflows.scheduled_bills import bill, times
 
 NOW = datetime(2027, 12, 22, 12, tzinfo=UTC)
 EVE = date(2027, 12, 31)

@@ -9,6 +9,7 @@ from google.protobuf.empty_pb2 import Empty
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.changes_pb2 import CHANGE_ACTION, CHANGE_WF_RUN, PutSubscriptionRequest, SubscriptionList
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
+from konik.api.pb.metadata_requests_pb2 import ApplyWorkflowMigrationPlanRequest
 from konik.api.pb.run_actions_pb2 import ListRunActionsRequest, RunAction, RunActionList
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.security_pb2 import PutPrincipalRequest
@@ -22,20 +23,18 @@ from konik.statemachine.registry import METHODS, MethodKind
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.engine import Refused
-from tests.engine import test_migrations as built
+from tests.earlier_versions import cluster_of_version
+from tests.engine import migration_plans as built
 from tests.engine import workshop
-from tests.engine.partitions import test_bulk_migrations, test_incident_repairs
+from tests.engine.incidents import incidents
+from tests.engine.partitions import bulk_jobs, purchases
+from tests.engine.partitions.bulk_jobs import finish
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.partitions.test_cluster_wide_commands import finish
-from tests.engine.test_incidents import incidents
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.retracing.library import DAY, HOUR, charge, deploy, note, started
-from tests.workflows.test_changes import unread
-from tests.workflows.test_language_versions import cluster_of_version
-
-WHY = "ticket 7"
+from tests.workflows.run_records import WHY, told, unread
 
 
 @dataclass
@@ -61,10 +60,6 @@ def longer_loan(cents: int) -> None:
     charge(cents)
     ask(Vote, group="credit", title="Ada")
     note("done")
-
-
-def told(run):
-    return [(each.kind, each.caller, each.reason, each.via) for each in run.history(children=False).actions]
 
 
 def send(cluster, method, **fields):
@@ -292,7 +287,7 @@ def test_a_builder_run_names_who_gave_it_a_plan_and_a_client_cannot_choose_that_
         "RunWf", RunWfRequest(wf_spec_name="wf", id="other", major_version=0, revision=0)
     )
     cluster.call("PutWorkflowMigrationPlan", built.plan())
-    request = built.ApplyWorkflowMigrationPlanRequest(id={"name": "plan"}, wfRun_id={"id": "run"}, caller="eve")
+    request = ApplyWorkflowMigrationPlanRequest(id={"name": "plan"}, wfRun_id={"id": "run"}, caller="eve")
     cluster.call("ApplyWorkflowMigrationPlan", request)
     built.migrate_all(cluster)
     cluster.wait(1)
@@ -326,8 +321,8 @@ def test_the_feed_has_actions_only_on_request_and_names_who_deleted_a_run():
     "action", [{"action": "ABORT"}, {"action": "REPAIR", "repair": {"assign": {"variables": {"seats": {"int": 4}}}}}]
 )
 def test_a_bulk_job_takes_its_name_to_every_partition_and_a_split_keeps_it(action):
-    cluster, ids = Partitioned(2), test_incident_repairs.IDS[:8]
-    test_bulk_migrations.deploy(cluster, test_incident_repairs.share)
+    cluster, ids = Partitioned(2), bulk_jobs.IDS[:8]
+    purchases.deploy(cluster, bulk_jobs.share)
     for id in ids:
         cluster.home(id).call("RunWf", RunWfRequest(wf_spec_name="wf", id=id, variables={"seats": to_value(0)}))
     (incident,) = incidents(cluster.partitions[0]).results

@@ -14,25 +14,17 @@ from konik.api.pb.limits_pb2 import (
     PutLimitRequest,
     RateWindow,
 )
-from konik.sdk import DeployError, Limit, Rate, RunFailed, WorkflowError, parallel, sleep, workflow
+from konik.sdk import DeployError, Limit, Rate, RunFailed, WorkflowError, parallel, workflow
 from konik.statemachine.limits import TASK_DEF_REVISIONS_MAX
 from konik.statemachine.runs.permits import windows
-from tests.earlier_versions import sdk_of_any_version
+from tests.durations import HOUR, SECOND
+from tests.earlier_versions import activate
 from tests.engine import permits
 from tests.engine.scheduling.stories import Story
 from tests.samples import sample
-from tests.workflows.test_language_versions import activate
-from tests.workflows.test_limits import HOUR, SECOND, Desk, go, lock, note, other, pair
+from tests.workflows.limited_workflows import Desk, desk_of_version_3, go, lock, note, other, pair, user
 
 crm = Limit("crm", rate=Rate(10, per=HOUR))
-
-
-def desk_of_version_3(flow, **options):
-    desk = Desk(**options)
-    activate(desk, 3)
-    with sdk_of_any_version():
-        desk.deploy(flow)
-    return desk
 
 
 # Several limits
@@ -222,17 +214,6 @@ def test_a_strict_rate_has_no_burst():
 
 
 # Declarations
-
-
-def user(name, concurrent):
-    ledger = Limit("ledger", concurrent=concurrent)
-
-    @workflow(name=name)
-    def flow() -> None:
-        with ledger:
-            sleep(HOUR)
-
-    return flow
 
 
 @pytest.mark.parametrize("make", sample([Desk, desk_of_version_3], every=2))

@@ -14,10 +14,9 @@ from konik.sdk.client.open_forms import FormId
 from konik.sdk.values.conversion import to_value
 from konik.statemachine import limits
 from konik.testing import Cluster
-from tests.earlier_versions import sdk_of_any_version
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 
 @dataclass

@@ -6,10 +6,8 @@ from datetime import timedelta
 import pytest
 
 from konik.sdk import (
-    Event,
     Failure,
     TaskFailed,
-    WorkflowEvent,
     ask,
     interrupt,
     parallel,
@@ -20,12 +18,7 @@ from konik.sdk import (
 )
 from konik.testing import Cluster, rehearse
 from tests.samples import sample
-
-
-@dataclass
-class Item:
-    name: str
-    price: float = 1.5
+from tests.workflows.varied_workflows import Item, deliver, moved, ship, voted
 
 
 @dataclass
@@ -47,11 +40,6 @@ def half(n: int) -> float:
     if n % 11 == 10:
         raise ValueError("broken")
     return n / 2
-
-
-@task
-def ship(item: Item) -> str:
-    return f"{item.name} is on its way"
 
 
 @workflow
@@ -114,26 +102,6 @@ def test_one_who_refuses_ends_it_for_all() -> None:
     run = cluster.start(all_approve, ["yoda", "obi-wan"])
     cluster.answer(Approval(False))
     assert run.failure == "denied"
-
-
-moved, voted = Event("moved", str), Event("voted", int)
-arrived = WorkflowEvent("arrived", str)
-
-
-@workflow
-def deliver(item: Item, address: str) -> str:
-    times = 0
-
-    @interrupt(moved)
-    def change(to: str) -> None:
-        nonlocal address, times
-        address, times = f"{to} from {address}", times + 1
-        told = ship(item)
-        ship(Item(f"{told} to {to}"))
-
-    sleep(timedelta(days=1))
-    arrived.throw(address)
-    return f"{address} {times}"
 
 
 def test_an_event_interrupts_a_run_and_changes_what_it_does() -> None:

@@ -24,7 +24,7 @@ from konik.sdk import (
 )
 from konik.statemachine import limits
 from konik.testing import Cluster
-from tests.workflows.test_language_versions import activate, cluster_of_version
+from tests.earlier_versions import activate, cluster_of_version
 
 SECOND, MINUTE, HOUR, DAY = timedelta(seconds=1), timedelta(minutes=1), timedelta(hours=1), timedelta(days=1)
 

@@ -13,8 +13,8 @@ from konik.statemachine.programs.meter import Meter
 from konik.testing import Cluster
 from tests.earlier_versions import unchecked_values
 from tests.unit.values.specimens import ID, LEAVES, SCALARS
-from tests.unit.values.test_types import Charge, Note, Refund
 from tests.unit.values.trips import Program, fails
+from tests.unit.values.type_samples import Charge, Note, Refund
 from tests.workflows.retracing.library import deploy, findings, paid, started
 from tests.workflows.values import assert_same, flow_of, with_slow
 

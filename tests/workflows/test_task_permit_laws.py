@@ -7,9 +7,9 @@ import pytest
 
 from konik.sdk import Limit, Rate, RunFailed, interrupt, parallel, sleep, task, wait_until, workflow
 from konik.sdk.language.limits import CallPermit
+from tests.durations import HOUR, MINUTE
 from tests.samples import sample
-from tests.workflows.test_limits import HOUR, poke
-from tests.workflows.test_task_permits import MINUTE, Office, lock, nesting, other, plain, work
+from tests.workflows.limited_workflows import Office, lock, nesting, other, plain, poke, work
 
 quota = Limit("quota", rate=Rate(3, per=MINUTE, strict=True))
 

@@ -3,35 +3,20 @@
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
-from datetime import timedelta
 
 import pytest
 
 from konik.api.pb.limits_pb2 import OverrideLimitRequest
-from konik.sdk import Limit, Rate, RetryAfter, RunFailed, WorkerError, task, task_context, workflow
+from konik.sdk import Limit, Rate, RetryAfter, RunFailed, WorkerError, task_context, workflow
 from konik.sdk.language.limits import CallPermit
 from konik.sdk.language.named_limits import named_limits
 from konik.sdk.language.task_context import heartbeat_of
 from konik.statemachine import limits
+from tests.durations import MINUTE, SECOND
 from tests.engine import permits
-from tests.engine.partitions.test_task_permits import ask, is_granted
+from tests.engine.partitions.limited_runs import ask, is_granted
 from tests.samples import sample
-from tests.workflows.test_limits import HOUR, SECOND, Desk
-
-MINUTE = timedelta(minutes=1)
-lock, other = Limit("lock", concurrent=1), Limit("other", concurrent=1)
-crm = Limit("crm", concurrent=1, rate=Rate(1, per=MINUTE, burst=1))
-
-
-@task(timeout=20 * SECOND)
-def work(name: str) -> None:
-    with lock, other, crm(name, cost=2):
-        pass
-
-
-@workflow
-def plain(name: str) -> None:
-    work(name)
+from tests.workflows.limited_workflows import Office, crm, lock, nesting, other, plain, work
 
 
 @workflow
@@ -43,27 +28,6 @@ def limited(name: str) -> None:
 def locked(name: str) -> None:
     with lock:
         work(name)
-
-
-class Office(Desk):
-    """Runs `body` as the task, and records the minute of each request."""
-
-    def __init__(self, flow, body=None, **options):
-        super().__init__(flow, **options)
-        self.opened, self.minutes = self.now, []
-        if body is not None:
-            self.replace(work, body.__get__(self))
-
-    def mark(self):
-        self.minutes.append((self.now - self.opened) / MINUTE)
-
-    def counts(self, limit, key=""):
-        status = self.api.limit(limit, key)
-        return status.held, status.waiting
-
-    def check_empty(self):
-        self.skip(HOUR)
-        permits.check_nothing_is_left(self.engine.view)
 
 
 def request(office):
@@ -182,15 +146,6 @@ def test_backing_off_closes_the_key_of_the_block(is_inside):
     office.begin(plain, "a1", "a2", "b")
     office.skip(MINUTE)
     assert office.minutes == [0, 0, 1, 1]
-
-
-def nesting(*pairs):
-    def body(office, name):
-        for outer, inner in pairs:
-            with outer, inner:
-                pass
-
-    return body
 
 
 async def blocking(office, name):

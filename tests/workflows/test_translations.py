@@ -7,8 +7,7 @@ from konik.sdk.compiler import compiled
 from tests.samples import fuzzed
 from tests.workflows.branches import library
 from tests.workflows.branches.library import flow_of, same_as_python
-
-STORED = "calls = [fetch(x) for x in 'ab']\nreturn await asyncio.gather(*calls)"
+from tests.workflows.editable_sources import STORED
 
 
 @pytest.fixture

@@ -7,11 +7,10 @@ from konik.sdk.cli.differences import workflow_difference
 from konik.sdk.client.deployment import plans
 from konik.sdk.language.attempts import run_blocking
 from konik.statemachine import version
-from tests.earlier_versions import sdk_of_any_version
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.workflows.branches.library import flow_of
+from tests.workflows.editable_sources import STORED
 from tests.workflows.generated.comparison import load
-from tests.workflows.test_language_versions import activate, cluster_of_version
-from tests.workflows.test_translations import STORED
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,8 @@ from konik.api.pb.user_task_pb2 import CancelUserTaskRunRequest
 from konik.sdk import ask, reassign, workflow
 from konik.sdk.client.open_forms import FormId
 from konik.testing import Cluster
-from tests.workflows.test_votes import DAY, Vote, board, opened, tell
+from tests.durations import DAY
+from tests.workflows.board_votes import Vote, board, opened, tell
 
 
 def electing(title="Elect", **assignee):

@@ -1,7 +1,7 @@
 """A vote is one thing: one row, one id and one thread, with a seat for each person. It can be secret, or run out."""
 
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from uuid import uuid4
 
 import pytest
@@ -20,10 +20,8 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.programs.steps.forms import SEATS
 from konik.sdk import (
     Answer,
-    Assignment,
     Event,
     FailedPrecondition,
-    Masked,
     NotInTime,
     PermissionDenied,
     WorkflowSyntaxError,
@@ -39,20 +37,13 @@ from konik.sdk.admin import roles
 from konik.sdk.client.open_forms import FormId
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster, rehearse
-from tests.earlier_versions import sdk_of_any_version
+from tests.durations import DAY
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.unit.sdk.cli.terminal import connect, konik
+from tests.workflows.board_votes import Vote, board, opened
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
-DAY = timedelta(days=1)
 withdrawn = Event("withdrawn", str)
-
-
-@dataclass
-class Vote:
-    is_approved: bool
-    remark: str = ""
-    pin: Masked[str] = ""
 
 
 @dataclass
@@ -62,28 +53,6 @@ class Choice:
     def __post_init__(self) -> None:
         if self.number > 1000:
             raise ValueError(f"{self.number} is too large")
-
-
-@task
-def tell(form: Assignment) -> None:
-    pass
-
-
-def has_two(votes) -> bool:
-    return len(votes) == 2
-
-
-@workflow
-def board(count: int = 3) -> list[str]:
-    votes = ask.several(Vote, group="board", count=count, until=has_two, notify=tell, comments=True, deadline=9 * DAY)
-    return [f"{vote.user}: {[comment.text for comment in vote.comments]}" for vote in votes]
-
-
-def opened(flow=board, *inputs):
-    kit = Cluster(flow)
-    run = kit.start(flow, *inputs)
-    (row,) = kit.inbox().forms
-    return kit, run, row.id
 
 
 def rows(kit, box, **selection):

@@ -1,18 +1,12 @@
 """What waits: for events, for people, for a time. The same in the test kit and in plain Python."""
 
-from dataclasses import dataclass
 from datetime import timedelta
 
 import pytest
 
-from konik.sdk import Event, Failure, TaskFailed, ask, reminder, sleep, task, undo, workflow
+from konik.sdk import Event, Failure, TaskFailed, ask, sleep, task, undo, workflow
 from konik.testing import Cluster, rehearse
-
-
-@dataclass
-class Approval:
-    approved: bool
-    comment: str | None = None
+from tests.workflows.varied_workflows import Approval, insists
 
 
 class NotApproved(Failure):
@@ -85,33 +79,6 @@ def test_a_form_that_expires_ends_the_run_as_a_business_outcome() -> None:
     run = cluster.start(expires)
     cluster.skip(timedelta(days=1))
     assert (run.status, run.failure) == ("EXCEPTION", "not-answered")
-
-
-@task
-def nag(customer: str, days: int) -> None:
-    if days == 2:
-        raise ConnectionError("the mail server is away")
-
-
-@workflow
-def insists(customer: str) -> bool:
-    days = 1
-    first = reminder(timedelta(days=1), nag, customer, days)
-    days += 1
-    try:
-        answer = ask(
-            Approval,
-            user="bob",
-            reminders=[
-                first,
-                reminder(timedelta(days=2), nag, customer, days),
-                reminder(timedelta(days=8), nag, customer, 8),
-            ],
-            deadline=timedelta(days=7),
-        )
-    except TimeoutError:
-        return False
-    return answer.approved
 
 
 def test_whoever_does_not_answer_is_reminded_until_the_deadline() -> None:

@@ -3,6 +3,7 @@
 from contextlib import suppress
 
 from konik.api.pb.forks_pb2 import BeginSplit, ReportCopy, SplitRecord
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.splits_pb2 import Split
 from konik.cluster.partitions.split.coordinator import one_round
 from konik.statemachine import meta
@@ -11,6 +12,7 @@ from konik.statemachine.machine import Machine
 from konik.statemachine.rejection import Code
 from konik.statemachine.splits import plans, records
 from konik.statemachine.storage import keys
+from konik.statemachine.topology import slots
 from konik.testing.engine import NODE, MemoryView
 from tests.engine.workshop import Cluster
 
@@ -98,3 +100,12 @@ def visible(partition: Cluster) -> MemoryView:
     for table in sorted({key[:1] for key in partition.view.pairs}):
         copy.write(dict(partition.machine.view.scan(table, keys.after(table))))
     return copy
+
+
+def run_id(*, moves: bool, tenant: str = "default", prefix: str = "run") -> str:
+    """Returns an id that the first split of a single partition moves, or leaves."""
+    ids = (f"{prefix}-{number}" for number in range(100))
+    return next(id for id in ids if (slots.of_wf_run(tenant, WfRunId(id=id)) >= slots.COUNT // 2) == moves)
+
+
+STAYS, MOVES = run_id(moves=False), run_id(moves=True)

@@ -6,12 +6,12 @@ from konik.api.pb.bulk_job_pb2 import BULK_JOB_RUNNING
 from konik.api.pb.runs_pb2 import StartedBulkJobs
 from konik.statemachine import limits
 from konik.statemachine.topology import slots
-from tests.engine.partitions import test_cluster_wide_commands as commands
+from tests.engine.incidents import crash
+from tests.engine.partitions import bulk_jobs as commands
+from tests.engine.partitions.bulk_jobs import PAUSE_SECONDS, finish, job_of, other_than_the_jobs
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.partitions.test_cluster_wide_commands import PAUSE_SECONDS, finish, job_of, other_than_the_jobs
-from tests.engine.test_incidents import crash
-from tests.workflows.test_bulk_control import has_rows, listed, request_for
+from tests.workflows.bulk_jobs import has_rows, listed, request_for
 
 cluster = commands.cluster
 

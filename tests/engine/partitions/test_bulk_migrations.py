@@ -15,27 +15,23 @@ from konik.api.pb.bulk_migration_pb2 import (
 )
 from konik.api.pb.ids_pb2 import WfRunId, WfSpecId
 from konik.api.pb.repairs_pb2 import Finding, Verdict
-from konik.api.pb.run_requests_pb2 import RunWfRequest, StopWfRunRequest
+from konik.api.pb.run_requests_pb2 import StopWfRunRequest
 from konik.api.pb.security_pb2 import ACL_WORKFLOW, READ, REPAIR, WRITE_METADATA, PutPrincipalRequest
-from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import Event, task, to_value, workflow
-from konik.sdk.language.attempts import run_blocking
+from konik.sdk import task, workflow
 from konik.statemachine import limits
 from konik.statemachine.rejection import Code
 from konik.statemachine.runs import bulk_migration, migration_reports
 from konik.statemachine.topology import slots
-from konik.testing.client import EngineClient
 from konik.testing.engine import Refused
+from tests.engine.partitions.bulk_jobs import PAUSE_SECONDS, job_of
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
+from tests.engine.partitions.purchases import deploy, paid, revision, start
 from tests.engine.partitions.recovering import Survivor, finish_review
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.partitions.test_cluster_wide_commands import PAUSE_SECONDS, job_of
 
 pytestmark = pytest.mark.slow
-
-paid = Event("paid", str)
 
 
 @task
@@ -69,16 +65,6 @@ EXPECTED = {Verdict.SAME: 6, Verdict.RECOMPUTED: 12, Verdict.DIFFERS: 6}
 MIGRATE = {"wf_spec_id": WfSpecId(name="buy", revision=1)}
 
 
-def deploy(cluster, flow):
-    run_blocking(EngineClient(cluster.partitions[0]).deploy(flow))
-    cluster.deliver()
-
-
-def start(cluster, number):
-    request = RunWfRequest(wf_spec_name="buy", id=f"run-{number}", variables={"number": to_value(number)})
-    cluster.home(request.id).call("RunWf", request)
-
-
 @pytest.fixture
 def cluster():
     """Three partitions with runs of the first version of `buy`."""
@@ -101,10 +87,6 @@ def counted(*reports):
     for line in (line for report in reports for line in report.lines):
         totals[line.verdict.kind] += line.wf_runs
     return totals
-
-
-def revision(cluster, number):
-    return call(cluster, "GetWfRun", WfRunId(id=f"run-{number}"), WfRun).wf_spec_id.revision
 
 
 def assert_finishes(cluster, job, between=lambda: None):

@@ -12,9 +12,9 @@ from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from tests.engine import invariants
 from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.purchases import deploy
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting, visible
-from tests.engine.partitions.test_bulk_migrations import deploy
 from tests.workflows.erasure.planted import MARKER, traces
 
 IDS = [f"run-{number}" for number in range(6)]

@@ -12,8 +12,8 @@ from konik.statemachine.storage import keys
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.test_index_filling import is_being_filled
-from tests.unit.cluster.replica.test_backlog_metrics import meter, scrape, total
+from tests.engine.reading import is_being_filled
+from tests.unit.cluster.replica.scrapes import meter, scrape, total
 
 RUNS = [f"run-{number:02}" for number in range(20)]
 

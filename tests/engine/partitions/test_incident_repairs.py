@@ -15,20 +15,13 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import sleep, to_value, workflow
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
+from tests.engine.incidents import incidents
+from tests.engine.partitions.bulk_jobs import IDS, PAUSE_SECONDS, finish, job_of, share
 from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.purchases import deploy
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.partitions.test_bulk_migrations import deploy
-from tests.engine.partitions.test_cluster_wide_commands import PAUSE_SECONDS, finish, job_of
-from tests.engine.test_incidents import incidents
 from tests.samples import sample
-
-IDS = [f"run-{number}" for number in range(24)]
-
-
-@workflow(name="wf")
-def share(seats: int) -> int:
-    return 120 // seats
 
 
 @workflow(name="wf")

@@ -6,7 +6,7 @@ from konik.api.pb.incidents_pb2 import IncidentList, ListIncidentsRequest, Resol
 from konik.api.pb.overview_pb2 import ListTaskQueuesRequest, TaskQueueList
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest
 from tests.engine.invariants import check_call_lists
-from tests.engine.partitions import test_cluster_wide_commands as commands
+from tests.engine.partitions import bulk_jobs as commands
 from tests.engine.partitions.merged import Gateway, in_simulated_time
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting

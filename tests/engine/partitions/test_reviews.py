@@ -17,10 +17,10 @@ from konik.statemachine.runs import deliveries
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import schedule_state_key
 from tests.engine.partitions import routed
+from tests.engine.partitions.event_readers import BROADCAST, KEYS, ONCE, QUEUE, RUNS, Desk, news, other
 from tests.engine.partitions.recovering import Survivor, errors_of, finish_review
+from tests.engine.partitions.schedules import SCHEDULE, scheduled
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.partitions.test_ended_waits import BROADCAST, KEYS, ONCE, QUEUE, RUNS, Desk, news, other
-from tests.engine.partitions.test_workflows import SCHEDULE, scheduled
 from tests.engine.reading import status_of
 from tests.samples import sample
 

@@ -15,11 +15,11 @@ from konik.sdk import from_value, task, to_value, undo, workflow
 from konik.statemachine import limits
 from konik.statemachine.storage import keys
 from tests.engine import invariants
+from tests.engine.incidents import incidents
 from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.purchases import deploy
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting, visible
-from tests.engine.partitions.test_bulk_migrations import deploy
-from tests.engine.test_incidents import incidents
 
 IDS = [f"run-{number}" for number in range(6)]
 HOLD = timedelta(days=3)

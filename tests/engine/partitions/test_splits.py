@@ -33,17 +33,8 @@ from konik.statemachine.topology import routing, slots
 from konik.testing.engine import NODE, NONCE
 from tests.engine import invariants
 from tests.engine.partitions.harness import Partitioned
-from tests.engine.partitions.splitting import STEP_SECONDS, Splitting, phase, visible
+from tests.engine.partitions.splitting import MOVES, STAYS, STEP_SECONDS, Splitting, phase, run_id, visible
 from tests.engine.workshop import Cluster, works
-
-
-def run_id(*, moves: bool, tenant: str = "default", prefix: str = "run") -> str:
-    """Returns an id that the first split of a single partition moves, or leaves."""
-    ids = (f"{prefix}-{number}" for number in range(100))
-    return next(id for id in ids if (slots.of_wf_run(tenant, WfRunId(id=id)) >= slots.COUNT // 2) == moves)
-
-
-STAYS, MOVES = run_id(moves=False), run_id(moves=True)
 
 
 @pytest.fixture

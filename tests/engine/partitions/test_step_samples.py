@@ -11,7 +11,7 @@ from konik.statemachine.storage import keys
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.test_index_filling import is_being_filled
+from tests.engine.reading import is_being_filled
 
 REQUEST = GetStepTimesRequest(wf_spec_name="wf")
 RUNS = [f"run-{number}" for number in range(400)]

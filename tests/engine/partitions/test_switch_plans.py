@@ -14,14 +14,13 @@ from konik.statemachine.entry import refused
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import slots
+from tests.engine.partitions.bulk_jobs import PAUSE_SECONDS
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, answer, in_simulated_time
+from tests.engine.partitions.purchases import RULE, deploy, revision, start
 from tests.engine.partitions.routed import CALLER
-from tests.engine.partitions.test_bulk_migrations import deploy, revision, start
-from tests.engine.partitions.test_cluster_wide_commands import PAUSE_SECONDS
-from tests.engine.partitions.test_switches import RULE
 from tests.workflows.retracing.library import DAY
-from tests.workflows.switches.test_periods import CROSSINGS
+from tests.workflows.switches.periods import CROSSINGS
 
 pytestmark = pytest.mark.slow
 

@@ -13,17 +13,16 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import first, sleep, timeout, to_value, workflow
 from konik.statemachine import limits
 from konik.testing.engine import Refused
+from tests.engine.partitions.bulk_jobs import PAUSE_SECONDS, job_of
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway, in_simulated_time
+from tests.engine.partitions.purchases import RULE, deploy, paid, revision, start
 from tests.engine.partitions.routed import call
-from tests.engine.partitions.test_bulk_migrations import deploy, paid, revision, start
-from tests.engine.partitions.test_cluster_wide_commands import PAUSE_SECONDS, job_of
-from tests.workflows.switches import test_periods as periods
+from tests.workflows.switches import periods
 
 pytestmark = pytest.mark.slow
 
 RUNS = 12
-RULE = SwitchRule(wf_spec_id={"name": "buy", "revision": 1})
 MIGRATE = {"wf_spec_id": RULE.wf_spec_id, "from_now_on": True}
 
 

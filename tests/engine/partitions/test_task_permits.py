@@ -5,27 +5,16 @@ from contextlib import suppress
 
 import pytest
 
-from konik.api.pb.limits_pb2 import AcquireTaskPermitRequest, AwaitTaskPermitResponse, ReleaseTaskPermitRequest
+from konik.api.pb.limits_pb2 import ReleaseTaskPermitRequest
 from konik.sdk import Limit
 from konik.testing.engine import Refused
 from tests.engine import permits
 from tests.engine.partitions import routed
-from tests.engine.partitions.test_limits import Story, crm
+from tests.engine.partitions.limited_runs import Story, ask, crm, is_granted
 from tests.samples import sample
 
 STEPS = 250
 lock = Limit("lock", concurrent=1)
-
-
-def ask(attempt, number, limit, cost=1):
-    id = {"task_run_id": attempt.task_run_id, "attempt_number": attempt.attempt_number, "number": number}
-    return AcquireTaskPermitRequest(id=id, limit=limit, cost=cost)
-
-
-def is_granted(engine, request):
-    with suppress(Refused):
-        return not engine.get("AwaitTaskPermit", request.id, AwaitTaskPermitResponse).is_cancelled
-    return False
 
 
 class BlockStory(Story):

@@ -9,14 +9,14 @@ from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.api.pb.webhooks_pb2 import DeliverWebhookRequest, ListWebhooksRequest, WebhookDelivery, WebhookDeliveryList
 from konik.statemachine import limits
+from tests.engine.incidents import incidents
+from tests.engine.partitions.bulk_jobs import finish
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.partitions.merged import Gateway
+from tests.engine.partitions.purchases import deploy
 from tests.engine.partitions.routed import call
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.partitions.test_bulk_migrations import deploy
-from tests.engine.partitions.test_cluster_wide_commands import finish
 from tests.engine.reading import status_of
-from tests.engine.test_incidents import incidents
 from tests.workflows.webhooks.shop import buy, payment, states
 
 KEYS = [f"ABCDEF00-0000-0000-0000-{number:012}" for number in range(8)]

@@ -6,19 +6,18 @@ import pytest
 from littlehorse.workflow import WorkflowThread
 
 from konik.api.pb.external_event_pb2 import CorrelatedEventConfig
-from konik.api.pb.ids_pb2 import ScheduledWfRunId, WfRunId
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
-from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, ScheduleWfRequest, StopWfRunRequest
+from konik.api.pb.run_requests_pb2 import ResumeWfRunRequest, StopWfRunRequest
 from konik.api.pb.schedules_pb2 import OVERLAP_SKIP, Firing, ScheduleOptions, ScheduleState
 from konik.sdk import Event, from_value, workflow
 from konik.statemachine.partitions import outbox
 from konik.statemachine.registry import METHODS
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import schedule_state_key
-from konik.statemachine.topology import slots
 from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.schedules import SCHEDULE, scheduled
 from tests.engine.reading import run_of, status_of, thread, variable
-from tests.engine.workshop import Cluster
 
 pytestmark = pytest.mark.slow
 
@@ -218,20 +217,6 @@ def test_a_child_workflow_runs_in_the_partition_of_its_parent() -> None:
         partition.start(id := cluster.run_id(number))
         partition.wait(1)
         assert status_of(partition, id) == "COMPLETED"
-
-
-SCHEDULE = ScheduledWfRunId(id="minutely")
-
-
-def scheduled(seconds: int, options: ScheduleOptions) -> tuple[Partitioned, Cluster]:
-    """Returns a cluster that starts a run of that length every minute, and the schedule's partition."""
-    cluster = Partitioned(3)
-    cluster.partitions[0].put_workflow(lambda thread: thread.sleep(seconds))
-    cluster.deliver()
-    home = cluster.owner(slots.of_schedule("default", SCHEDULE))
-    request = ScheduleWfRequest(id=SCHEDULE.id, wf_spec_name="wf", cron_expression="* * * * *", options=options)
-    home.call("ScheduleWf", request)
-    return cluster, home
 
 
 def test_a_schedule_starts_runs_in_all_partitions_and_hears_of_their_ends() -> None:

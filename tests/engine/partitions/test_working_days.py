@@ -10,8 +10,8 @@ from konik.api.pb.wf_run_pb2 import WfRun
 from konik.sdk import SCHEDULED_TIME, Calendar, from_value, sleep, workflow
 from konik.statemachine.topology import slots
 from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.purchases import deploy
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.partitions.test_bulk_migrations import deploy
 
 pytestmark = pytest.mark.slow
 

@@ -22,7 +22,7 @@ from konik.sdk.resources.searches import search_request
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.engine import invariants
-from tests.workflows.test_migration import Upgrade, paid
+from tests.workflows.migrated_runs import Upgrade, paid
 
 pytestmark = pytest.mark.slow
 

@@ -11,7 +11,8 @@ from konik.sdk import InvalidArgument, Var, ask, first, reminder, sleep, struct,
 from konik.statemachine.version.release import THIS
 from konik.testing import Cluster
 from konik.testing.engine import Engine
-from tests.workflows.test_migration import HOUR, Approval, Upgrade, note, paid
+from tests.durations import HOUR
+from tests.workflows.migrated_runs import Approval, Upgrade, note, paid
 
 Secret = Annotated[str, Var(masked=True)]
 

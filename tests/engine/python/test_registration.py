@@ -12,9 +12,9 @@ from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.statemachine.rejection import Code
 from konik.testing.engine import Engine, Refused
+from tests.engine.python.random_graphs import THREADS, Operator, random_thread
 from tests.engine.python.specs import Python, Spec, after, child, each, program, raising, run_id, sketch, sleep, task
-from tests.engine.python.test_random_operations import THREADS, Operator, random_thread
-from tests.unit.statemachine.plan.test_garbage import spoil
+from tests.unit.statemachine.plan.garbage import spoil
 
 pytestmark = pytest.mark.slow
 

@@ -16,7 +16,7 @@ from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.testing.engine import NODE, NONCE
 from tests.engine.workers.fleet import Worker, pass_time, stored, unserved
-from tests.engine.workers.test_supervision import export, lock, locked, lost, running, statuses
+from tests.engine.workers.lost_attempts import export, lock, locked, lost, running, statuses
 from tests.unit.cluster.hand_clock import HandClock
 
 

@@ -8,7 +8,7 @@ import pytest
 from konik.api.pb.enums_pb2 import TASK_RUNNING, TASK_SCHEDULED, TASK_TIMEOUT
 from konik.api.pb.internal_pb2 import ReturnAttempts
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest, RunWfRequest
-from konik.sdk import FailedPrecondition, Limit, RunFailed, task, task_context, to_value, workflow
+from konik.sdk import FailedPrecondition, RunFailed, task, task_context, to_value
 from konik.sdk.builder import Workflow
 from konik.sdk.client.recordings import record
 from konik.sdk.language.attempts import run_blocking
@@ -18,45 +18,9 @@ from konik.statemachine.entry import Cancellation
 from konik.testing import Cluster, replay
 from konik.testing.client import EngineClient
 from konik.testing.engine import NODE, NONCE
-from tests.engine.partitions.splitting import Splitting
-from tests.engine.partitions.test_splits import MOVES, STAYS
-from tests.engine.workers.fleet import Worker, keys_of_workers, pass_time, stored, unserved
-
-lock, few = Limit("lock", concurrent=1), Limit("few", concurrent=2)
-
-
-@task(timeout=timedelta(seconds=60), retries=1)
-def export() -> str:
-    return "unused"
-
-
-@workflow
-def locked() -> str:
-    with lock:
-        return export()
-
-
-@workflow
-def twice() -> str:
-    return export() + export()
-
-
-def running(target=export):
-    """Returns a cluster, a run, the worker that has its first attempt, and that attempt."""
-    cluster = unserved(locked, twice)
-    run, worker = cluster.start(target), Worker(cluster, "export")
-    return cluster, run, worker, worker.poll()[0]
-
-
-def lost(target=export):
-    cluster, run, worker, first = running(target)
-    worker.disconnect()
-    pass_time(cluster, 15)
-    return cluster, run, worker, first
-
-
-def statuses(cluster, task):
-    return [each.status for each in stored(cluster, task).attempts]
+from tests.engine.partitions.splitting import MOVES, STAYS, Splitting
+from tests.engine.workers.fleet import Worker, keys_of_workers, pass_time, unserved
+from tests.engine.workers.lost_attempts import export, few, lock, locked, lost, running, statuses, twice
 
 
 def test_the_retry_and_the_lock_wait_until_the_worker_confirms_a_timeout():

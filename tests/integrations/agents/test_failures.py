@@ -8,8 +8,8 @@ from functools import partial
 import pytest
 
 from konik.sdk import Failure, RetryAfter, task_context
+from tests.integrations.agents.graphs import Notes
 from tests.integrations.agents.support import FRAMEWORKS, agent_with, cluster_with, support
-from tests.integrations.agents.test_langgraph import Notes
 
 pytestmark = pytest.mark.slow
 
@@ -108,7 +108,7 @@ def test_a_call_in_flight_is_stored_when_a_graph_fails_elsewhere(server, failing
 def test_a_nodes_own_timeout_cancels_its_call(server):
     from langchain_core.tools import tool
 
-    from tests.integrations.agents.test_langgraph import adapter
+    from tests.integrations.agents.graphs import adapter
 
     ended = []
 
@@ -161,8 +161,8 @@ def test_a_failure_reaches_the_task_from_a_plain_node_and_from_a_hook(server):
     from langchain_core.tools import tool
     from langgraph.prebuilt import ToolNode
 
+    from tests.integrations.agents.graphs import adapter
     from tests.integrations.agents.support import langchain_model
-    from tests.integrations.agents.test_langgraph import adapter
 
     def check(order: str) -> str:
         """Fails."""

@@ -1,19 +1,18 @@
 """Features of LangGraph that keep working when an attempt replays them."""
 
 import asyncio
-import operator
 import os
 import subprocess
 import sys
 import threading
 from datetime import timedelta
 from functools import partial
-from typing import Annotated, TypedDict
 
 import pytest
 
 from konik.sdk import RunFailed, WorkerError
 from konik.sdk.agents import ToolApproval
+from tests.integrations.agents.graphs import Notes, adapter
 from tests.integrations.agents.support import (
     Shop,
     cluster_with,
@@ -25,20 +24,6 @@ from tests.integrations.agents.support import (
 )
 
 pytestmark = pytest.mark.slow
-
-
-class Notes(TypedDict):
-    notes: Annotated[list[str], operator.add]
-
-
-def adapter(*nodes, state=None, **options):
-    """A graph that runs these nodes one after the other."""
-    from langgraph.graph import START, MessagesState, StateGraph
-
-    from konik.sdk.agents.langgraph import run
-
-    graph = StateGraph(state or MessagesState).add_sequence([(f"n{at}", node) for at, node in enumerate(nodes)])
-    return partial(run, graph.add_edge(START, "n0").compile(**options))
 
 
 def test_a_finished_node_does_not_run_again_and_each_call_within_a_node_takes_a_permit(server):

@@ -34,9 +34,10 @@ def test_a_changed_message_repeats_no_tool(framework):
 
 @pytest.mark.parametrize("framework", ["pydantic_ai", "openai_agents", "langgraph"])
 def test_an_agent_inside_a_tool_is_reported(framework, warnings):
-    cases = import_module(f"tests.integrations.agents.differential.test_{framework}")
+    cases = import_module(f"tests.integrations.agents.differential.{framework}_cases")
     name = {"pydantic_ai": "delegation", "openai_agents": "agent_as_a_tool", "langgraph": "agent_in_a_tool"}[framework]
-    asyncio.run(cases.run(cases.CASES[name](World()).agent, "hello"))
+    run = import_module(f"konik.sdk.agents.{framework}").run
+    asyncio.run(run(cases.CASES[name](World()).agent, "hello"))
     assert ["calls a model" in each for each in warnings()] == [True]
 
 
@@ -44,20 +45,24 @@ def test_a_sandbox_agent_is_refused_only_in_a_replay():
     from agents.sandbox import SandboxAgent, SandboxRunConfig
     from agents.sandbox.sandboxes.unix_local import UnixLocalSandboxClient
 
-    from tests.integrations.agents.differential import test_openai_agents as cases
+    from konik.sdk.agents.openai_agents import run
+    from tests.integrations.agents.differential import openai_agents_cases as cases
 
     def build(world):
         agent = SandboxAgent(name="coder", model=cases.model(world, "coder", ["done"]), capabilities=[])
         config = {"sandbox": SandboxRunConfig(client=UnixLocalSandboxClient()), "tracing_disabled": True}
         return Case(agent, options={"run_config": config})
 
-    framework = Framework(cases.run, cases.alone, cases.shown)
+    framework = Framework(run, cases.alone, cases.shown)
     assert with_konik(framework, build) == (without_konik(framework, build), 0)
     assert "SandboxAgent coder" in with_konik(framework, build, crash_at=1)[0]
 
 
 def test_a_tool_runs_again_if_its_node_has_raised_its_exception_again():
-    from tests.integrations.agents.differential.test_langgraph import Box, chain, payments, run, tool
+    from langchain_core.tools import tool
+
+    from konik.sdk.agents.langgraph import run
+    from tests.integrations.agents.differential.langgraph_cases import Box, chain, payments
 
     world = World()
 

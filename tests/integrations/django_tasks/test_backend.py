@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.house.test_wheel import wheel as wheel
+from tests.house.distribution import wheel as wheel
 from tests.integrations.commands import Project
 from tests.polling import eventually
 

@@ -14,7 +14,7 @@ from socket import create_server
 import pytest
 
 from konik.sdk import KonikError, SyncClient
-from tests.unit.sdk.test_forks import node as node
+from tests.unit.sdk.threaded_node import node as node
 
 EXPECTED = {
     "concurrent": "wait-until-held False None release held",

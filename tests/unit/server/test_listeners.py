@@ -1,7 +1,6 @@
 """Who comes in by which listener, and as whom."""
 
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Callable
 from pathlib import Path
 
 import grpc
@@ -15,10 +14,10 @@ from konik.cluster.config.address import Address
 from konik.server.auth.callers import Listener, as_anonymous, by_certificate
 from konik.server.auth.certificates import Certificates
 from konik.server.grpc.admin import STATUS_PATH
-from konik.server.grpc.server import Port, handlers
 from konik.statemachine.entry import ok
 from tests.processes.authority import Authority
-from tests.unit.server.conftest import Client, FakeServing, administered, routed
+from tests.unit.server.conftest import Client, FakeServing
+from tests.unit.server.listeners import called_by, listening
 
 pytestmark = pytest.mark.asyncio
 
@@ -33,32 +32,10 @@ async def address(unused_tcp_port_factory: Callable[[], int]) -> Address:
     return Address("localhost", unused_tcp_port_factory())
 
 
-@asynccontextmanager
-async def listening(
-    serving: FakeServing, address: Address, listener: Listener, tls: ListenerConfig | None = None
-) -> AsyncIterator[None]:
-    credentials = None if tls is None else Certificates(tls).credentials()
-    port = Port(address, credentials, handlers(routed(serving), administered(serving, listener), listener))
-    await port.start()
-    try:
-        yield
-    finally:
-        await port.stop(0)
-
-
 def tls(authority: Authority, address: Address, *, asks_clients: bool) -> ListenerConfig:
     certificate, key = authority.issue("server", "localhost")
     client_ca = authority.root if asks_clients else None
     return ListenerConfig(listen=str(address), certificate=certificate, key=key, client_ca=client_ca)
-
-
-async def called_by(serving: FakeServing, address: Address, credentials: grpc.ChannelCredentials) -> str:
-    """As whom a caller with these credentials reaches the node, by a connection of its own."""
-    own = (("grpc.use_local_subchannel_pool", 1),)
-    async with grpc.aio.secure_channel(str(address), credentials, own) as channel:
-        await Client(channel).call("Whoami")
-    principal: str = serving.calls.pop()[1].principal
-    return principal
 
 
 async def test_a_client_is_called_what_its_certificate_says(serving, address, authority):

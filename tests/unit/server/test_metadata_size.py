@@ -12,7 +12,7 @@ from konik.server.grpc.methods import RPCS
 from konik.server.responses import DETAILS, shortened
 from konik.statemachine.entry import refused
 from konik.statemachine.rejection import Code
-from tests.unit.server.test_listeners import listening
+from tests.unit.server.listeners import listening
 
 WHOAMI = next(path for path, rpc in RPCS.items() if rpc.name == "Whoami")
 

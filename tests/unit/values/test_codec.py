@@ -20,7 +20,7 @@ from konik.statemachine.programs.meter import FUEL_MAX, STACK_MAX, LimitExceeded
 from konik.statemachine.programs.values.classes import link_classes
 from konik.statemachine.programs.values.kinds import List
 from tests.samples import fuzzed
-from tests.unit.values import test_libraries, test_types
+from tests.unit.values import library_samples, type_samples
 from tests.unit.values.trips import Program, fails, stored
 
 
@@ -188,7 +188,7 @@ def mutated(document, chance, pool, rate):
 
 
 def fuzz(rounds):
-    samples = [*test_types.VALUES, *((type(each), each) for each in test_libraries.VALUES)]
+    samples = [*type_samples.VALUES, *((type(each), each) for each in library_samples.VALUES)]
     programs = [Program(annotation) for annotation, _ in samples]
     messages = [stored(to_value(value)) for _, value in samples]
     pool = [part for program in programs for part in parts([program.description, *program.table.values()])]

@@ -9,10 +9,10 @@ from konik.sdk.values.schema import is_masked
 from konik.testing import Cluster
 from tests.earlier_versions import unchecked_values
 from tests.samples import sample
-from tests.unit.values import test_libraries, test_types
+from tests.unit.values import library_samples, type_samples
 from tests.unit.values.trips import details
 
-VALUES = [*test_types.VALUES, *((type(each), each) for each in test_libraries.VALUES)]
+VALUES = [*type_samples.VALUES, *((type(each), each) for each in library_samples.VALUES)]
 
 
 @pytest.mark.slow

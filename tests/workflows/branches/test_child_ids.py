@@ -21,13 +21,13 @@ from konik.sdk import (
 )
 from konik.sdk.ids import wf_run_id, wf_run_id_text
 from konik.testing import Cluster
+from tests.earlier_versions import activate, cluster_of_version
 from tests.workflows.branches.library import (
     flow_of,
     require_refusal,
     same_as_python,
 )
 from tests.workflows.python import outcome_of
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 pytestmark = pytest.mark.slow
 

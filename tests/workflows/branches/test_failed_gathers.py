@@ -6,10 +6,9 @@ import pytest
 
 from konik.sdk import WorkflowSyntaxError
 from konik.testing import Cluster
-from tests.earlier_versions import sdk_of_any_version
+from tests.earlier_versions import activate, cluster_of_version, sdk_of_any_version
 from tests.workflows.branches.library import same_as_python, source_of
 from tests.workflows.python import module_of, outcome_of
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 TASKS = """
 down = {"charge a"}

@@ -7,7 +7,7 @@ import pytest
 from konik.sdk import parallel, sleep, wait_until, workflow
 from konik.statemachine.engines.python.live.steps import waits
 from konik.testing import Cluster
-from tests.workflows.test_language_versions import cluster_of_version
+from tests.earlier_versions import cluster_of_version
 
 
 def fill(items: list[int]) -> None:

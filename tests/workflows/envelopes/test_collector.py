@@ -3,14 +3,11 @@
 import asyncio
 import hashlib
 import shutil
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from typing import Annotated
 
 import pytest
 
-from konik.api.pb.ids_pb2 import WfRunId
-from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
-from konik.objectstore import names as object_names
 from konik.objectstore.stores import Directory
 from konik.sdk import (
     Event,
@@ -22,74 +19,21 @@ from konik.sdk import (
     collect_objects,
     interrupt,
     sleep,
-    spawn,
-    task,
     workflow,
 )
 from konik.sdk.client import collector
 from konik.testing import Cluster
+from tests.durations import DAY, MONTH
 from tests.workflows.envelopes.clinic import Patient, Scan, files, go, size
+from tests.workflows.envelopes.collected_runs import World, nothing, returns, spawns, taker, waits
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio]
-
-DAY, MONTH = timedelta(days=1), timedelta(days=30)
-
-
-@workflow(retention=DAY)
-def waits(scan: Scan, key: str) -> int:
-    go.wait(key)
-    return size(scan)
-
-
-@workflow(retention=MONTH)
-def returns(scan: Scan) -> Scan:
-    return scan
-
-
-@workflow(retention=DAY)
-def spawns(scan: Scan) -> None:
-    spawn(waits, scan, "child")
 
 
 @workflow(retention=DAY)
 def sleeps(scan: Scan) -> int:
     sleep(MONTH)
     return size(scan)
-
-
-class World:
-    """A cluster whose simulated clock also dates the objects, with a collector that has started a day ago."""
-
-    def __init__(self, objects, monkeypatch, *workflows):
-        self.cluster = Cluster(*workflows, now=datetime(2027, 1, 1, tzinfo=UTC))
-        self.client, self.objects = self.cluster.client(), objects
-        monkeypatch.setattr(object_names, "now", lambda: self.cluster.now.timestamp())
-
-    async def after(self, time):
-        """Lets the time pass, makes the two passes that a removal may need, and returns the contents that are left."""
-        self.cluster.skip(time)
-        for _ in range(2):
-            await collect_objects(self.client, min_age=DAY, keep_unused=timedelta(), follow=False)
-            self.cluster.skip(timedelta(hours=2))
-        kinds = ("runs", "schedules", "events")
-        return sorted(each.read_bytes() for kind in kinds for each in files(self.objects / "default" / kind))
-
-    def delete_all(self, workflow):
-        for run in self.cluster.runs(workflow):
-            self.cluster.engine.call("DeleteWfRun", DeleteWfRunRequest(id=WfRunId(id=run.read().id.id)))
-
-    async def lose_changes(self):
-        (found,) = await self.client.subscriptions()
-        await self.client.subscribe(found.name, found.kinds, max_bytes=1024)
-
-    def crowd_the_feed(self):
-        for _ in range(10):
-            self.cluster.start(nothing)
-
-
-@workflow
-def nothing() -> None:
-    pass
 
 
 @pytest.fixture
@@ -246,22 +190,6 @@ async def test_a_schedules_objects_stay_for_the_schedule_and_for_each_run_that_h
     assert await world.after(10 * DAY) == [b"newer"]
     assert await world.after(MONTH) == []
     assert world.cluster.calls == [("size", b"old"), ("size", b"newer")]
-
-
-def taker(content):
-    event = Event("scanned", content, queue=10)
-
-    @workflow(retention=DAY)
-    def takes(key: str) -> None:
-        taken = event.wait(key)
-        go.wait(key)
-        print_size(taken)
-
-    @task
-    def print_size(taken: content) -> None:
-        pass
-
-    return event, takes
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.sdk import Event, collect_objects, workflow
 from tests.workflows.envelopes.clinic import Scan, files
-from tests.workflows.envelopes.test_collector import World, returns, spawns, waits
+from tests.workflows.envelopes.collected_runs import World, returns, spawns, waits
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio]
 

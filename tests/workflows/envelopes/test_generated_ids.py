@@ -14,9 +14,9 @@ from konik.sdk import SettingError, Stored, SyncClient, run_id, spawn, task, wor
 from konik.sdk.outbox.commands import Start
 from konik.statemachine import meta
 from konik.testing import Cluster
+from tests.earlier_versions import cluster_of_version
 from tests.processes.server_processes import Cluster as Nodes
-from tests.workflows.test_language_versions import cluster_of_version
-from tests.workflows.test_restored_keys import new_cluster, restored
+from tests.workflows.restored_clusters import new_cluster, restored
 
 SECOND = timedelta(seconds=1)
 COUNT = 4

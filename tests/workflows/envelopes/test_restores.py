@@ -20,8 +20,9 @@ from konik.statemachine import meta
 from konik.statemachine.machine import Machine
 from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.testing import Cluster
+from tests.durations import DAY, MONTH
 from tests.workflows.envelopes.clinic import Scan, files, go
-from tests.workflows.envelopes.test_collector import DAY, MONTH, World, taker, waits
+from tests.workflows.envelopes.collected_runs import World, taker, waits
 
 pytestmark = pytest.mark.asyncio
 

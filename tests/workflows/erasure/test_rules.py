@@ -18,9 +18,9 @@ from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import bulk_job_key
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.earlier_versions import cluster_of_version
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.erasure.planted import DAY, MARKER, Ballot, check, failing, look_up, reject, tokens, traces
-from tests.workflows.test_language_versions import cluster_of_version
 
 
 @workflow

@@ -9,7 +9,7 @@ from google.protobuf.json_format import MessageToDict
 from konik.api.pb.internal_pb2 import SetRandomSecret
 from konik.cluster.config import PublicConfig
 from konik.cluster.partitions import link_keys
-from konik.sdk import Assignment, File, Masked, ask, reassign, reminder, reveal, task, workflow
+from konik.sdk import Answer, Assignment, File, Masked, ask, reassign, reminder, reveal, task, workflow
 from konik.sdk.values.conversion import to_value
 from konik.server.http.capacity import UNLIMITED
 from konik.server.http.plain.file_store import FileStore
@@ -22,6 +22,7 @@ from konik.server.http.public.requests import PublicServices
 from konik.testing import Cluster
 from konik.testing.guests import PUBLIC_URL
 from tests.workflows.json_routes.harness import Gateway
+from tests.workflows.retracing.library import note
 
 DAY = timedelta(days=1)
 ADDRESS = "ada@supplier.example"
@@ -128,3 +129,32 @@ class Guest:
         missing = {"content": {"$stored": "x/y"}}
         responses = self.read(), self.save(name="x"), self.upload(b"x"), self.download(missing), self.answer(name="x")
         return {response.status for response in responses}
+
+
+def opened(flow=onboard):
+    kit = kit_with(flow)
+    run = kit.start(flow, ADDRESS)
+    return kit, run, Guest(PublicGateway(kit.engine), mails(kit)[0].url)
+
+
+@dataclass
+class Quote:
+    cents: int
+
+    def __post_init__(self):
+        if self.cents % 100:
+            raise ValueError("only whole euros")
+
+
+@workflow
+def quoted(address: str) -> Answer[Quote]:
+    return ask.answer(Quote, guest=address, notify=mail, escalate=[reassign(DAY, user=ADDRESS)])
+
+
+def asking(title="Details", other=None, suffix="", notes=None):
+    @workflow(name="flow")
+    def flow(address: str) -> str:
+        note("first")
+        return ask(Supplier, guest=other or address, title=title, notes=notes, notify=mail).name + suffix
+
+    return flow

@@ -1,6 +1,5 @@
 """`ask(guest=…)`: who gets the link, who may answer, and what the record says."""
 
-from dataclasses import dataclass
 from unittest.mock import Mock
 
 import pytest
@@ -25,16 +24,24 @@ from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.language.attempts import run_blocking
 from konik.testing import Cluster, rehearse, replay
 from konik.testing.engine import Refused
-from tests.workflows.guests.harness import ADDRESS, DAY, Guest, PublicGateway, Supplier, kit_with, mail, mails, onboard
+from tests.earlier_versions import activate
+from tests.workflows.guests.harness import (
+    ADDRESS,
+    DAY,
+    Guest,
+    PublicGateway,
+    Quote,
+    Supplier,
+    asking,
+    kit_with,
+    mail,
+    mails,
+    onboard,
+    opened,
+    quoted,
+)
 from tests.workflows.json_routes.harness import Gateway
 from tests.workflows.retracing.library import findings, note
-from tests.workflows.test_language_versions import activate
-
-
-def opened(flow=onboard):
-    kit = kit_with(flow)
-    run = kit.start(flow, ADDRESS)
-    return kit, run, Guest(PublicGateway(kit.engine), mails(kit)[0].url)
 
 
 def test_the_record_names_the_guest():
@@ -207,20 +214,6 @@ def test_a_deploy_needs_the_public_url_and_version_8_but_open_forms_outlast_the_
     assert Guest(PublicGateway(kit.engine), mails(kit)[1].url).answer(name="x").status == 501
 
 
-@dataclass
-class Quote:
-    cents: int
-
-    def __post_init__(self):
-        if self.cents % 100:
-            raise ValueError("only whole euros")
-
-
-@workflow
-def quoted(address: str) -> Answer[Quote]:
-    return ask.answer(Quote, guest=address, notify=mail, escalate=[reassign(DAY, user=ADDRESS)])
-
-
 def test_an_answer_that_a_validator_refuses_goes_back_to_the_guest_who_cannot_skip_it():
     kit, run, guest = opened(quoted)
     vouched = {"results": {"cents": {"int": 150, "claim": VALIDATED}}}
@@ -243,15 +236,6 @@ def test_the_refused_answer_of_a_login_does_not_go_to_the_guest_of_that_name():
 
 
 # Laws 11 and 19
-
-
-def asking(title="Details", other=None, suffix="", notes=None):
-    @workflow(name="flow")
-    def flow(address: str) -> str:
-        note("first")
-        return ask(Supplier, guest=other or address, title=title, notes=notes, notify=mail).name + suffix
-
-    return flow
 
 
 def test_a_migration_keeps_the_link_and_the_draft():

@@ -8,8 +8,20 @@ from konik.statemachine.entry import Accepted
 from konik.statemachine.security import audit
 from konik.statemachine.security.identity import CallerIdentity
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows.guests.harness import ADDRESS, DAY, Guest, PublicGateway, Supplier, kit_with, mail, mails, onboard
-from tests.workflows.guests.test_asking import asking, opened, quoted
+from tests.workflows.guests.harness import (
+    ADDRESS,
+    DAY,
+    Guest,
+    PublicGateway,
+    Supplier,
+    asking,
+    kit_with,
+    mail,
+    mails,
+    onboard,
+    opened,
+    quoted,
+)
 
 OTHER = "bob@supplier.example"
 

@@ -19,8 +19,8 @@ from konik.sdk import Event, Failure, File, Request, ask, configure_values, inte
 from konik.statemachine.runs import ids
 from konik.testing import Cluster
 from konik.testing.signatures import withdraw_tickets
+from tests.security.principals import grant
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.json_routes.test_routes import grant
 
 PNG = b"\x89PNG\r\n\x1a\n..."
 paid = Event("paid", int)

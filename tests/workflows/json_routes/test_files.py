@@ -13,8 +13,9 @@ from konik.sdk import Failure, File, Masked, ValueConversionError, ask, configur
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from konik.testing.signatures import withdraw_tickets
+from tests.security.principals import with_role
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.test_cases import PNG, name_of, with_role
+from tests.workflows.uploads import PNG, name_of
 
 UNKNOWN = "application/octet-stream"
 CURL = "application/x-www-form-urlencoded"

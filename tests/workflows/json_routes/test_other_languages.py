@@ -11,8 +11,8 @@ from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.registration.workflows import fingerprints
 from konik.testing import Cluster
 from tests.earlier_versions import unchecked_values
-from tests.workflows.schemas.test_openapi import classes, document_of, operations, reference, taking
-from tests.workflows.schemas.test_verdicts import Booking, Bounded, Period
+from tests.workflows.schemas.documents import classes, document_of, operations, reference, taking
+from tests.workflows.schemas.validated_types import Booking, Bounded, Period
 
 
 @dataclass

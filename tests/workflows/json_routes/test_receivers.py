@@ -6,7 +6,7 @@ import pytest
 
 from konik.sdk import Event, FailedPrecondition, InvalidArgument, NotFound, TaskFailed, interrupt, workflow
 from konik.testing import Cluster
-from tests.workflows.schemas.test_verdicts import Bounded
+from tests.workflows.schemas.validated_types import Bounded
 
 packed, withdrawn, unused = Event("packed", bool), Event("withdrawn", bool), Event("counted", Bounded)
 KEY = "a" * 8 + "-aaaa" * 3 + "-" + "a" * 12

@@ -5,7 +5,6 @@ from datetime import timedelta
 import pytest
 from pydantic import TypeAdapter, ValidationError
 
-from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.cluster.callers.fairness import Capacity
 from konik.cluster.config import types
 from konik.sdk import workflow
@@ -15,14 +14,10 @@ from konik.statemachine.entry import refused
 from konik.statemachine.rejection import Code
 from konik.statemachine.security.identity import CallerIdentity
 from konik.testing import Cluster
+from tests.security.principals import grant
 from tests.workflows.json_routes.harness import Gateway
 from tests.workflows.json_routes.shop import cart
 from tests.workflows.schemas.loans import GOOD, reviewed
-
-
-def grant(kit, name, action, *resources):
-    acls = {"acls": [{"resources": resources, "allowed_actions": [action]}]}
-    kit.engine.call("PutPrincipal", PutPrincipalRequest(id=name, per_tenant_acls={"default": acls}))
 
 
 def test_a_start_is_accepted_without_its_wait_if_too_many_requests_wait(kit):

@@ -17,8 +17,8 @@ from konik.statemachine import limits
 from konik.statemachine.entry import Batch
 from konik.testing import Cluster
 from konik.testing.signatures import withdraw_tickets
+from tests.earlier_versions import activate
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.test_calls import activate
 
 LEASE_S = limits.LEASE_MS / 1000
 TIMEOUT = timedelta(seconds=100)

@@ -10,9 +10,9 @@ import pytest
 from konik.api.pb.metadata_requests_pb2 import GetLatestWfSpecRequest
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk import sleep, workflow
+from tests.earlier_versions import activate, cluster_of_version
 from tests.workflows.python import module_of
 from tests.workflows.retracing.library import DAY, deploy, findings, started
-from tests.workflows.test_language_versions import activate, cluster_of_version
 
 
 def from_environment(fallback):

@@ -6,7 +6,7 @@ import pytest
 
 from konik.sdk import sleep, task, workflow
 from konik.testing import Cluster
-from tests.workflows.test_migration import Upgrade
+from tests.workflows.migrated_runs import Upgrade
 
 MONTH = timedelta(days=30)
 

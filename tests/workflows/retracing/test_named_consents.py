@@ -4,7 +4,7 @@ import pytest
 
 from konik.sdk import FailedPrecondition, workflow
 from konik.testing import Cluster
-from tests.workflows.test_limits import fail_on, go, note
+from tests.workflows.limited_workflows import fail_on, go, note
 
 
 def test_a_failed_call_is_repeated_with_other_arguments_by_again():

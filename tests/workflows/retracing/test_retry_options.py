@@ -6,7 +6,7 @@ from konik.sdk import workflow
 from konik.statemachine.runs.tasks import attempts
 from konik.testing import Cluster
 from tests.workflows.retracing.library import HOUR, charge, deploy, findings, note
-from tests.workflows.retracing.test_open_steps import Unserved, charging
+from tests.workflows.retracing.unserved_runs import Unserved, charging
 
 
 @pytest.mark.parametrize("hours", [1, 2])

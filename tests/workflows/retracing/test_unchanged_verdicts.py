@@ -3,10 +3,9 @@
 import pytest
 
 from konik.testing import Cluster
-from tests.earlier_versions import sdk_of_any_version
+from tests.earlier_versions import cluster_of_version, sdk_of_any_version
 from tests.workflows.python import module_of
 from tests.workflows.retracing.library import findings
-from tests.workflows.test_language_versions import cluster_of_version
 
 PROGRAM = """
 from dataclasses import dataclass

@@ -22,8 +22,8 @@ from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.earlier_versions import unchecked_values
 from tests.unit.sdk.cli.terminal import connect, konik
+from tests.workflows.schemas.documents import asking
 from tests.workflows.schemas.loans import GOOD, Decision, Review, request_for, reviewed, value_of, valued, wrong_fields
-from tests.workflows.schemas.test_schemas import asking
 
 DECIMAL, DATE = "a decimal number, such as 1234.50", "a date, as YYYY-MM-DD"
 NO_DECIMAL = f"{DECIMAL}; it is missing"

@@ -38,8 +38,8 @@ from konik.sdk import (
 from konik.sdk.client.open_forms import FormId
 from konik.statemachine.rejection import Code, fields_of
 from konik.testing import Cluster
+from tests.earlier_versions import activate
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.test_calls import activate
 
 
 @dataclass

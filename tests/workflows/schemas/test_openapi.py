@@ -13,7 +13,7 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.metadata_requests_pb2 import DeleteWfSpecRequest
 from konik.api.pb.schemas_pb2 import ListSchemasRequest, SchemaList
 from konik.api.pb.security_pb2 import PutPrincipalRequest
-from konik.api.programs import http_routes, json_schema, openapi
+from konik.api.programs import http_routes, json_schema
 from konik.api.programs.durations import duration_text
 from konik.sdk import Event, task, workflow
 from konik.sdk.client.standalone import register
@@ -25,6 +25,7 @@ from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.unit.sdk.cli.terminal import konik
 from tests.workflows.schemas import store
+from tests.workflows.schemas.documents import classes, document_of, operations, reference, taking
 
 
 def deployed(*workflows, tasks=()):
@@ -37,30 +38,6 @@ def deployed(*workflows, tasks=()):
 @pytest.fixture(scope="module")
 def cluster():
     return deployed(*store.WORKFLOWS, tasks=[store.price])
-
-
-def document_of(cluster, prefix=""):
-    return openapi.document(cluster.engine.get_all("ListSchemas", ListSchemasRequest(prefix=prefix), SchemaList))
-
-
-def operations(document):
-    return {each["operationId"]: each for path in document["paths"].values() for each in path.values()}
-
-
-def classes(document):
-    return {name: each for name, each in document["components"]["schemas"].items() if not name.startswith("Konik")}
-
-
-def reference(name):
-    return {"$ref": f"#/components/schemas/{name}"}
-
-
-def taking(name, kind):
-    @workflow(name=name)
-    def takes(value: kind) -> None:
-        return None
-
-    return takes
 
 
 def test_a_file_gives_the_document_of_the_cluster(cluster):

@@ -38,23 +38,16 @@ from konik.statemachine.programs.values.classes import link_classes
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.samples import sample
-from tests.unit.sdk.cli.commands.test_schema import Nested, Order
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.unit.values import specimens
 from tests.workflows.schemas import loans
+from tests.workflows.schemas.documents import asking
 from tests.workflows.schemas.loans import GOOD, Asset, Review, reviewed, valued
+from tests.workflows.schemas.recursive_types import Nested, Order
 
 
 def deployed(flow):
     return Cluster(flow).engine.get("GetWorkflowSchema", WfSpecId(name=flow.name), WorkflowSchema)
-
-
-def asking(form):
-    @workflow(name="asks")
-    def asks() -> bool:
-        return ask(form, group="credit") is not None
-
-    return asks
 
 
 def test_a_form_has_what_its_class_declares():

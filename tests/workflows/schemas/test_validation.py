@@ -40,39 +40,17 @@ from konik.sdk.values import rules
 from konik.statemachine.context import Reader
 from konik.testing import Cluster
 from tests.earlier_versions import unchecked_values
+from tests.workflows.schemas.validated_types import BAD, GOOD, Period, answer, booked, moved, start
 from tests.workflows.secrets.reader import answers
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*have the same JSON")
 
 DAY = timedelta(days=1)
-GOOD, BAD = {"start": 1, "end": 3}, {"start": 3, "end": 1}
-
-
-@dataclass
-class Period:
-    start: int
-    end: int
-
-    def __post_init__(self):
-        if self.end < self.start:
-            raise ValueError("it ends before it starts")
-
-
-moved = Event("moved", Period)
-booked = Event("booked", Period, queue=10)
 
 
 def days(period: Period) -> int:
     sleep(DAY)
     return period.end - period.start
-
-
-def start(cluster, flow, **inputs):
-    """Starts a run as a program in another language does."""
-    variables = {name: to_value(each) for name, each in inputs.items()}
-    started = cluster.engine.call("RunWf", RunWfRequest(wf_spec_name=flow.name, variables=variables), WfRun)
-    cluster.skip(timedelta(seconds=1))
-    return cluster.run(flow, started.id.id)
 
 
 def validations(cluster, run):
@@ -82,11 +60,6 @@ def validations(cluster, run):
 
 def version_of(cluster, run):
     return cluster.engine.get("GetWfRun", run.id, WfRun).wf_spec_id
-
-
-def answer(cluster, values, user="ada"):
-    form = cluster.forms()[0]
-    cluster.sync_client().answer(form.run, values, user, id=form.id)
 
 
 def test_only_a_value_from_the_sdk_of_a_deployer_skips_the_step(caplog):

@@ -4,11 +4,24 @@ from datetime import timedelta
 
 import pytest
 
-from konik.sdk import DeployError, RunFailed, ask, first, interrupt, sleep, task, timeout, undo, wait_until, workflow
+from konik.sdk import (
+    DeployError,
+    Event,
+    RunFailed,
+    ask,
+    first,
+    interrupt,
+    sleep,
+    task,
+    timeout,
+    undo,
+    wait_until,
+    workflow,
+)
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
 from tests.workflows.python import module_of
-from tests.workflows.schemas.test_validation import BAD, GOOD, Event, Period, answer, booked, moved, start
+from tests.workflows.schemas.validated_types import BAD, GOOD, Period, answer, booked, moved, start
 
 LOOSE = Event("moved", dict)
 

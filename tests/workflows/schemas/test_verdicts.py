@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
 from decimal import Decimal
 from itertools import product
-from typing import Annotated, Literal
+from typing import Annotated
 from uuid import UUID, uuid4
 
 import msgspec
@@ -44,6 +44,7 @@ from konik.sdk.values.conversion import to_value
 from konik.testing import Cluster
 from konik.testing.engine import Refused
 from tests.workflows.json_routes.harness import Gateway
+from tests.workflows.schemas.validated_types import Booking, Bounded, Period
 
 REFUSED = "refused"
 
@@ -55,23 +56,8 @@ class Plain:
 
 
 @dataclass
-class Bounded:
-    count: Annotated[int, Meta(ge=0)]
-
-
-@dataclass
 class Patterned:
     code: Annotated[str, Meta(pattern="^[A-Z]+$")]
-
-
-@dataclass
-class Period:
-    start: int
-    end: int
-
-    def __post_init__(self):
-        if self.end < self.start:
-            raise ValueError("it ends before it starts")
 
 
 @dataclass
@@ -110,20 +96,6 @@ class Renamed(msgspec.Struct, rename="camel"):
 class Trimmed(BaseModel):
     model_config = ConfigDict(str_strip_whitespace=True)
     name: str
-
-
-class Charge(BaseModel):
-    kind: Literal["charge"] = "charge"
-    cents: int
-
-
-class Refund(BaseModel):
-    kind: Literal["refund"] = "refund"
-    cents: int
-
-
-class Booking(BaseModel):
-    movement: Annotated[Charge | Refund, Field(discriminator="kind")]
 
 
 RULES = {

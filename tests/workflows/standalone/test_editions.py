@@ -22,7 +22,7 @@ from konik.statemachine.runs.tasks.revisions import Lane, can_serve
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from tests.samples import sample
-from tests.workflows.standalone.test_registration import Site
+from tests.workflows.standalone.sites import Site
 
 NAMES = "abcd"
 

@@ -25,7 +25,7 @@ from konik.testing.engine import Engine
 from tests.earlier_versions import register_unnamed
 from tests.engine.partitions.harness import Partitioned
 from tests.engine.workers.fleet import pass_time
-from tests.unit.sdk.cli.commands.test_repairs import konik
+from tests.unit.sdk.cli.runner import konik
 from tests.workflows.standalone.rollouts import Site, Worker
 
 

@@ -14,8 +14,8 @@ from konik.sdk.language.attempts import run_blocking
 from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
 from konik.testing.client import EngineClient
-from tests.workflows.switches.test_periods import act_with
-from tests.workflows.test_language_versions import activate
+from tests.earlier_versions import activate
+from tests.security.principals import act_with
 
 
 def with_option(name, **settings):

@@ -39,3 +39,16 @@ def variables_at(cluster, run, position):
         "GetVariablesAtStep", NodeRunId(wf_run_id=run.read().id, position=position), StepVariables
     )
     return {each.name: each.before.str or each.before.int for each in found.variables}
+
+
+def with_points(bonus=0, factor=1, divisor=1):
+    def subscription(seats: int = 1):
+        price = seats * 12
+        total = 0
+        points = bonus
+        while True:
+            points += factor // divisor
+            total += charge(price)
+            sleep(DAY)
+
+    return subscription

@@ -11,22 +11,9 @@ from konik.sdk import (
 )
 from konik.statemachine import limits
 from tests.workflows.retracing.library import DAY, charge, deploy, findings, made
-from tests.workflows.switches.subscriptions import charged, costing, from_now_on, variables_at
+from tests.workflows.switches.subscriptions import charged, costing, from_now_on, variables_at, with_points
 
 pytestmark = pytest.mark.slow
-
-
-def with_points(bonus=0, factor=1, divisor=1):
-    def subscription(seats: int = 1):
-        price = seats * 12
-        total = 0
-        points = bonus
-        while True:
-            points += factor // divisor
-            total += charge(price)
-            sleep(DAY)
-
-    return subscription
 
 
 @pytest.fixture

@@ -1,103 +1,37 @@
 """Changes from now on where a period spans several runs: child workflows, and chains of restarts."""
 
-from datetime import timedelta
-
 import pytest
 
 from konik.api.pb.bulk_migration_pb2 import SwitchRule
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
-from konik.api.pb.security_pb2 import PutPrincipalRequest
 from konik.api.pb.wf_run_pb2 import WfRun
-from konik.sdk import restart, sleep, task, workflow
 from konik.sdk.errors import DeployError, PermissionDenied
 from konik.sdk.resources.switches import CHANGED_CHILDREN_MAX
 from konik.statemachine.limits import admission
 from konik.testing import Cluster
 from konik.testing.engine import Refused
+from tests.durations import DAY
 from tests.samples import sample
+from tests.security.principals import act_with
+from tests.workflows.switches.periods import (
+    CROSSINGS,
+    chain,
+    chain_in_advance,
+    in_advance,
+    in_arrears,
+    loop,
+    once,
+    only_waits,
+    repriced,
+    started,
+)
 
 pytestmark = pytest.mark.slow
-
-DAY = timedelta(days=1)
-
-
-@task
-def charge(amount: int) -> None:
-    pass
-
-
-def in_arrears():
-    sleep(DAY)
-    charge(1)
-
-
-def in_advance():
-    charge(1)
-    sleep(DAY)
-
-
-def repriced():
-    sleep(DAY)
-    charge(2)
-
-
-def once(body, name="period"):
-    @workflow(name=name)
-    def period() -> None:
-        body()
-
-    return period
-
-
-def loop(body):
-    @workflow
-    def billing() -> None:
-        while True:
-            body()
-
-    return billing
-
-
-def chain(body):
-    @workflow
-    def billing() -> None:
-        body()
-        restart()
-
-    return billing
-
-
-@workflow(name="period")
-def only_waits() -> None:
-    sleep(DAY)
-
-
-def after_the_child():
-    only_waits()
-    charge(1)
-
-
-def started(flow):
-    cluster = Cluster(flow, retries=False)
-    cluster.start(flow)
-    return cluster
 
 
 def charges(cluster):
     cluster.skip(2 * DAY)
     return [call[1] for call in cluster.calls]
-
-
-CROSSINGS = {
-    "in a child": (loop(once(in_arrears)), loop(once(in_advance)), "again:charge"),
-    "in a grandchild": (loop(once(once(in_advance), "year")), loop(once(once(in_arrears), "year")), "skip:charge"),
-    "into a new child": (loop(in_arrears), loop(once(in_advance)), "again:charge"),
-    "into the child": (loop(after_the_child), loop(once(in_advance)), "again:charge"),
-    "out of the child": (loop(once(in_advance)), loop(after_the_child), "skip:charge"),
-    "in a chain": (chain(in_arrears), chain(in_advance), "again:charge"),
-    "into the child of a chain": (chain(after_the_child), chain(once(in_advance)), "again:charge"),
-}
-chain_in_advance = chain(in_advance)
 
 
 @pytest.mark.parametrize(("old", "new", "consent"), sample(CROSSINGS.values(), every=3), ids=CROSSINGS)
@@ -199,11 +133,6 @@ def test_a_plain_rollback_is_refused_too():
     cluster.start(chain_in_advance)
     with pytest.raises(DeployError, match="charge now comes after the wait"):
         cluster.rollback("billing")
-
-
-def act_with(cluster, *acls):
-    cluster.engine.call("PutPrincipal", PutPrincipalRequest(id="ada", per_tenant_acls={"default": {"acls": acls}}))
-    cluster.engine.principal = "ada"
 
 
 def test_the_check_names_the_child_that_the_caller_cannot_read():

@@ -19,8 +19,7 @@ from konik.statemachine.moves.analysis.rounds.loops import Version
 from konik.statemachine.moves.switch import plans as switch_plans
 from konik.statemachine.storage import keys
 from tests.workflows.retracing.library import DAY, charge, deploy, note
-from tests.workflows.switches.subscriptions import charged, costing, from_now_on, obstacles
-from tests.workflows.switches.test_later_repairs import with_points
+from tests.workflows.switches.subscriptions import charged, costing, from_now_on, obstacles, with_points
 
 pytestmark = pytest.mark.slow
 

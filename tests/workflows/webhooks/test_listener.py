@@ -5,14 +5,11 @@ import gc
 import hmac
 import json
 import time
-from base64 import b64encode
-from datetime import UTC, datetime
 from types import SimpleNamespace
 from urllib.parse import urlencode
 
 import httpx
 import pytest
-import standardwebhooks
 
 from konik.api.pb.queries_pb2 import ExternalEventList, ListExternalEventsRequest
 from konik.api.pb.webhooks_pb2 import ListWebhooksRequest, WebhookDef, WebhookList
@@ -28,11 +25,10 @@ from konik.statemachine.rejection import Code
 from konik.statemachine.storage import keys
 from konik.testing import Cluster
 from tests.workflows.json_routes.harness import Gateway
-from tests.workflows.webhooks.shop import buy, deliveries, is_stored, payment, refund, release, states
+from tests.workflows.webhooks.shop import buy, deliveries, is_stored, refund, release, states
+from tests.workflows.webhooks.signatures import BODY, OTHER, SECRET, standard
 
-SECRET, OTHER = ("whsec_" + b64encode(bytes([number]) * 32).decode() for number in (1, 2))
 GITHUB_SECRET = "It's a Secret to Everybody"
-BODY = json.dumps(payment("ä"), indent=1, ensure_ascii=False)
 
 
 class Node(Gateway):
@@ -80,14 +76,6 @@ class Node(Gateway):
 @pytest.fixture
 def node(tmp_path):
     return Node(tmp_path)
-
-
-def standard(body=BODY, id="msg_1", age=0, secrets=(SECRET,)):
-    seconds = int(time.time()) - age
-    signatures = (
-        standardwebhooks.Webhook(secret).sign(id, datetime.fromtimestamp(seconds, UTC), body) for secret in secrets
-    )
-    return {"webhook-id": id, "webhook-timestamp": str(seconds), "webhook-signature": " ".join(signatures)}
 
 
 def github(body, event):

@@ -1,14 +1,12 @@
 """The log on disk: what is synced is found again, what is not this node's or is damaged is refused, nothing is
 forgotten."""
 
-import contextlib
 import os
 import queue
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
@@ -21,74 +19,29 @@ from konik.cluster.journal import journal as journals
 from konik.cluster.journal.identity import DirectoryInUse, Identity, NotBootstrapped, WrongDirectory
 from konik.cluster.journal.journal import LmdbJournal, bootstrap, is_bootstrapped
 from konik.cluster.journal.records import HARD_STATE, CorruptLog, entry_key
-from konik.cluster.journal.writer import Limits, Writer
-from konik.cluster.raft.membership import Membership
+from konik.cluster.journal.writer import Writer
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
 from konik.cluster.syncobj import Disabled
 from tests.polling import eventually
 from tests.sim.journals import FaultyEnvironment
+from tests.unit.cluster.journal.journals import (
+    CLUSTER,
+    DIRECTORY,
+    FOUNDERS,
+    WAIT_SECONDS_MAX,
+    Loop,
+    entries,
+    opened,
+    running,
+    stored,
+)
+from tests.unit.cluster.journal.journals import path as path
 
-CLUSTER, DIRECTORY = bytes(range(16)), bytes(16)
-WAIT_SECONDS_MAX = float(os.environ.get("KONIK_TEST_SECONDS_MAX", "20"))
 NO_HARD_STATE = HardState(0, None, 0)
-FOUNDERS = Membership.of("a", "b", "c")
-
-
-class Loop:
-    """Stands for the loop of a node: runs what the writing thread posts when the test waits for it."""
-
-    def __init__(self) -> None:
-        self.posted: queue.Queue[Callable[[], None]] = queue.Queue()
-        self.synced: list[int] = []
-        self.troubles: list[str | None] = []
-        self.errors: queue.Queue[BaseException] = queue.Queue()
-
-    def until(self, holds: Callable[[], bool]) -> None:
-        deadline = time.monotonic() + WAIT_SECONDS_MAX
-        while not holds():
-            self.posted.get(timeout=max(0.0, deadline - time.monotonic()))()
-
-    def until_synced(self, number: int) -> None:
-        self.until(lambda: bool(self.synced) and self.synced[-1] >= number)
-
-
-def opened(path: Path, loop: Loop, **limits: Any) -> LmdbJournal:
-    return LmdbJournal.open(str(path), "a", CLUSTER, loop.posted.put, loop.errors.put, Limits(**limits))
-
-
-@contextlib.contextmanager
-def running(path: Path, **limits: Any) -> Iterator[tuple[LmdbJournal, Loop]]:
-    loop = Loop()
-    journal = opened(path, loop, **limits)
-    journal.load()
-    journal.start(loop.synced.append, loop.troubles.append)
-    try:
-        yield journal, loop
-    finally:
-        journal.close()
-
-
-def stored(path: Path) -> tuple[HardState, list[Entry]]:
-    journal = opened(path, Loop())
-    try:
-        return journal.load()
-    finally:
-        journal.close()
-
-
-def entries(first: int, last: int, term: int = 1, data: bytes = b"x") -> tuple[Entry, ...]:
-    return tuple(Entry(index, term, data) for index in range(first, last + 1))
 
 
 BASE = Entry(0, 0, b"")
-
-
-@pytest.fixture
-def path(tmp_path: Path) -> Path:
-    path = tmp_path / "log.lmdb"
-    bootstrap(str(path), Identity(CLUSTER, "a", DIRECTORY), FOUNDERS)
-    return path
 
 
 def test_a_new_log_is_empty_and_knows_whose_it_is(path: Path) -> None:

@@ -8,33 +8,22 @@ import sys
 import pytest
 
 from konik.cluster.journal import environment
-from konik.cluster.raft.ready import HardState
-from tests.unit.cluster.journal.test_journal import entries, path, running, stored
+from tests.unit.cluster.journal.journals import STATE, WRITTEN, entries, path, running, stored, write_and_shrink
 
 __all__ = ["path"]
 
-WRITTEN, STATE = entries(1, 100, data=b"x" * 10_000), HardState(1, "b", 100)
 
 KILLED = """
 import os, signal, sys
 from pathlib import Path
 from konik.cluster.journal import environment
-from tests.unit.cluster.journal.test_shrinking import running, write_and_shrink
+from tests.unit.cluster.journal.journals import running, write_and_shrink
 
 with running(Path(sys.argv[1])) as (journal, loop):
     owner = os if hasattr(os, sys.argv[2]) else environment
     setattr(owner, sys.argv[2], lambda *_: os.kill(os.getpid(), signal.SIGKILL))
     write_and_shrink(journal, loop)
 """
-
-
-def write_and_shrink(journal, loop):
-    journal.write(1, STATE, WRITTEN)
-    loop.until_synced(1)
-    journal.cut(91)
-    done = []
-    journal.shrink(lambda: done.append(True))
-    loop.until(lambda: bool(done))
 
 
 def size(path):

@@ -6,7 +6,7 @@ from konik.cluster import entries
 from konik.cluster.maintenance.outage_watch import CHECK_SECONDS, OUTAGE_SECONDS
 from konik.statemachine import meta
 from konik.statemachine.version import RECORDED_OUTAGES
-from tests.unit.cluster.replica.test_services import World
+from tests.unit.cluster.replica.world import World
 
 
 def write(world):

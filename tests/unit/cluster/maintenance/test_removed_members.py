@@ -7,7 +7,7 @@ from konik.cluster.raft.membership import Member
 from konik.statemachine.partitions import generations
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import removals
-from tests.unit.cluster.maintenance.test_members import Bench, hello
+from tests.unit.cluster.maintenance.member_changes import Bench, hello
 
 OLD = b"o" * 16
 

@@ -7,7 +7,7 @@ from konik.api.pb.routing_pb2 import Placement
 from konik.cluster.partitions.placement import moves
 from konik.cluster.partitions.placement.planner import Move, first_placements, plan, preferred_leaders, stranded
 from konik.cluster.raft.membership import Membership
-from tests.unit.cluster.partitions.test_planner import apply, no_zones, table_of
+from tests.unit.cluster.partitions.routing_tables import apply, no_zones, table_of
 
 
 def table(nodes, *placements, dead="", draining="", replicas=0):

@@ -4,26 +4,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from konik.api.pb.routing_pb2 import ClusterNode, Placement, RoutingTable
 from konik.cluster.partitions.placement.planner import Move, first_placements, plan, preferred_leaders
-
-
-def table_of(zones, placements, draining=""):
-    """Each node is one letter. `placements` are those of the partitions from 1 on."""
-    return RoutingTable(
-        nodes=[ClusterNode(name=name, zone=zone) for name, zone in sorted(zones.items())],
-        placements=[Placement(nodes=list(nodes)) for nodes in ("", *placements)],
-        draining=list(draining),
-    )
-
-
-def no_zones(names):
-    return dict.fromkeys(names, "")
-
-
-def apply(table, move):
-    nodes = table.placements[move.partition].nodes
-    nodes[:] = sorted({*nodes, move.joining} - {move.leaving, ""})
+from tests.unit.cluster.partitions.routing_tables import apply, no_zones, table_of
 
 
 def test_a_new_cluster_of_up_to_three_nodes_has_every_partition_everywhere():

@@ -9,7 +9,7 @@ from structlog.testing import capture_logs
 from konik.cluster.config.address import Address
 from konik.cluster.peers import connection_errors
 from konik.cluster.raft.membership import Membership
-from tests.unit.cluster.peers.test_transport import Member, certificate, complaint, pair, running
+from tests.unit.cluster.peers.members import Member, certificate, complaint, pair, running
 
 pytestmark = pytest.mark.asyncio
 

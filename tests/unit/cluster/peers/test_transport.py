@@ -2,9 +2,7 @@
 
 import asyncio
 import contextlib
-import os
 import socket
-from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
@@ -17,108 +15,26 @@ from konik.cluster.consensus.network import PROTOCOL_VERSION, Hello, SnapshotChu
 from konik.cluster.peers import connection
 from konik.cluster.peers import transport as transports
 from konik.cluster.peers.admission import too_old
-from konik.cluster.peers.tls import InsecureTransport, TlsFiles, refuse_plain
-from konik.cluster.peers.transport import TcpTransport
-from konik.cluster.peers.wire import Wire, number
+from konik.cluster.peers.tls import InsecureTransport, refuse_plain
+from konik.cluster.peers.wire import Wire
 from konik.cluster.raft.membership import Member as Listed
 from konik.cluster.raft.membership import Membership
 from konik.cluster.raft.messages import Append, Entry, Heartbeat, RequestVote, VoteAnswer
 from konik.cluster.syncobj import Disabled
+from tests.unit.cluster.peers.members import (
+    CLUSTER,
+    NOWHERE,
+    SECONDS_MAX,
+    Member,
+    Memory,
+    anew,
+    certificate,
+    complaint,
+    pair,
+    running,
+)
 
 pytestmark = pytest.mark.asyncio
-
-CLUSTER = b"c" * 16
-SECONDS_MAX = float(os.environ.get("KONIK_TEST_SECONDS_MAX", "10.0"))
-NOWHERE = Address("127.0.0.1", 1)
-
-
-class Memory:
-    """Remembers the directories of peers for as long as the test takes."""
-
-    def __init__(self) -> None:
-        self.directories: dict[str, bytes] = {}
-
-    def record_directory(self, peer: str, directory: bytes) -> None:
-        self.directories[peer] = directory
-
-
-class Member:
-    """A transport, and what it reports."""
-
-    def __init__(
-        self,
-        name: str,
-        peers: dict[str, Address],
-        tls: TlsFiles | None = None,
-        memory: Memory | None = None,
-        **hello: Any,
-    ) -> None:
-        self.memory = memory or Memory()
-        self.reports: asyncio.Queue[Any] = asyncio.Queue()
-        fields = {
-            "version": PROTOCOL_VERSION,
-            "cluster": CLUSTER,
-            "node": name,
-            "directory": name.encode() * 16,
-            "process": name.upper().encode() * 16,
-            "pid": 1,
-            "client_address": "",
-            "machine_version": 1,
-            "peer_address": "",
-            "founder": True,
-            "members_since": 0,
-        }
-        wire = Wire({"note": (number,)} | hello.pop("frames", {}))
-        self.transport = TcpTransport(
-            Hello(**{**fields, **hello}), Address("127.0.0.1", 0), peers, wire, self.memory, tls
-        )
-        self.transport.setOnNodeConnectedCallback(lambda node: self.reports.put_nowait((node.id, "up")))
-        self.transport.setOnNodeDisconnectedCallback(lambda node: self.reports.put_nowait((node.id, "down")))
-        self.transport.setOnMessageReceivedCallback(lambda node, frame: self.reports.put_nowait((node.id, frame)))
-
-    @property
-    def address(self) -> Address:
-        return Address("127.0.0.1", self.transport.port)
-
-    def send(self, peer: str, frame: Any) -> bool:
-        return self.transport.send(self.transport.nodes[peer], frame)
-
-    async def report(self) -> Any:
-        async with asyncio.timeout(SECONDS_MAX):
-            return await self.reports.get()
-
-    async def until(self, wanted: Any) -> None:
-        while await self.report() != wanted:
-            pass
-
-
-@contextlib.asynccontextmanager
-async def running(*members: Member) -> AsyncIterator[None]:
-    for member in members:
-        await member.transport.start()
-    try:
-        yield
-    finally:
-        for member in members:
-            await member.transport.close()
-
-
-@contextlib.asynccontextmanager
-async def pair(**of_b: Any) -> AsyncIterator[tuple[Member, Member]]:
-    """Members "a", who listens, and "b", who dials."""
-    tls_of_a = of_b.pop("tls_of_a", None)
-    a = Member("a", {"b": NOWHERE}, tls=tls_of_a, memory=of_b.pop("memory_of_a", None))
-    async with running(a):
-        b = Member(of_b.pop("name", "b"), {"a": a.address}, **of_b)
-        async with running(b):
-            yield a, b
-
-
-async def complaint(logs: list[Any], words: str) -> None:
-    """Wait until somebody has logged this."""
-    async with asyncio.timeout(SECONDS_MAX):
-        while not any(words in entry["event"] for entry in logs):
-            await asyncio.sleep(0)
 
 
 # -- meeting --------------------------------------------------------------------------------------------------------
@@ -385,14 +301,6 @@ async def test_who_is_refused_is_told_to_look_there_once_and_never_believes_to_b
         assert sum(words in entry["event"] for entry in logs) == 1
 
 
-async def anew(member: Member, peer: str) -> connection.PeerConnection:
-    """The next connection that `member` opens."""
-    async with asyncio.timeout(SECONDS_MAX):
-        while not member.transport._greeting:
-            await asyncio.sleep(0)
-        return next(opened for opened in member.transport._greeting if opened.dialled == peer)
-
-
 async def test_a_member_that_answers_at_the_address_of_another_is_refused() -> None:
     with capture_logs() as logs:
         a = Member("a", {"c": NOWHERE})
@@ -491,16 +399,6 @@ async def test_of_one_with_a_later_list_all_is_heard_but_its_answers_until_the_l
 @pytest.fixture(scope="module")
 def authority() -> trustme.CA:
     return trustme.CA()
-
-
-def certificate(authority: trustme.CA, directory: Path, name: str, trusted: trustme.CA | None = None) -> TlsFiles:
-    directory.mkdir(exist_ok=True)
-    issued = authority.issue_cert(name)
-    paths = [directory / f"{name}.{kind}.pem" for kind in ("certificate", "key", "authority")]
-    issued.cert_chain_pems[0].write_to_path(paths[0])
-    issued.private_key_pem.write_to_path(paths[1])
-    (trusted or authority).cert_pem.write_to_path(paths[2])
-    return TlsFiles(*map(str, paths))
 
 
 async def test_members_talk_under_tls(authority: trustme.CA, tmp_path: Path) -> None:

@@ -2,26 +2,29 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, closing
 from pathlib import Path
 
 import pytest
 from google.protobuf.message import Message
 
 from konik.api.pb.cluster_pb2 import BackupRequest
+from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.routing_pb2 import InitialisePartition
-from konik.cluster.config import Config
+from konik.cluster.config import Config, load
 from konik.cluster.config.address import Address
-from konik.cluster.data_directory import make_data_directory
+from konik.cluster.data_directory import STATE_DIRECTORY, make_data_directory
 from konik.cluster.operations import replica as operations
 from konik.cluster.operations.administration import Administration
 from konik.cluster.partitions import layout
 from konik.cluster.partitions.local import LocalPartition
 from konik.cluster.replica.frontend import Call
 from konik.cluster.replica.replica import Replica
+from konik.cluster.store.startup import open_store
 from konik.statemachine.entry import Result
 from konik.statemachine.rejection import Code
-from konik.statemachine.topology import routing
+from konik.statemachine.topology import routing, slots
+from tests.unit.cluster.recovery.backup_making import NEW
 
 NEW_BACKUP = BackupRequest(accepts_partitions=True, accepts_compression=True, will_report=True)
 COUNT = 3
@@ -84,3 +87,19 @@ async def running(config: Config) -> AsyncIterator[Replicas]:
                     pass  # The leader has not activated version 2 yet.
             each.replica.services.courier.connect(lambda to, *command: replicas[to].submit_internal(*command))
         yield replicas
+
+
+EVEN = routing.Routing(routing.even([[]] * COUNT))
+OWNERS = {EVEN.owner(slots.of_wf_run("default", WfRunId(id=f"run-{n}"))): f"run-{n}" for n in range(50)}
+RUNS = [OWNERS[number] for number in range(COUNT)]
+"""The id of a run in each partition."""
+
+
+def member_of(size: int, node: str, directory: Path):
+    members = {f"m{n}": {"peer": f"127.0.0.1:{1 + n}", "client": f"127.0.0.1:{101 + n}"} for n in range(size)}
+    return load(cluster_id=NEW, node=node, data_dir=directory / node, members=members)
+
+
+def stored(config, number: int):
+    own = layout.partition_config(config, number)
+    return closing(open_store(own.data_dir / STATE_DIRECTORY, own.cluster_bytes, own.node))

@@ -6,7 +6,8 @@ from pathlib import Path
 from konik.cluster import entries
 from konik.cluster.config import Config, load
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
-from konik.cluster.journal.journal import LmdbJournal
+from konik.cluster.journal.journal import DEFAULT_LIMITS, LmdbJournal
+from konik.cluster.journal.writer import Limits
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
 from konik.cluster.store.checkpoint_record import Checkpoint
@@ -64,3 +65,15 @@ def left_of_a_cluster(
     store.write(PAIRS)
     store.image.write(Checkpoint(config.cluster_bytes, "n1", *CHECKPOINT, store.recount(), {}), store.live.pairs)
     store.close()
+
+
+def opened(config: Config, limits: Limits = DEFAULT_LIMITS) -> LmdbJournal:
+    """The log as `konik server` opens it."""
+    path = str(config.data_dir / LOG_DIRECTORY)
+    return LmdbJournal.open(path, config.node, config.cluster_bytes, lambda work: None, lambda error: None, limits)
+
+
+def files(directory: Path) -> dict[str, bytes]:
+    """All that is in a directory, but for what LMDB keeps of its readers."""
+    found = (path for path in directory.rglob("*") if path.is_file() and path.name != "lock.mdb")
+    return {str(path.relative_to(directory)): path.read_bytes() for path in found}

@@ -2,7 +2,6 @@
 
 import asyncio
 import shutil
-from contextlib import closing
 from pathlib import Path
 
 import lmdb
@@ -15,7 +14,6 @@ from konik.api.pb.forks_pb2 import SplitState
 from konik.api.pb.ids_pb2 import ExternalEventDefId, WfRunId
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.api.pb.splits_pb2 import Split
-from konik.cluster.config import load
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, has_data_directory
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.operations.administration import Administration
@@ -28,20 +26,14 @@ from konik.cluster.recovery.backup_file import BackupRefused
 from konik.cluster.recovery.partitions import surviving_node
 from konik.cluster.recovery.recover import RecoveryRefused, Survivor
 from konik.cluster.recovery.restore import restore_data_directory
-from konik.cluster.store.startup import open_store
 from konik.sdk import Workflow
 from konik.statemachine.partitions import backups
 from konik.statemachine.rejection import Code, Rejection
 from konik.statemachine.splits import records
-from konik.statemachine.topology import routing, slots
+from konik.statemachine.topology import routing
 from tests.unit.cluster.partitions import forking
-from tests.unit.cluster.recovery.backup_making import NEW, OLD, configuration
-from tests.unit.cluster.recovery.partition_making import COUNT, running
-
-EVEN = routing.Routing(routing.even([[]] * COUNT))
-OWNERS = {EVEN.owner(slots.of_wf_run("default", WfRunId(id=f"run-{n}"))): f"run-{n}" for n in range(50)}
-RUNS = [OWNERS[number] for number in range(COUNT)]
-"""The id of a run in each partition."""
+from tests.unit.cluster.recovery.backup_making import OLD, configuration
+from tests.unit.cluster.recovery.partition_making import COUNT, EVEN, RUNS, member_of, running, stored
 
 
 @pytest.fixture(scope="module")
@@ -71,16 +63,6 @@ def survivor(old: Path, tmp_path: Path):
     """The settings with which a copy of the old node is recovered."""
     shutil.copytree(old / "data", tmp_path / "data")
     return configuration(tmp_path / "data")
-
-
-def member_of(size: int, node: str, directory: Path):
-    members = {f"m{n}": {"peer": f"127.0.0.1:{1 + n}", "client": f"127.0.0.1:{101 + n}"} for n in range(size)}
-    return load(cluster_id=NEW, node=node, data_dir=directory / node, members=members)
-
-
-def stored(config, number: int):
-    own = layout.partition_config(config, number)
-    return closing(open_store(own.data_dir / STATE_DIRECTORY, own.cluster_bytes, own.node))
 
 
 def snapshots_in(file: Path) -> list[tuple[BackupDescription, bytes]]:

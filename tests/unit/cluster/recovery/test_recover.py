@@ -13,7 +13,6 @@ from konik.cluster import entries
 from konik.cluster.config import Config, ConfigurationError
 from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY, make_data_directory
 from konik.cluster.journal.identity import DirectoryInUse, NotBootstrapped, WrongDirectory
-from konik.cluster.journal.journal import DEFAULT_LIMITS, LmdbJournal
 from konik.cluster.journal.writer import Limits
 from konik.cluster.raft.membership import Member, Membership, unpack
 from konik.cluster.raft.messages import Entry
@@ -34,7 +33,9 @@ from tests.unit.cluster.recovery.survivor_making import (
     OLD,
     PAIRS,
     configuration,
+    files,
     left_of_a_cluster,
+    opened,
 )
 
 ROOT = Path(__file__).parents[4]
@@ -52,12 +53,6 @@ def config(data: Path) -> Config:
     return configuration(data, NEW)
 
 
-def opened(config: Config, limits: Limits = DEFAULT_LIMITS) -> LmdbJournal:
-    """The log as `konik server` opens it."""
-    path = str(config.data_dir / LOG_DIRECTORY)
-    return LmdbJournal.open(path, config.node, config.cluster_bytes, lambda work: None, lambda error: None, limits)
-
-
 def starts(config: Config) -> None:
     """Opens log and state as `konik server` does; raises what that raises."""
     opened(config).close()
@@ -67,12 +62,6 @@ def starts(config: Config) -> None:
 def recovered(config: Config) -> Entry:
     with survivor(config) as left:
         return left.found_cluster()
-
-
-def files(directory: Path) -> dict[str, bytes]:
-    """All that is in a directory, but for what LMDB keeps of its readers."""
-    found = (path for path in directory.rglob("*") if path.is_file() and path.name != "lock.mdb")
-    return {str(path.relative_to(directory)): path.read_bytes() for path in found}
 
 
 def assert_recovered(config: Config, before: Sequence[Entry] = ENTRIES) -> None:

@@ -27,7 +27,7 @@ from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.version import KNOWN, UnknownVersion
 from tests.samples import sample
 from tests.unit.cluster.recovery.backup_making import INDEX, OLD, TERM, backup_of, configuration, state
-from tests.unit.cluster.recovery.test_recover import files, opened
+from tests.unit.cluster.recovery.survivor_making import files, opened
 
 ROOT = Path(__file__).parents[4]
 PAIRS = {b"t%04d" % number: b"%d" % number * 20 for number in range(2_000)}

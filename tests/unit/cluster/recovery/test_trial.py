@@ -14,7 +14,7 @@ from konik.statemachine.storage import keys
 from konik.statemachine.topology import routing, slots
 from tests.unit.cluster.partitions import forking
 from tests.unit.cluster.recovery.backup_making import backup_of, state
-from tests.unit.cluster.recovery.test_partitions import stored
+from tests.unit.cluster.recovery.partition_making import stored
 
 
 def test_runs_of_all_tenants_count_and_an_early_event_does_not(tmp_path):

@@ -1,24 +1,21 @@
 """The metrics of backlogs add up over partitions, and have a bounded cost and size."""
 
-import asyncio
-from collections import Counter
 from datetime import timedelta
-from itertools import count
-from types import SimpleNamespace
 
 import pytest
 
 from konik.api.pb.changes_pb2 import CHANGE_WF_RUN
 from konik.api.pb.run_requests_pb2 import RunWfRequest
 from konik.cluster.replica import backlog_metrics
-from konik.cluster.replica.backlog_metrics import OTHER, BacklogMetrics
+from konik.cluster.replica.backlog_metrics import OTHER
 from konik.sdk import Failure, Limit, sleep, workflow
 from konik.statemachine.queries import backlogs
 from tests.engine.feed import Feed
 from tests.engine.partitions.harness import Partitioned
+from tests.engine.partitions.purchases import deploy
 from tests.engine.partitions.splitting import Splitting
-from tests.engine.partitions.test_bulk_migrations import deploy
 from tests.engine.workshop import works
+from tests.unit.cluster.replica.scrapes import meter, scrape, total
 
 COUNTED = "backlogs_counted_timestamp_seconds"
 imports = Limit("imports", concurrent=1)
@@ -50,23 +47,6 @@ def queues(number: int) -> None:
 def cluster(monkeypatch):
     monkeypatch.setattr(backlogs, "_PAGE_ROWS", 2)
     return Partitioned(1)
-
-
-def meter(partition, step_seconds=0):
-    clock = SimpleNamespace(monotonic=count(0, step_seconds).__next__, wall=lambda: 1.0)
-    return BacklogMetrics(lambda: partition.machine.view, clock)
-
-
-def scrape(metrics):
-    return {name: each.values for name, each in asyncio.run(metrics.measure()).items() if each.values}
-
-
-def total(cluster, name):
-    """Adds up the partitions, by the labels after the tenant."""
-    found = Counter()
-    for partition in cluster.partitions:
-        found.update({" ".join(of[1:]): value for of, value in scrape(meter(partition)).get(name, {}).items()})
-    return dict(found)
 
 
 def start(cluster, function, numbers):

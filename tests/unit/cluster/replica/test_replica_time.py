@@ -13,7 +13,7 @@ from konik.statemachine.limits import CLIENT_ID_AGE_MS_MAX
 from konik.statemachine.rejection import Code
 from konik.statemachine.version import KNOWN
 from tests.unit.cluster.hand_clock import HandClock
-from tests.unit.cluster.replica.test_services import World
+from tests.unit.cluster.replica.world import World
 
 HOUR_S = 3_600
 

@@ -16,20 +16,9 @@ from konik.statemachine import version
 from konik.statemachine.indexing import indexes
 from konik.statemachine.storage import keys
 from tests.unit.cluster.store.conftest import WITH_BLOCKS
-from tests.unit.cluster.store.test_copies import exported
+from tests.unit.cluster.store.stores import exported, run, save
 
 usual_pages = pytest.mark.skipif(PAGE_BYTES != blocks.PAGE_BYTES, reason="blocks are cut for pages of 4 KiB")
-
-
-def run(chance):
-    """Returns the pairs of something like a run, which repeat its id and its value."""
-    id, value = chance.randbytes(16).hex().encode(), chance.randbytes(200).hex().encode()
-    return {b"r%b/%02d" % (id, part): b"%b %b %b" % (id, value, chance.randbytes(15)) for part in range(30)}
-
-
-def save(bench, store, changes):
-    store.write(changes)
-    bench.checkpoint(store, store.checkpoint.index + 1)
 
 
 def records(image, table=b"r"):

@@ -1,9 +1,7 @@
 """A compaction shrinks the state's file and changes nothing in it, whatever happens meanwhile."""
 
 import random
-import shutil
 from itertools import count
-from types import SimpleNamespace
 
 import pytest
 
@@ -14,6 +12,7 @@ from konik.cluster.store.scrubber import POSITION_FILE
 from konik.cluster.store.seals import seal
 from konik.cluster.store.snapshot import DATA_FILE
 from tests.unit.cluster.store.conftest import WITH_BLOCKS
+from tests.unit.cluster.store.stores import leave_free
 
 KEYS = [b"t%05d" % number for number in range(3_000)]
 
@@ -57,10 +56,6 @@ def assert_holds(bench, store, model):
     bench.close(store)
     store = bench.store()
     assert dict(store.scan(b"t", b"u")) == model and store.recount() == store.checkpoint.hash
-
-
-def leave_free(monkeypatch, size):
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=size))
 
 
 def test_the_file_shrinks_below_its_occupied_pages(bench, store, model):

@@ -3,7 +3,6 @@
 import errno
 import os
 import shutil
-from compression import zstd
 from contextlib import closing
 from random import Random
 from types import SimpleNamespace
@@ -16,7 +15,7 @@ from konik.cluster.store.checkpoint_record import Checkpoint
 from konik.cluster.store.compaction import Compaction, Phase, compacting_directory
 from konik.cluster.store.errors import CorruptState, ReadStopped
 from konik.cluster.store.image import DATA_FILE, MAP_BYTES, PAGE_BYTES, Image
-from konik.cluster.store.snapshot import export
+from tests.unit.cluster.store.stores import exported
 
 SECRET = b"deleted!"
 
@@ -42,18 +41,6 @@ def store(bench):
     store = bench.store()
     churn(bench, store, 0, 60)
     return store
-
-
-def exported(bench, store):
-    """Returns the snapshot's LMDB file, or the error."""
-    outcomes: list = []
-    export(store, bench.thread, outcomes.append, outcomes.append)
-    bench.run()
-    (outcome,) = outcomes
-    if isinstance(outcome, BaseException):
-        return outcome
-    with closing(outcome):
-        return zstd.decompress(b"".join(outcome.chunks()))
 
 
 def check(bench, content: bytes, pairs: dict) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 from konik.cluster.store import checkpoint
 from tests.unit.cluster.store.conftest import WITH_BLOCKS
-from tests.unit.cluster.store.test_blocks import run
+from tests.unit.cluster.store.stores import run
 
 KEYS = 20_000
 KEYS_PER_ENTRY = 20

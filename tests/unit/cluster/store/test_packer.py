@@ -10,8 +10,7 @@ from konik.cluster.store.errors import CorruptState
 from konik.cluster.store.image import DATA_FILE, Image
 from konik.cluster.store.packer import CHECK_SECONDS, RETRY_SECONDS, SHRINK_FILE, Packer
 from tests.unit.cluster.store.conftest import WITH_BLOCKS
-from tests.unit.cluster.store.test_blocks import run, save
-from tests.unit.cluster.store.test_compaction import leave_free
+from tests.unit.cluster.store.stores import leave_free, run, save
 
 
 @pytest.fixture

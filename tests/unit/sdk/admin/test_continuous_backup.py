@@ -2,35 +2,22 @@
 
 import random
 import tracemalloc
-from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
 
-from konik.api.pb.continuous_backup_pb2 import Cut, LogEntries, PartitionCut, SegmentPart
+from konik.api.pb.continuous_backup_pb2 import Cut, PartitionCut
 from konik.sdk.admin.backup_locations import Directory
 from konik.sdk.admin.continuous_backup.archiver import REPLAYED_ENTRIES_MAX, reason_for_base
 from konik.sdk.admin.continuous_backup.catalogue import NAMES, Catalogue, NotRestorable, Span, base_name, shown
 from konik.sdk.admin.continuous_backup.listing import listing
 from konik.sdk.admin.continuous_backup.retrieval import retrieve
-from konik.sdk.admin.continuous_backup.segment_file import SegmentFile, SegmentWriter
-
-
-def log(*cuts: int) -> list[Span]:
-    return [Span(*pair) for pair in zip((cuts[0], *cuts), cuts, strict=False)]
+from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
+from tests.unit.sdk.admin.backup_files import log, write
 
 
 def names(bases: list[int], segments: list[Span]) -> list[str]:
     return [*map(base_name, bases), *(each.name for each in segments)]
-
-
-def write(directory, bases: list[int], segments: list[Span]) -> None:
-    for each in bases:
-        (directory / base_name(each)).touch()
-    for each in segments:
-        with (directory / each.name).open("wb") as file, closing(SegmentWriter(file)) as writer:
-            writer.add(SegmentPart(cut=Cut(time_ms=each.end_ms)))
-            writer.add(SegmentPart(entries=LogEntries(terms=[1], data=[b"an entry"])))
 
 
 def restored(directory, until_ms: int) -> int:

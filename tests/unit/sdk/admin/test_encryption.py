@@ -9,31 +9,19 @@ import zlib
 import pyrage
 import pytest
 
-from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.cluster.recovery import backup_file
 from konik.sdk.admin.encryption import (
     Damaged,
     MissingKey,
     PrivateKeys,
-    encrypting,
     is_encrypted_to,
     label_of,
-    new_key,
     public_keys,
 )
 from konik.sdk.errors import SettingError
+from tests.unit.sdk.admin.backup_files import SECRET_A, SECRET_B, A, B, encrypted
 
-(SECRET_A, A), (SECRET_B, B) = new_key(), new_key()
-LABEL = BackupDescription(cluster_id="shop").SerializeToString()
 AGE = b"age-encryption.org/v1\n"
-
-
-def encrypted(content, *recipients, label=LABEL, file=None):
-    with encrypting(file := file or io.BytesIO(), label, recipients) as plain:
-        for start in range(0, len(content), 10_000):
-            plain.write(b"")
-            plain.write(content[start : start + 10_000])
-    return file.getvalue()
 
 
 @pytest.fixture

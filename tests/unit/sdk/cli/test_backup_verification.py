@@ -13,12 +13,12 @@ from konik.sdk.admin.continuous_backup.segment_file import SegmentFile
 from konik.sdk.admin.encryption import MissingKey
 from konik.sdk.cli import backup_verification
 from konik.server.cli.restores import restore_node
-from tests.unit.cluster.recovery.test_replay import catalogue
-from tests.unit.cluster.recovery.test_replay import folder as folder
-from tests.unit.cluster.recovery.test_replay import new as new
-from tests.unit.cluster.recovery.test_replay import recorded as recorded
-from tests.unit.sdk.admin.test_encryption import encrypted
-from tests.unit.sdk.cli.commands.test_backup_destinations import SERVER, konik
+from tests.unit.cluster.recovery.continuous_backups import catalogue
+from tests.unit.cluster.recovery.continuous_backups import folder as folder
+from tests.unit.cluster.recovery.continuous_backups import new as new
+from tests.unit.cluster.recovery.continuous_backups import recorded as recorded
+from tests.unit.sdk.admin.backup_files import encrypted
+from tests.unit.sdk.cli.runner import SERVER, konik
 
 SINGLE = "konik-20200101T000000000000Z.backup"
 

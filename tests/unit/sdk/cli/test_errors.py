@@ -1,18 +1,18 @@
 """Whatever is wrong with a command line, one line says so, for every command there is."""
 
 import asyncio
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 import pytest
-from typer.main import get_command
 from typer.testing import CliRunner
 
 from konik.sdk import Client
 from konik.sdk.cli.main import app
 from konik.server import process
 from tests.samples import sample
+from tests.unit.sdk.cli.command_tree import COMMANDS, KONIK
 
 CONFIGURATION = """
 cluster_id = "c"
@@ -104,19 +104,6 @@ ANY_TEXT = {
     "--version",
     "--workflow",
 }
-
-
-def commands(command: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
-    """Every command that does something, with the words that call it."""
-    if not hasattr(command, "list_commands"):
-        yield path, command
-        return
-    for name in command.list_commands(None):
-        yield from commands(command.get_command(None, name), (*path, name))
-
-
-KONIK = get_command(app)
-COMMANDS = dict(commands(KONIK))
 
 
 def options(command: Any) -> list[str]:

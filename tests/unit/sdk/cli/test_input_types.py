@@ -16,7 +16,7 @@ from konik.sdk.cli.commands.start import request_of
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.transport.connection import Connection
 from konik.testing import Cluster
-from tests.unit.sdk.cli.test_typed_input import refusal
+from tests.unit.sdk.cli.runner import refusal
 
 
 class Size(enum.Enum):

@@ -1,56 +1,27 @@
 """Operators' commands through one address that is not a member's own, such as a forwarded port."""
 
-import asyncio
 import json
-from collections.abc import Sequence
 from typing import Any
 
 import pytest
-from typer.testing import CliRunner
 
-from konik.api.pb.cluster_pb2 import FOLLOWER, LEADER, ChangeOfMembers, Member, NodeStatus
-from konik.sdk.cli.main import app
+from konik.api.pb.cluster_pb2 import ChangeOfMembers
+from tests.unit.sdk.cli.scripted_nodes import NO_ROUTE, answer_as, konik_at
 from tests.unit.sdk.conftest import Node
 
 pytestmark = pytest.mark.asyncio
 
-NO_ROUTE = "127.0.0.1:1"
-
-
-def answer_as(
-    node: Node,
-    name: str,
-    *,
-    leader: str,
-    connected: Sequence[str] = ("n0", "n1", "n2"),
-    addresses: Sequence[str] = (NO_ROUTE,) * 3,
-) -> None:
-    members = [
-        Member(node=f"n{number}", address=address, votes=True, connected=f"n{number}" in connected)
-        for number, address in enumerate(addresses)
-    ]
-    status = NodeStatus(node=name, role=LEADER if name == leader else FOLLOWER, leader=leader, term=4, members=members)
-
-    async def serve(request: bytes, context: Any) -> bytes:
-        return status.SerializeToString()
-
-    node.answers["Status"] = serve
-
-
-async def konik(node: Node, *arguments: str) -> Any:
-    return await asyncio.to_thread(CliRunner().invoke, app, [*arguments, "--server", node.address])
-
 
 async def roles(node: Node) -> Any:
-    status = json.loads((await konik(node, "status", "-o", "json")).stdout)
+    status = json.loads((await konik_at(node, "status", "-o", "json")).stdout)
     return status["leader"], [(member["role"], member["reported_by"]) for member in status["members"]]
 
 
 async def test_members_without_a_route_are_shown_as_the_reached_node_sees_them(nodes: list[Node]) -> None:
     answer_as(nodes[0], "n0", leader="n1", connected=("n0", "n1"))
     assert await roles(nodes[0]) == ("n1", [("follower", None), ("leader", "n0"), ("unreachable", None)])
-    assert "n1: no route from here. Shown as reported by n0." in (await konik(nodes[0], "status")).stdout
-    assert "leader" in (await konik(nodes[0], "member", "list")).stdout
+    assert "n1: no route from here. Shown as reported by n0." in (await konik_at(nodes[0], "status")).stdout
+    assert "leader" in (await konik_at(nodes[0], "member", "list")).stdout
 
 
 async def test_a_silent_member_is_unreachable_if_this_client_can_dial_other_members(nodes: list[Node]) -> None:
@@ -78,7 +49,7 @@ async def test_members_are_changed_through_a_port_that_is_forwarded_to_the_leade
     answer_as(nodes[0], "n0", leader="n0")
     nodes[0].answers.update(AddMember=done, RemoveMember=done)
     for change in ("add", "remove"):
-        result = await konik(nodes[0], "member", change, "n2")
+        result = await konik_at(nodes[0], "member", change, "n2")
         assert result.exit_code == 0, result.output
 
 
@@ -87,5 +58,5 @@ async def test_a_command_for_the_leader_says_which_node_to_connect_to(
     nodes: list[Node], command: tuple[str, ...]
 ) -> None:
     answer_as(nodes[0], "n0", leader="n1")
-    result = await konik(nodes[0], *command)
+    result = await konik_at(nodes[0], *command)
     assert result.exit_code == 1 and "Forward a port to n1" in " ".join(result.output.split())

@@ -23,6 +23,7 @@ from konik.sdk.cli.requests import METHODS, id_of, request_of
 from konik.sdk.cli.values import in_full
 from konik.sdk.client.recordings import Recording
 from konik.sdk.transport.connection import Connection
+from tests.unit.sdk.cli.runner import refusal
 
 PROGRAM = "from konik.sdk import workflow\n\n\n@workflow\ndef rests() -> None: ...\n"
 
@@ -30,12 +31,6 @@ PROGRAM = "from konik.sdk import workflow\n\n\n@workflow\ndef rests() -> None: .
 @pytest.fixture(autouse=True)
 def no_connections(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(Connection, "channel")
-
-
-def refusal(*arguments: str, **variables: str) -> str:
-    result = CliRunner().invoke(app, list(arguments), env=variables)
-    assert result.exit_code == 2 and result.output.count("\n") == 1, result.output or result.exception
-    return result.output
 
 
 @pytest.mark.parametrize(

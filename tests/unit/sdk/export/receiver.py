@@ -1,5 +1,6 @@
 """An endpoint on loopback that verifies webhooks with the specification's library."""
 
+import asyncio
 import base64
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -8,6 +9,10 @@ from typing import Any, NamedTuple
 
 from aiohttp import web
 from standardwebhooks import Webhook
+
+from konik.sdk.export import webhook
+from konik.sdk.export.relay import Relay
+from tests.unit.sdk.export.feeds import NAME
 
 SECRET, OLD_SECRET = (f"whsec_{base64.b64encode(bytes([number]) * 32).decode()}" for number in (1, 2))
 
@@ -51,3 +56,26 @@ async def receiving(answer: Any = None, port: int = 0, tls: ssl.SSLContext | Non
         yield receiver
     finally:
         await runner.cleanup()
+
+
+class SkippingClock:
+    """Records each sleep, and skips it once `is_running` is set."""
+
+    def __init__(self):
+        self.now, self.sleeps, self.is_running = 0.0, [], asyncio.Event()
+        self.is_running.set()
+
+    def monotonic(self):
+        return self.now
+
+    async def sleep(self, seconds):
+        self.sleeps.append(seconds)
+        end = self.now + seconds
+        await self.is_running.wait()
+        self.now = max(self.now, end)
+
+
+async def export(client, url, clock, secrets=SECRET, types=None, concurrency=8, timeout_s=30):
+    endpoint = webhook.Endpoint(url, webhook.signers_of(secrets, "a test"), types, concurrency, timeout_s)
+    async with asyncio.timeout(60), webhook.connect(endpoint, "default", clock) as destination:
+        await Relay(destination).run(client.changes(NAME, follow=False))

@@ -15,7 +15,7 @@ from konik.sdk.errors import SettingError
 from konik.sdk.export.webhook import target_of
 from konik.sdk.transport.token_endpoint import TokenEndpoint
 from tests.unit.sdk.export.feeds import feed_of
-from tests.unit.sdk.export.test_webhook import SkippingClock, export
+from tests.unit.sdk.export.receiver import SkippingClock, export
 
 
 def basic(login):

@@ -15,42 +15,19 @@ from konik.api.pb.run_requests_pb2 import DeleteWfRunRequest
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.httpclient.responses import retry_after_s
 from konik.sdk.export import webhook
-from konik.sdk.export.relay import ExportError, Relay
+from konik.sdk.export.relay import ExportError
 from konik.sdk.export.webhook_messages import selected
 from tests.polling import until
-from tests.unit.sdk.export.feeds import NAME, feed_of, waiting
-from tests.unit.sdk.export.receiver import OLD_SECRET, SECRET, receiving
+from tests.unit.sdk.export.feeds import feed_of, waiting
+from tests.unit.sdk.export.receiver import OLD_SECRET, SECRET, SkippingClock, export, receiving
 
 pytestmark = pytest.mark.asyncio
-
-
-class SkippingClock:
-    """Records each sleep, and skips it once `is_running` is set."""
-
-    def __init__(self):
-        self.now, self.sleeps, self.is_running = 0.0, [], asyncio.Event()
-        self.is_running.set()
-
-    def monotonic(self):
-        return self.now
-
-    async def sleep(self, seconds):
-        self.sleeps.append(seconds)
-        end = self.now + seconds
-        await self.is_running.wait()
-        self.now = max(self.now, end)
 
 
 @pytest.fixture
 def clock(monkeypatch):
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     return SkippingClock()
-
-
-async def export(client, url, clock, secrets=SECRET, types=None, concurrency=8, timeout_s=30):
-    endpoint = webhook.Endpoint(url, webhook.signers_of(secrets, "a test"), types, concurrency, timeout_s)
-    async with asyncio.timeout(60), webhook.connect(endpoint, "default", clock) as destination:
-        await Relay(destination).run(client.changes(NAME, follow=False))
 
 
 def at_first(*responses):

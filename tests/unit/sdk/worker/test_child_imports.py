@@ -11,7 +11,8 @@ from konik.sdk import WorkerError, task
 from konik.sdk.worker.processes import handles, pool
 from konik.sdk.worker.processes.signatures import Signatures
 from tests.polling import until
-from tests.unit.sdk.worker.test_processes import result, working  # noqa: F401
+from tests.unit.sdk.worker.process_workers import result
+from tests.unit.sdk.worker.process_workers import working as working
 
 pytestmark = pytest.mark.asyncio
 
@@ -71,7 +72,7 @@ def write(source):
 
 
 @pytest.fixture
-def serving(working, tmp_path, monkeypatch):  # noqa: F811
+def serving(working, tmp_path, monkeypatch):
     """Starts a worker for the task `job` in this source."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)

@@ -1,54 +1,24 @@
 """A worker with child processes, against a scripted node."""
 
-import asyncio
 import logging
 import os
 import signal
-from contextlib import asynccontextmanager
 
 import psutil
 import pytest
 
 from konik.api.pb.enums_pb2 import TASK_FAILED, TASK_SUCCESS
-from konik.sdk import Client, Interceptor, Worker, WorkerError, from_value, task
+from konik.sdk import Interceptor, Worker, WorkerError, task
 from konik.sdk.language.task_context import CANCELLED
 from konik.sdk.worker.processes import handles, pool
 from tests.polling import until
 from tests.unit.sdk.worker import child_tasks
 from tests.unit.sdk.worker.child_tasks import act, note, notes, resources
+from tests.unit.sdk.worker.process_workers import report, result
+from tests.unit.sdk.worker.process_workers import working as working
 
 pytestmark = pytest.mark.asyncio
 slow = pytest.mark.slow
-
-
-@pytest.fixture
-def working(nodes, serve, tmp_path, monkeypatch, importable_tests):
-    """Starts a worker, and yields its node's stream. No process may outlive the worker."""
-    monkeypatch.setenv("NOTES", str(tmp_path))
-
-    @asynccontextmanager
-    async def start(tasks=(act,), processes=1, **options):
-        (stream,), _ = serve(nodes[:1])
-        before = set(psutil.Process().children(recursive=True))
-        try:
-            async with asyncio.timeout(100), Client(nodes[0].address) as client:
-                async with Worker(client, tasks, processes=processes, **options) as stream.worker:
-                    yield stream
-        finally:
-            assert set(psutil.Process().children(recursive=True)) <= before
-
-    return start
-
-
-async def report(stream, *arguments):
-    stream.put("job", *arguments)
-    return await stream.reports.get()
-
-
-async def result(stream, *arguments):
-    found = await report(stream, *arguments)
-    assert found.status == TASK_SUCCESS, found
-    return from_value(found.output)
 
 
 def have_ended(name):

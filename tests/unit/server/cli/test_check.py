@@ -24,7 +24,7 @@ from tests.ports import free_ports
 from tests.samples import sample
 from tests.security.forgery import CALLS, SERVES, Certificate
 from tests.security.provider import mock_provider, resolve_only_loopback
-from tests.unit.server.test_listeners import called_by, listening
+from tests.unit.server.listeners import called_by, listening
 
 ROOT = Certificate("root", is_authority=True)
 INTERMEDIATE = Certificate("intermediate", by=ROOT, is_authority=True)

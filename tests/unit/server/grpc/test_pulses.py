@@ -23,7 +23,7 @@ from konik.statemachine.rejection import Code, Rejection
 from tests.polling import until
 from tests.ports import free_ports
 from tests.unit.server.conftest import LISTENER, administered, routed
-from tests.unit.server.grpc.test_work_stream import heard, message, report
+from tests.unit.server.grpc.work_messages import heard, message, report
 
 pytestmark = pytest.mark.asyncio
 

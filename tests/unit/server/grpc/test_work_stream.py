@@ -6,7 +6,7 @@ import grpc
 import pytest
 
 from konik.api.pb.enums_pb2 import TaskStatus
-from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId, WfRunId
+from konik.api.pb.ids_pb2 import TaskDefId
 from konik.api.pb.task_requests_pb2 import PollTaskRequest, ReportTaskRun
 from konik.api.pb.task_run_pb2 import TaskAttempt, TaskRun
 from konik.api.pb.worker_pb2 import WorkRequest, WorkResponse
@@ -16,24 +16,9 @@ from konik.server.grpc.streams import WorkerStream
 from konik.statemachine.entry import Cancellation, ok, refused
 from konik.statemachine.rejection import Code
 from konik.statemachine.storage.tables import task_run_key
+from tests.unit.server.grpc.work_messages import WORKER, heard, message, report
 
 pytestmark = pytest.mark.asyncio
-
-WORKER = PollTaskRequest(client_id="worker", task_def_id=TaskDefId(name="greet"))
-
-
-def report(task):
-    return ReportTaskRun(task_run_id=TaskRunId(wf_run_id=WfRunId(id="wf"), task_guid=task))
-
-
-def message(*reports, polls=0, first=False, held=None):
-    """`held` are the tasks that the worker has; None: it does not say so."""
-    made = WorkRequest(worker=WORKER if first else None, reports=[report(task) for task in reports], polls=polls)
-    if held is not None:
-        made.held.process = "p"
-        for task in held:
-            made.held.attempts.add(task_run_id=report(task).task_run_id)
-    return made.SerializeToString()
 
 
 async def opened(serving, client, *reports, polls=1):
@@ -45,10 +30,6 @@ async def opened(serving, client, *reports, polls=1):
     await stream.until(lambda: len(stream.asked) == polls)
     await serving.until(lambda: len(serving.submitted) == len(reports))
     return call, stream
-
-
-async def heard(call):
-    return WorkResponse.FromString(await asyncio.wait_for(call.read(), 5))
 
 
 def tasks(answer):

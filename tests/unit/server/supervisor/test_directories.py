@@ -6,7 +6,7 @@ from konik.api.pb.cluster_pb2 import AuditPart, AuditRecord, AuditRequest
 from konik.api.pb.recovery_pb2 import PartitionRecovery
 from konik.cluster.audit import retired
 from konik.cluster.audit.archive import Archive, ArchivedRecord
-from konik.cluster.config import ConfigurationError, load
+from konik.cluster.config import ConfigurationError
 from konik.cluster.data_directory import AUDIT_DIRECTORY, STATE_DIRECTORY, BootstrapMode, has_data_directory
 from konik.cluster.journal.identity import DirectoryRefused
 from konik.cluster.operations import audit
@@ -21,13 +21,7 @@ from konik.statemachine.partitions import generations
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import routing
 from konik.statemachine.topology.routing import Routing
-
-
-def settings(data_dir, **more):
-    members = {
-        name: {"peer": f"127.0.0.1:{3000 + n}", "client": f"127.0.0.1:{2000 + n}"} for n, name in enumerate("abcd")
-    }
-    return load(cluster_id="test", node="a", data_dir=data_dir, members=members, **more)
+from tests.unit.server.supervisor.configurations import settings
 
 
 @pytest.fixture

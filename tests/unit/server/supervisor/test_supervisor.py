@@ -5,7 +5,7 @@ import pytest
 
 from konik.server.supervisor.supervisor import Supervisor
 from konik.statemachine.topology import routing
-from tests.unit.server.supervisor.test_directories import settings
+from tests.unit.server.supervisor.configurations import settings
 
 
 @pytest.mark.asyncio

@@ -6,14 +6,17 @@ import datetime
 import decimal
 import enum
 import functools
+import inspect
 import json
+import sys
 import uuid
 import warnings
+from contextlib import contextmanager
 
 from konik.sdk.compiler.translation.zones import with_zones
 from konik.sdk.resources.modules import LANGUAGE
 from konik.statemachine.programs.errors import Error
-from konik.statemachine.programs.meter import Meter
+from konik.statemachine.programs.meter import STACK_MAX, Meter
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.objects import HeapObject, loaded
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
@@ -144,3 +147,13 @@ def in_evaluator(*sources, stored):
         except KeyError:
             continue
     return Outcome(observed) if outcome == 0 else Outcome(observed, tuple(outcome.classes), outcome.text)
+
+
+@contextmanager
+def only_the_promised_stack():
+    before = sys.getrecursionlimit()
+    sys.setrecursionlimit(len(inspect.stack(0)) + STACK_MAX + 50)
+    try:
+        yield
+    finally:
+        sys.setrecursionlimit(before)

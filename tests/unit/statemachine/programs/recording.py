@@ -31,9 +31,8 @@ from tests.unit.statemachine.programs.fingerprint import digest
 from tests.unit.statemachine.programs.harness import MODULE_TEXT
 from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.memory import MemoryHost
-from tests.unit.statemachine.programs.test_operations import EVERYDAY
-from tests.unit.statemachine.programs.test_statements import PROGRAMS
-from tests.unit.values import test_libraries, test_types
+from tests.unit.statemachine.programs.written_programs import EVERYDAY, PROGRAMS
+from tests.unit.values import library_samples, type_samples
 from tests.unit.values.trips import Program, stored
 
 DIRECTORY = Path(__file__).with_name("languages")
@@ -118,7 +117,7 @@ def _computations():
 
 def _conversions():
     """Decodes, encodes and validates each sample as its own type and as others, whole and with parts replaced."""
-    samples = [*test_types.VALUES, *((type(each), each) for each in test_libraries.VALUES)]
+    samples = [*type_samples.VALUES, *((type(each), each) for each in library_samples.VALUES)]
     messages = [stored(to_value(value, annotation)) for annotation, value in samples]
     chance, a = Random(1), ["var", "a"]
     for (annotation, _), own in zip(samples, messages, strict=True):

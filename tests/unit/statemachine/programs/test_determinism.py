@@ -16,8 +16,7 @@ from tests.unit.statemachine.programs import cases, fingerprint
 from tests.unit.statemachine.programs.harness import MODULE_TEXT
 from tests.unit.statemachine.programs.hostile import HOSTILE
 from tests.unit.statemachine.programs.lowering import lower
-from tests.unit.statemachine.programs.test_operations import EVERYDAY
-from tests.unit.statemachine.programs.test_statements import PROGRAMS
+from tests.unit.statemachine.programs.written_programs import EVERYDAY, PROGRAMS
 
 
 class Size(NamedTuple):

@@ -1,26 +1,13 @@
 """No program can take unbounded time, memory, stack or storage."""
 
-import inspect
-import sys
 import tracemalloc
-from contextlib import contextmanager
 
 import pytest
 
-from konik.statemachine.programs.meter import FUEL_MAX, STACK_MAX
+from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.session import ProgramFailed, Session
-from tests.unit.statemachine.programs.harness import PythonRun, linked
+from tests.unit.statemachine.programs.harness import PythonRun, linked, only_the_promised_stack
 from tests.unit.statemachine.programs.hostile import HOSTILE
-
-
-@contextmanager
-def only_the_promised_stack():
-    before = sys.getrecursionlimit()
-    sys.setrecursionlimit(len(inspect.stack(0)) + STACK_MAX + 50)
-    try:
-        yield
-    finally:
-        sys.setrecursionlimit(before)
 
 
 def stop(source, fuel):

@@ -13,13 +13,11 @@ from konik.statemachine.programs.linker.linking import DEPTH_MAX
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.session import ProgramFailed, Session
 from tests.unit.statemachine.programs import cases
-from tests.unit.statemachine.programs.harness import MODULE
+from tests.unit.statemachine.programs.harness import MODULE, only_the_promised_stack
 from tests.unit.statemachine.programs.lowering import lower
 from tests.unit.statemachine.programs.memory import MemoryHost
 from tests.unit.statemachine.programs.samples import ATTRIBUTES, CLASSES, FUNCTIONS, METHODS
-from tests.unit.statemachine.programs.test_limits import only_the_promised_stack
-from tests.unit.statemachine.programs.test_operations import EVERYDAY
-from tests.unit.statemachine.programs.test_statements import PROGRAMS
+from tests.unit.statemachine.programs.written_programs import EVERYDAY, PROGRAMS
 
 DOCUMENT = {
     "classes": CLASSES

@@ -10,35 +10,19 @@ from konik.api.pb.enums_pb2 import (
     BYTES,
     DOUBLE,
     INT,
-    JSON_ARR,
-    JSON_OBJ,
     STR,
-    TIMESTAMP,
     WF_RUN_ID,
     VariableType,
 )
-from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.values_pb2 import Array, VariableValue
 from konik.statemachine.limits import WF_RUN_ID_ANCESTORS_MAX
 from konik.statemachine.values.casts import cast, coerce, to_text
 from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.types import primitive
 from konik.statemachine.values.value import of_bytes, of_double, of_int, of_str
+from tests.unit.statemachine.values.samples import CHILD
 
 V = VariableValue
-CHILD = WfRunId(id="child", parent_wf_run_id=WfRunId(id="parent"))
-MOMENT = Timestamp(seconds=1_700_000_000, nanos=123_456_789)
-SAMPLES = {
-    INT: of_int(7),
-    DOUBLE: of_double(2.5),
-    STR: of_str("true"),
-    BOOL: V(bool=True),
-    BYTES: of_bytes(b"abc"),
-    WF_RUN_ID: V(wf_run_id=CHILD),
-    TIMESTAMP: V(utc_timestamp=MOMENT),
-    JSON_OBJ: V(json_obj='{"a": 1}'),
-    JSON_ARR: V(json_arr="[1]"),
-}
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ from konik.statemachine.values.errors import EvaluationError
 from konik.statemachine.values.types import PRIMITIVES, array_of, compatible, map_of, primitive, type_of
 from konik.statemachine.values.value import NULL, of_double, of_int, of_str
 from tests.unit.statemachine.known_struct_defs import STRUCT_DEFS, struct, struct_type
-from tests.unit.statemachine.values.test_casts import SAMPLES
+from tests.unit.statemachine.values.samples import SAMPLES
 
 V = VariableValue
 INTS, DOUBLES = array_of(primitive(INT)), array_of(primitive(DOUBLE))

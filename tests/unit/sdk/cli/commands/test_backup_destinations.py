@@ -8,7 +8,6 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from typer.testing import CliRunner
 
 from konik.api.pb.cluster_pb2 import BackupDescription
 from konik.api.pb.continuous_backup_pb2 import Cut
@@ -18,19 +17,9 @@ from konik.sdk.admin.continuous_backup import archiver
 from konik.sdk.admin.continuous_backup.catalogue import Span, base_name, shown
 from konik.sdk.cli.commands import backup
 from konik.sdk.cli.errors import UsageError
-from konik.sdk.cli.main import app
 from konik.server.cli.restores import restore_node
-from tests.unit.sdk.admin.test_continuous_backup import log, write
-from tests.unit.sdk.admin.test_encryption import A, encrypted
-
-SERVER = "--server", "127.0.0.1:1"
-"""It is never called."""
-
-
-def konik(*arguments, code=0):
-    result = CliRunner().invoke(app, list(map(str, arguments)))
-    assert result.exit_code == code, result.output
-    return result
+from tests.unit.sdk.admin.backup_files import A, encrypted, log, write
+from tests.unit.sdk.cli.runner import SERVER, konik
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ import pytest
 
 from konik.sdk import Event, FailedPrecondition, interrupt, sleep, spawn, task, workflow
 from konik.testing import Cluster
-from tests.unit.sdk.cli.commands.test_repairs import konik
+from tests.unit.sdk.cli.runner import konik
 
 noted = Event("note-added", str)
 

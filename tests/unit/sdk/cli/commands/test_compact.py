@@ -5,7 +5,7 @@ import pytest
 from konik.api.pb.cluster_pb2 import Compaction, CompactRequest
 from konik.sdk.admin import compaction
 from konik.sdk.cli.commands import compact
-from tests.unit.sdk.cli.test_one_address import NO_ROUTE, answer_as, konik
+from tests.unit.sdk.cli.scripted_nodes import NO_ROUTE, answer_as, konik_at
 
 pytestmark = pytest.mark.asyncio
 
@@ -22,7 +22,7 @@ async def test_it_shows_the_progress_and_names_each_failure(nodes, monkeypatch):
 
     answer_as(nodes[0], "n0", leader="n0", addresses=[nodes[0].address, NO_ROUTE])
     nodes[0].answers["Compact"] = answer
-    result = await konik(nodes[0], "compact")
+    result = await konik_at(nodes[0], "compact")
     assert result.exit_code == 1 and starts == [True, False]
     assert "partition 0 on n0: measuring, 1,000 of 4,000 records" in result.stderr
     assert "partition 0 on n0 was not compacted: it needs 9 MiB" in result.stderr
@@ -32,5 +32,5 @@ async def test_it_shows_the_progress_and_names_each_failure(nodes, monkeypatch):
 @pytest.mark.parametrize(("option", "said"), [("--node=n7", "choose one of n0"), ("--partition=1", "no partition 1")])
 async def test_a_replica_that_does_not_exist(nodes, option, said):
     answer_as(nodes[0], "n0", leader="n0", addresses=[nodes[0].address])
-    result = await konik(nodes[0], "compact", option)
+    result = await konik_at(nodes[0], "compact", option)
     assert result.exit_code != 0 and said in result.stderr

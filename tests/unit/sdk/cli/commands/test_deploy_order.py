@@ -6,7 +6,7 @@ import pytest
 
 from konik.sdk.registration.workflows import register_served
 from konik.testing import Cluster
-from tests.unit.sdk.cli.commands.test_repairs import konik
+from tests.unit.sdk.cli.runner import konik
 from tests.workflows.shop import NEW, OLD, edited, release
 
 DIFFERENCE = "+DISCOUNT = 10"

@@ -1,42 +1,14 @@
 """`konik status` lists only the members of one cluster, whatever addresses it is given."""
 
-import asyncio
 import json
 
 import grpc
 import pytest
-from typer.testing import CliRunner
 
-from konik.api.pb.cluster_pb2 import FOLLOWER, LEADER, Member, NodeStatus
-from konik.sdk.cli.main import app
+from konik.api.pb.cluster_pb2 import LEADER
+from tests.unit.sdk.cli.scripted_nodes import answer, konik, members, serve
 
 pytestmark = pytest.mark.asyncio
-
-
-def serve(node, answer, method="Status"):
-    async def handle(request, context):
-        if isinstance(answer, tuple):
-            await context.abort(*answer)
-        return answer.SerializeToString()
-
-    node.answers[method] = handle
-
-
-def members(nodes, disk=""):
-    """`nodes` has each member's name and fake server. Earlier releases name no directories."""
-    return [
-        Member(node=name, address=node.address, votes=True, directory=disk and f"{disk}-{name}")
-        for name, node in nodes.items()
-    ]
-
-
-def answer(name, listed, role=FOLLOWER, **fields):
-    return NodeStatus(**{"node": name, "role": role, "term": 2, "commit_index": 9, "members": listed} | fields)
-
-
-async def konik(*arguments, servers):
-    addresses = ",".join(node.address for node in servers)
-    return await asyncio.to_thread(CliRunner().invoke, app, [*arguments, "--server", addresses])
 
 
 async def shown(*servers):

@@ -13,7 +13,7 @@ from konik.sdk import Assignment, InvalidArgument, Var, ask, task, workflow
 from konik.testing import Cluster
 from tests.earlier_versions import unchecked_values
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows.test_inbox import bank, login
+from tests.workflows.inboxes import bank, login
 
 
 class Risk(Enum):

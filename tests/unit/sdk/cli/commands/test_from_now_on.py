@@ -7,11 +7,13 @@ import pytest
 
 from konik.sdk import workflow
 from konik.sdk.admin.roles import ROLES
-from tests.unit.sdk.cli.commands.test_repairs import konik as konik_with_input
+from tests.durations import MONTH
+from tests.security.principals import act_with
+from tests.unit.sdk.cli.runner import konik as konik_with_input
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows import test_deploys_from_now_on as billing
-from tests.workflows.switches import test_periods as periods
-from tests.workflows.test_deploys_from_now_on import CARD, MONTH, total_next_month
+from tests.workflows import billing
+from tests.workflows.billing import CARD, total_next_month
+from tests.workflows.switches import periods
 
 
 @pytest.fixture
@@ -145,6 +147,6 @@ def test_a_consent_that_no_run_would_wait_for_is_needed_before_the_registration(
 def test_a_plain_deploy_refuses_a_repeated_step_also_if_it_may_not_check(monkeypatch, acls, message):
     cluster = connect(monkeypatch, periods.started(periods.chain(periods.in_arrears)))
     command = "deploy", f"{periods.__name__}:chain_in_advance", "--yes"
-    periods.act_with(cluster, *acls)
+    act_with(cluster, *acls)
     assert message in konik(*command, code=1).stderr
     assert "billing 0.1 is registered" in konik(*command, "--force").stdout

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from konik.api.pb.cluster_pb2 import FOLLOWER, LEADER, HealthReport, Problem
-from tests.unit.sdk.cli.commands.test_foreign_nodes import answer, konik, members, serve
+from tests.unit.sdk.cli.scripted_nodes import answer, konik, members, serve
 
 pytestmark = pytest.mark.asyncio
 

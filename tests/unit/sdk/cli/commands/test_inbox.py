@@ -8,7 +8,7 @@ from decimal import Decimal
 import pytest
 
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows.test_inbox import KEYS, TERMS, agree, bank, login, opened, runs, vote, wallet
+from tests.workflows.inboxes import KEYS, TERMS, agree, bank, login, opened, runs, vote, wallet
 
 
 @pytest.fixture

@@ -9,8 +9,8 @@ import pytest
 from konik.sdk import WorkflowError, workflow
 from konik.sdk.resources import jobs
 from konik.testing import Cluster
-from tests.unit.sdk.cli.commands.test_repairs import konik
-from tests.workflows.test_bulk_jobs import bad, go, good
+from tests.unit.sdk.cli.runner import konik
+from tests.workflows.bulk_jobs import bad, go, good
 
 
 @workflow(name="parent")

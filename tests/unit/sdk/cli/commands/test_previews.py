@@ -11,7 +11,7 @@ from konik.sdk import WorkflowError, sleep, task, undo, workflow
 from konik.sdk.cli.main import app
 from konik.testing import Cluster
 from tests.unit.sdk.cli.terminal import connect, konik
-from tests.workflows import test_incident_repairs as incidents
+from tests.workflows import incident_workflows as incidents
 
 LATER = datetime(2100, 1, 1, tzinfo=UTC)
 

@@ -7,18 +7,17 @@ from decimal import Decimal
 from typing import Annotated
 
 import pytest
-from typer.testing import CliRunner
 
 from konik.api.pb.bulk_migration_pb2 import MigrateWfRunsRequest
 from konik.sdk import Finding, InvalidArgument, MigrationGroup, MigrationReport, Var, sleep, workflow
 from konik.sdk.cli import previews
-from konik.sdk.cli.main import app
 from konik.testing import Cluster
 from tests.samples import sample
+from tests.unit.sdk.cli.runner import konik
 from tests.unit.sdk.cli.terminal import connect
-from tests.workflows import test_echoed_masks as accounts
-from tests.workflows import test_incident_repairs as incidents
-from tests.workflows import test_migrating_deploys as shop
+from tests.workflows import incident_workflows as incidents
+from tests.workflows import masked_accounts as accounts
+from tests.workflows import purchase_versions as shop
 
 NEW = f"{shop.__name__}:buy"
 
@@ -28,12 +27,6 @@ def cluster(monkeypatch):
     cluster = shop.with_runs()
     connect(monkeypatch, cluster)
     return cluster
-
-
-def konik(*words, code=0, answer=None):
-    result = CliRunner().invoke(app, words, input=answer)
-    assert result.exit_code == code, result.output
-    return result
 
 
 def test_the_table_has_a_line_for_each_group():

@@ -8,8 +8,7 @@ from konik.api.pb.cluster_pb2 import ChangeOfMembers, Member, NodeLoad, NodeStat
 from konik.sdk.admin.status import ClusterStatus, MemberStatus
 from konik.sdk.admin.tolerance import failures_survived
 from konik.sdk.cli.commands import member, partition
-from tests.unit.sdk.cli.commands.test_cluster_changes import always
-from tests.unit.sdk.cli.test_one_address import NO_ROUTE, answer_as, konik
+from tests.unit.sdk.cli.scripted_nodes import NO_ROUTE, always, answer_as, konik_at
 
 WARNING = "the number of replicas falls from 3 to 2, and the cluster survives no failure"
 
@@ -42,7 +41,7 @@ def cluster_of(node, size, plan):
 )
 async def test_a_script_is_warned_but_not_asked(nodes, size, plan, said):
     removals = cluster_of(nodes[0], size, plan)
-    result = await konik(nodes[0], "member", "remove", "n1")
+    result = await konik_at(nodes[0], "member", "remove", "n1")
     assert result.exit_code == 0 and removals
     assert said in result.stderr and ("warning" in result.stderr) == bool(said)
 
@@ -54,7 +53,7 @@ async def test_a_terminal_is_asked(nodes, monkeypatch, flags, answer, code):
     monkeypatch.setattr(member, "sys", SimpleNamespace(stdin=terminal, stdout=terminal))
     monkeypatch.setattr(member, "confirmed", lambda question: answer)
     removals = cluster_of(nodes[0], 3, RebalancePlan(replicas=3))
-    result = await konik(nodes[0], "member", "remove", "n1", *flags)
+    result = await konik_at(nodes[0], "member", "remove", "n1", *flags)
     assert (result.exit_code, bool(removals)) == (code, not code) and WARNING in result.stderr
 
 
@@ -62,7 +61,7 @@ async def test_a_terminal_is_asked(nodes, monkeypatch, flags, answer, code):
 @pytest.mark.parametrize(("count", "current", "said"), [("4", 3, "3, 5 or 7"), ("3", 5, "add --yes")])
 async def test_a_number_that_cannot_be_set_is_refused_with_the_reason(nodes, count, current, said):
     cluster_of(nodes[0], 3, RebalancePlan(replicas=current))
-    result = await konik(nodes[0], "partition", "replicas", count)
+    result = await konik_at(nodes[0], "partition", "replicas", count)
     assert result.exit_code != 0 and said in result.stderr
 
 

@@ -3,10 +3,10 @@
 import base64
 import json
 from dataclasses import dataclass
-from datetime import date, datetime, timedelta
+from datetime import datetime, timedelta
 from decimal import Decimal
 from random import Random
-from typing import Annotated, Literal, TypeAliasType
+from typing import Annotated, Literal
 
 import pydantic
 import pytest
@@ -21,18 +21,7 @@ from konik.sdk.values.typedefs import type_definition
 from tests.samples import sample
 from tests.unit.sdk.cli.terminal import konik
 from tests.unit.values import specimens
-
-
-@dataclass
-class Line:
-    sku: str
-    count: int = 1
-
-
-@dataclass
-class Order:
-    lines: list[Line]
-    replaces: "Order | None" = None
+from tests.workflows.schemas.recursive_types import Nested, Order
 
 
 @struct
@@ -43,9 +32,6 @@ class Booking:
 
 class Delay(pydantic.BaseModel):
     duration: timedelta = pydantic.Field(alias="for")
-
-
-Nested = TypeAliasType("Nested", "list[Nested | date]")
 
 
 def validator(annotation):

@@ -4,7 +4,7 @@ import pytest
 
 from konik.api.pb.cluster_pb2 import LEADER
 from konik.api.pb.splits_pb2 import Split
-from tests.unit.sdk.cli.commands.test_foreign_nodes import answer, konik, members, serve
+from tests.unit.sdk.cli.scripted_nodes import answer, konik, members, serve
 
 
 @pytest.mark.asyncio

@@ -9,11 +9,10 @@ from konik.sdk.registration.specs import latest_version, version_text
 from konik.sdk.resources.modules import LANGUAGE
 from konik.statemachine import version
 from konik.testing import Cluster
-from tests.earlier_versions import sdk_of_any_version
-from tests.unit.sdk.cli.commands.test_repairs import konik
+from tests.earlier_versions import activate, sdk_of_any_version
+from tests.security.principals import act_with
+from tests.unit.sdk.cli.runner import konik
 from tests.workflows.shop import NEW, OLD, edited, release
-from tests.workflows.switches.test_periods import act_with
-from tests.workflows.test_upgrade_differences import activate
 
 
 @pytest.fixture

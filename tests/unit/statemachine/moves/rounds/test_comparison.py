@@ -7,32 +7,14 @@ import sys
 import pytest
 
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
-from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.compiler import effects
 from konik.statemachine.moves.analysis.rounds import budget, objects
 from konik.statemachine.moves.analysis.rounds.comparison import compare
-from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.version.released.rounds import comparison as released
-from tests.migrations.cluster import compiled
 from tests.releases.history import SINCE_0_2, release
 from tests.samples import fuzzed, sample
 from tests.unit.statemachine.moves.rounds.edits import EDITS, Edit
-
-
-def plan_of(source):
-    return planned(compiled(source).compile())
-
-
-def planned(request):
-    fields = ("thread_specs", "entrypoint_thread_name", "module", "sources")
-    return Plan(WfSpec(**{name: getattr(request, name) for name in fields}))
-
-
-def summary(verdict):
-    if (carry := verdict.carry) is None:
-        return {"stays"}
-    variables = {f"{each.kind} {each.name}" for each in carry.variables}
-    return variables | {each.consent for each in carry.consents} | ({"early"} if carry.waits else set())
+from tests.unit.statemachine.moves.rounds.plans import COMPILE, compared, plan_of, planned, summary
 
 
 def remarks_of(comparison):
@@ -55,15 +37,6 @@ def test_an_edit(name):
     check(EDITS[name], plan_of(EDITS[name].source(False)))
 
 
-COMPILE = """
-import json, linecache, sys, types
-for number, source in enumerate(json.load(sys.stdin)):
-    file = f"{number}/flows.py"
-    linecache.cache[file] = (len(source), None, source.splitlines(keepends=True), file)
-    sys.modules["flows"] = module = types.ModuleType("flows")
-    exec(compile(source, file, "exec"), vars(module))
-    print(module.flow.compile().SerializeToString().hex())
-"""
 SINCE_0_3 = ("Limit(", "TABLE", "collect(", "restart(")
 
 
@@ -84,10 +57,6 @@ def compiled_by(commit):
 @pytest.mark.parametrize(("commit", "name"), [(commit, name) for commit in SINCE_0_2 for name in edits_for(commit)])
 def test_an_edit_of_code_that_a_release_has_compiled(commit, name):
     check(EDITS[name], planned(PutWfSpecRequest.FromString(compiled_by(commit)[name])))
-
-
-def compared(name):
-    return compare(*(plan_of(EDITS[name].source(is_new)) for is_new in (False, True)))
 
 
 def test_the_report_names_lines_and_first_values():
@@ -118,7 +87,7 @@ def test_a_value_that_an_operator_has_set_follows_only_a_rename(step, is_renamed
 @pytest.mark.slow
 @pytest.mark.parametrize("stride", [8, *fuzzed(1)])
 def test_results_and_costs_do_not_depend_on_the_hash_seed(stride):
-    module = "tests.unit.statemachine.moves.rounds.test_comparison"
+    module = "tests.unit.statemachine.moves.rounds.plans"
     command = [sys.executable, "-c", f"from {module} import *; print(*map(compared, list(EDITS)[::{stride}]))"]
     first, second = (subprocess.check_output(command, env=os.environ | {"PYTHONHASHSEED": seed}) for seed in "12")
     assert first == second

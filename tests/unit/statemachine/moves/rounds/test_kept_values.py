@@ -7,7 +7,7 @@ import pytest
 from konik.statemachine.moves.analysis.rounds.comparison import compare
 from tests.migrations.cluster import compiled
 from tests.unit.statemachine.moves.rounds.edits import Edit
-from tests.unit.statemachine.moves.rounds.test_comparison import plan_of, planned
+from tests.unit.statemachine.moves.rounds.plans import plan_of, planned
 
 
 def check(edit, expected, without):

@@ -10,7 +10,7 @@ from konik.statemachine.moves.analysis.rounds.comparison import compare
 from tests.fuzzing import FIRST_SEED
 from tests.samples import sample
 from tests.unit.statemachine.moves.rounds.edits import EDITS
-from tests.unit.statemachine.moves.rounds.test_comparison import plan_of, summary
+from tests.unit.statemachine.moves.rounds.plans import plan_of, summary
 
 COMMENTS = ("  # changed", "  # if x: for y in z", "  # def flow(", "", "")
 _SIMPLE = re.compile(r" +(?!@)\S.*[^:]")

@@ -11,7 +11,7 @@ from konik.statemachine.version.released.rounds import comparison as released
 from tests.releases.history import release
 from tests.samples import fuzzed
 from tests.unit.statemachine.moves.rounds.edits import EDITS
-from tests.unit.statemachine.moves.rounds.test_comparison import COMPILE, plan_of
+from tests.unit.statemachine.moves.rounds.plans import COMPILE, plan_of
 
 COMPARE = """
 import importlib, sys
