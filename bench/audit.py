@@ -8,6 +8,7 @@ This module makes no calls.
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import override
 
 from konik.api.pb.enums_pb2 import LHStatus, TaskStatus
 from konik.api.pb.external_event_pb2 import ExternalEvent
@@ -29,6 +30,7 @@ class Attempt:
     guid: str
     number: int
 
+    @override
     def __str__(self) -> str:
         return f"{self.run}/{self.guid}#{self.number}"
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Generator
 from http import HTTPStatus
+from typing import override
 from urllib.parse import quote_plus
 
 import httpx2
@@ -23,6 +24,7 @@ class ClientSecret(httpx2.Auth):
         self.secret = secret
         self._is_encoded = True
 
+    @override
     def auth_flow(self, request: httpx2.Request) -> Generator[httpx2.Request, httpx2.Response]:
         plain = self.client_id, self.secret
         encoded = quote_plus(self.client_id), quote_plus(self.secret)

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from io import BytesIO
 from pathlib import Path
-from typing import IO, Any, Final, Protocol, cast
+from typing import IO, Any, Final, Protocol, cast, override
 
 from konik.objectstore.bucket_calls import call
 from konik.objectstore.bucket_clients import BucketClients, Clients, GivenClient
@@ -72,6 +72,7 @@ class Directory:
         self._watchdog = Watchdog(STALL_SECONDS)
         self._has_existed = False
 
+    @override
     def __str__(self) -> str:
         return str(self._root)
 
@@ -194,6 +195,7 @@ class Bucket:
         self._name = name
         self._checksums = ChecksumFallback(is_possible=clients.has_checksums)
 
+    @override
     def __str__(self) -> str:
         return self._name
 

@@ -4,7 +4,7 @@ The checks look for attributes, not for classes, so that a test's stand-in passe
 """
 
 from types import NoneType
-from typing import Any
+from typing import Any, override
 
 from konik.sdk.errors import WorkflowError, abridged
 
@@ -28,6 +28,7 @@ def require_event(given: object) -> None:
 
 
 class _NoContent:
+    @override
     def __repr__(self) -> str:
         return "NO_CONTENT"
 

@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 lazy import grpc
 
@@ -57,6 +57,7 @@ class TokenError(KonikError):
         super().__init__(message)
         self.code = code
 
+    @override
     def __reduce__(self) -> tuple[Any, ...]:
         return _blank, (type(self),), {**vars(self), "args": self.args}
 
@@ -111,6 +112,7 @@ class Cause:
     cause: Cause | None = None
     """Python's `__cause__`."""
 
+    @override
     def __str__(self) -> str:
         own = self.classes[0] + (self.text and f": {self.text}") + (self.place and f" ({self.place})")
         return own if self.cause is None else f"{own}\ncaused by {self.cause}"
@@ -149,6 +151,7 @@ class RunFailed(KonikError):
         self.compensations_failed = max(compensations_failed, len(failed_compensations))
         super().__init__("\n".join(self._lines()))
 
+    @override
     def __reduce__(self) -> tuple[Any, ...]:
         return _blank, (type(self),), {**vars(self), "args": self.args}
 
@@ -172,9 +175,11 @@ class HandlerFailed(KonikError):
         self.args = (cause.text,)
         self.request, self.cause, self.content = request, cause, content
 
+    @override
     def __reduce__(self) -> tuple[Any, ...]:
         return _blank, (type(self),), {**vars(self), "args": self.args}
 
+    @override
     def __str__(self) -> str:
         return self.cause.text or self.cause.classes[0]
 
@@ -187,6 +192,7 @@ class WorkflowSyntaxError(WorkflowError, SyntaxError):
 
     others: tuple[WorkflowSyntaxError, ...] = ()
 
+    @override
     def __str__(self) -> str:
         return "\n".join(map(SyntaxError.__str__, (self, *self.others)))
 
@@ -212,6 +218,7 @@ class RequestError(KonikError):
         self.code = code
         self.message = message
 
+    @override
     def __reduce__(self) -> tuple[Any, ...]:
         return _blank, (type(self),), {**vars(self), "args": self.args}
 
@@ -237,6 +244,7 @@ class StartsFailed(KonikError):
                 lines.append(f"`{name}` has {len(errors):,}. The first is item {min(errors)}: {errors[min(errors)]}")
         super().__init__("\n".join(lines))
 
+    @override
     def __reduce__(self) -> tuple[Any, ...]:
         return _blank, (type(self),), {**vars(self), "args": self.args}
 

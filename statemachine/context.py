@@ -7,7 +7,7 @@ transaction succeeds. If it fails, none of its changes reach the state.
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import Any, NamedTuple, NoReturn, Protocol, final
+from typing import Any, NamedTuple, NoReturn, Protocol, final, override
 
 from google.protobuf.message import Message
 from msgspec import Struct
@@ -446,6 +446,7 @@ class Context(Reader):
             self.flush()
             self.tenant = tenant
 
+    @override
     def load[M: Message](self, table: Table[M], key: bytes) -> M | None:
         slot = self._slots.get(key)
         if slot is None:
@@ -521,10 +522,12 @@ class Context(Reader):
         self.spend(work.PER_OBJECT + size // work.STORED_BYTES_PER_UNIT)
         self.save(table, key, message)
 
+    @override
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         self.flush()
         return self.txn.scan(start, stop)
 
+    @override
     def first(self, start: bytes, stop: bytes) -> tuple[bytes, bytes] | None:
         self.flush()
         return self.txn.first(start, stop)

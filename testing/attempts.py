@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, wait
 from contextlib import suppress
 from contextvars import copy_context
-from typing import Any
+from typing import Any, override
 
 from konik.api.pb.enums_pb2 import TASK_RUNNING
 from konik.api.pb.limits_pb2 import AcquireTaskPermitResponse, AwaitTaskPermitResponse, ReleaseTaskPermitRequest
@@ -58,6 +58,7 @@ class Attempt(Blocks):
         self.is_async = True
         task_loop.start(run())
 
+    @override
     def _acquire(self, block: Block) -> None:
         with self._engine.lock:
             try:
@@ -73,6 +74,7 @@ class Attempt(Blocks):
                 self._asked.append(block)
                 self._on_wait(self)
 
+    @override
     def _release(self, request: ReleaseTaskPermitRequest) -> None:
         with suppress(Refused):  # The request for the permit was refused too.
             self._engine.call("ReleaseTaskPermit", request)

@@ -9,7 +9,7 @@ import math
 from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
-from typing import Any, Never, cast
+from typing import Any, Never, cast, override
 from uuid import uuid4
 
 import grpc
@@ -71,9 +71,11 @@ class EngineClient(Client):
         self._has_random_run_ids = wants_random_run_ids()
         self._feed_readers.poll_interval_s = 0  # A pause would move the test's clock.
 
+    @override
     def _now(self) -> datetime:
         return datetime.fromtimestamp(self._engine.now_ms / 1000, UTC)
 
+    @override
     async def call[Response: Message](
         self,
         name: str,
@@ -97,12 +99,15 @@ class EngineClient(Client):
                 engine.wait(0)  # A state machine answers no query before its first entry.
             return cast(Response, engine.get(name, request, answer, last_first=last_first))
 
+    @override
     async def _serving_run_id(self) -> None:
         return None
 
+    @override
     async def _new_request_id(self) -> str:
         return f"{self._engine.number} {self._engine.now_ms}"
 
+    @override
     async def _call_once[Response: Message](
         self, name: str, request: Message, answer: type[Response], request_id: str
     ) -> Response:
@@ -135,9 +140,11 @@ class EngineClient(Client):
         found.is_last = run.status in TERMINAL
         return found
 
+    @override
     async def put_wf_spec(self, request: PutWfSpecRequest) -> WfSpec:
         return await super().put_wf_spec(self._adapt(request))
 
+    @override
     def channel(self, address: str) -> Never:
         raise Unimplemented("channel", grpc.StatusCode.UNIMPLEMENTED, "the test kit has no nodes; use `konik_server`")
 
@@ -178,6 +185,7 @@ class ApplicationClient(EngineClient):
         super().__init__(engine, adapt=adapt, clock=clock, interceptors=worker.interceptors)
         self._worker, self._deadlines_ms = worker, clock.deadlines_ms
 
+    @override
     async def call[Response: Message](
         self,
         name: str,
@@ -195,9 +203,11 @@ class ApplicationClient(EngineClient):
             return response
         return await self._wait_at_most(ask, self._timeout_s if timeout_s is None else seconds(timeout_s))
 
+    @override
     async def _new_request_id(self) -> str:
         return f"{uuid4().hex} {self._engine.now_ms}"
 
+    @override
     async def _call_once[Response: Message](
         self, name: str, request: Message, answer: type[Response], request_id: str
     ) -> Response:
@@ -205,6 +215,7 @@ class ApplicationClient(EngineClient):
         outside_event_loop(self._worker.work)
         return response
 
+    @override
     async def _read_stream(self, request: ReadStreamRequest, timeout_s: float) -> AsyncGenerator[StreamPieces]:
         def ask() -> StreamPieces:
             if not (found := self.written(request)).items and not found.is_last:
@@ -273,6 +284,7 @@ class ApplicationClient(EngineClient):
         deadlines_ms = [each for each in self._deadlines_ms.copy() if each > self._engine.now_ms]
         return min([math.inf if due_ms is None else due_ms, *deadlines_ms])
 
+    @override
     def _on_tasks_registered(self, tasks: Sequence[Task[Any]], *, by_worker: bool) -> None:
         """Serves the tasks from now on. A declaration waits for a worker's function, which replaces no other one."""
         served = self._worker.tasks
@@ -283,6 +295,7 @@ class ApplicationClient(EngineClient):
                     self._worker.serve(task)
         outside_event_loop(self._worker.work)
 
+    @override
     async def register_task_worker(self, request: RegisterTaskWorkerRequest) -> Never:
         """Never answers, so the application's own `Worker` stays idle while the test kit runs the tasks."""
         await asyncio.Event().wait()
@@ -295,9 +308,11 @@ class ApplicationSyncClient(SyncClient):
     def __init__(self, client: Client) -> None:
         self._client, self._is_closed = client, False
 
+    @override
     def close(self) -> None:
         self._is_closed = True
 
+    @override
     def wait_for[T](self, call: Coroutine[Any, Any, T]) -> T:
         if self._is_closed:
             call.close()

@@ -2,7 +2,7 @@
 
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from typing import Any, override
 
 from google.protobuf.message import Message
 from sortedcontainers import SortedList  # pyright: ignore[reportMissingTypeStubs]
@@ -90,6 +90,7 @@ class Refused(Exception):
         self.code, self.message = result.code, result.message
         self.fields = fields_of(result.code, result.body)
 
+    @override
     def __reduce__(self) -> tuple[Any, ...]:
         return Refused, (rejected(Rejection(self.code, self.message)),), vars(self)
 

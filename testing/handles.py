@@ -3,7 +3,7 @@
 import logging
 from collections.abc import Callable, Coroutine, Mapping
 from types import MappingProxyType
-from typing import Any
+from typing import Any, override
 
 from google.protobuf.message import Message
 
@@ -56,6 +56,7 @@ class Variables(dict[str, Any]):
     def __call__(self, *, at: Step | None = None) -> dict[str, Any]:
         return run_blocking(self._run.variables(at=at))
 
+    @override
     def __reduce__(self) -> tuple[Any, ...]:
         """A copy is a plain dict, because the run cannot be copied."""
         return dict, (dict(self),)

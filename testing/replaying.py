@@ -10,7 +10,7 @@ from collections.abc import Container, Iterator
 from datetime import timedelta
 from operator import attrgetter
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
@@ -137,6 +137,7 @@ class _Replay(Cluster):
             names = ", ".join(sorted(self._masked))
             self.differences.append(f"the recorded outcomes of {names} are masked, which may explain these differences")
 
+    @override
     def _adapt(self, request: PutWfSpecRequest) -> PutWfSpecRequest:
         """Delays do not recur after jitter or dropped attempts, so such a task is retried at once and then held."""
         request, off_schedule = copy.deepcopy(request), self._off_schedule

@@ -5,7 +5,7 @@ from datetime import date, datetime
 from decimal import Decimal
 from functools import cache
 from pathlib import Path
-from typing import IO, Final
+from typing import IO, Final, override
 
 lazy from xlsxwriter import Workbook
 
@@ -27,6 +27,7 @@ _COLUMN_WIDTH: Final = 24
 class _Double(float):
     """XlsxWriter rounds a number to 16 digits, and a double can need 17."""
 
+    @override
     def __format__(self, format: str) -> str:
         return repr(self)
 

@@ -20,7 +20,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, override
 
 from konik.api.programs.notes import BLANK, ITEM, Note, Notes
 from konik.api.programs.tree import Json
@@ -335,12 +335,15 @@ class NamedSchemas(Schemas):
         self._names, self._pending = {}, {}
         return super()._finished({"type": "object", "properties": {"input": sent(), "output": answer()}})
 
+    @override
     def of_value(self, described: Json, note: Note = BLANK, *, is_json: bool = False) -> Schema:
         return self._of(described, note, _WHOLE.inner if is_json else _WHOLE)
 
+    @override
     def _finished(self, root: Schema) -> Schema:
         return root
 
+    @override
     def _of(self, described: Json, note: Note, place: _Place) -> Schema:
         schema = super()._of(described, note, place)
         schema.pop("title", None)
@@ -348,6 +351,7 @@ class NamedSchemas(Schemas):
             return {"anyOf": [schema, {"type": "string", "enum": ["*****"]}]}  # A result has that in the field's place.
         return schema
 
+    @override
     def _plain(self, described: Json, note: Note, place: _Place) -> Schema:
         if described == "time":  # The format `time` requires an offset.
             return {"type": "string", "pattern": _TIME}
@@ -364,10 +368,12 @@ class NamedSchemas(Schemas):
             schema["format"] = "byte"
         return schema
 
+    @override
     def _enum(self, id: str, place: _Place, only: set[str] | None = None) -> Schema:
         schema = super()._enum(id, place, only)
         return schema if only else self._reference(self._classes[id]["name"], (id, schema), lambda: schema)
 
+    @override
     def _property(self, key: str, of: Property, place: _Place) -> Schema:
         return self._of(of.type, of.note, place)
 

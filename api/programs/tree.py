@@ -5,7 +5,7 @@ stored as itself. The linker defines what each node does, and which combinations
 """
 
 from collections.abc import Hashable, Mapping, Sequence
-from typing import Any, Self, TypeAlias, dataclass_transform
+from typing import Any, Self, TypeAlias, dataclass_transform, override
 
 from msgspec import Struct
 from msgspec.structs import astuple
@@ -52,18 +52,23 @@ Json: TypeAlias = Any
 class Form(Struct, Node, frozen=True):
     """A node that can be stored. Two forms are equal if their JSON texts are, so 1, 1.0 and True all differ."""
 
+    @override
     def parts(self) -> Sequence[object]:
         return astuple(self)
 
+    @override
     def with_parts(self, parts: Sequence[Any]) -> Self:
         return type(self)(*parts)
 
+    @override
     def __eq__(self, other: object) -> bool:
         return type(self) is type(other) and _key(self) == _key(other)
 
+    @override
     def __ne__(self, other: object) -> bool:
         return not self == other
 
+    @override
     def __hash__(self) -> int:
         return hash(_key(self))
 

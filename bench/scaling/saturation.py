@@ -5,7 +5,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, override
 
 from konik.api.pb.task_requests_pb2 import ReportTaskRun
 from konik.bench.cluster import Cluster
@@ -76,6 +76,7 @@ class StaggeredLoad(Load):
     def in_flight(self) -> int:
         return self.started - self.workflows
 
+    @override
     def stored(self, report: ReportTaskRun) -> None:
         super().stored(report)
         if step_of(report.output) == 1 and self.in_flight < self.wanted:

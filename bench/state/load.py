@@ -7,7 +7,7 @@ import time
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AbstractContextManager, asynccontextmanager, nullcontext
 from datetime import timedelta
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 from konik.bench.load import STEPS, Background
 from konik.bench.report import percentiles_ms
@@ -60,6 +60,7 @@ class Load(Interceptor):
         self.calls = Background()
         self._unanswered: set[float] = set()
 
+    @override
     def around_task(self, context: TaskContext) -> AbstractContextManager[object]:
         self.tasks += 1
         return nullcontext()

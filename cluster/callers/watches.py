@@ -8,6 +8,7 @@ keys of a WfRun and its descendants share a prefix. So do all entries of an inde
 """
 
 from collections.abc import Callable, Collection, Iterator
+from typing import override
 
 from konik.statemachine.entry import KeyChanged
 from konik.statemachine.storage import keys
@@ -81,19 +82,23 @@ class ReadTracker(Transaction):
         super().__init__(view)
         self.prefixes: set[bytes] = set()
 
+    @override
     def get(self, key: bytes) -> bytes | None:
         *_, longest = prefixes_of(key)
         self.prefixes.add(longest)
         return super().get(key)
 
+    @override
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         self.prefixes.add(prefix_of(start, stop))
         return super().scan(start, stop)
 
+    @override
     def scan_back(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         self.prefixes.add(prefix_of(start, stop))
         return super().scan_back(start, stop)
 
+    @override
     def first(self, start: bytes, stop: bytes) -> tuple[bytes, bytes] | None:
         self.prefixes.add(prefix_of(start, stop))
         return super().first(start, stop)

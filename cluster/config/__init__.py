@@ -8,7 +8,7 @@ import re
 import tomllib
 from hashlib import blake2b
 from pathlib import Path
-from typing import Annotated, Any, ClassVar, Literal
+from typing import Annotated, Any, ClassVar, Literal, override
 from urllib.parse import urlsplit
 
 from pydantic import (
@@ -428,6 +428,7 @@ class Config(BaseSettings):
     _from_file: ClassVar[dict[str, Any]] = {}
 
     @classmethod
+    @override
     def settings_customise_sources(
         cls,
         settings_cls: type[BaseSettings],

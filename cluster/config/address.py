@@ -6,7 +6,7 @@ All of the server's addresses are parsed and formatted here.
 import ipaddress
 import re
 import socket
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 PORT_MAX = 65_535
 
@@ -34,6 +34,7 @@ class Address(NamedTuple):
             raise ValueError(f"{text!r} is not an address: a port is a number from 1 to {PORT_MAX}")
         return cls(written["ipv6"] or written["name"], int(written["port"]))
 
+    @override
     def __str__(self) -> str:
         return f"{self.written_host}:{self.port}"
 

@@ -7,7 +7,7 @@ from contextlib import aclosing
 from functools import partial
 from itertools import count
 from time import monotonic
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, override
 
 import structlog
 
@@ -262,12 +262,15 @@ class _Link(Connection):
         stream = self._streams[number] = Stream(number, self.send, self._streams.pop)
         return stream
 
+    @override
     def pause_writing(self) -> None:
         self._is_congested = True
 
+    @override
     def resume_writing(self) -> None:
         self._is_congested = False
 
+    @override
     def on_message(self, message: Message) -> None:
         kind = message[0]
         if not self._is_welcome:
@@ -288,6 +291,7 @@ class _Link(Connection):
         else:
             raise wire.WireError(f"no such kind of message: {kind!r:.80}")
 
+    @override
     def on_malformed(self, error: Exception) -> None:
         if self._is_welcome:
             super().on_malformed(error)
@@ -306,6 +310,7 @@ class _Link(Connection):
         else:
             self._is_welcome = True
 
+    @override
     def on_close(self, reason: str) -> None:
         self.closed.set_result(reason)
         if self.was_up:

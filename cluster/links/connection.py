@@ -7,7 +7,7 @@ of messages do, so a link gets cheaper as its load rises.
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import Final, cast
+from typing import Final, cast, override
 
 import msgpack
 import structlog
@@ -89,10 +89,12 @@ class Connection(asyncio.Protocol, ABC):
 
     # asyncio.Protocol
 
+    @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
         self.transport.set_write_buffer_limits(UNSENT_BYTES_MAX)
 
+    @override
     def data_received(self, data: bytes) -> None:
         self.reads += 1
         on_message, is_closing = self.on_message, self.transport.is_closing
@@ -109,5 +111,6 @@ class Connection(asyncio.Protocol, ABC):
         log.error("a message on a link could not be handled", exc_info=error)
         self.close(f"a message could not be handled: {error!r:.200}")
 
+    @override
     def connection_lost(self, error: Exception | None) -> None:
         self.on_close(self._reason if error is None else str(error))

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 from time import monotonic
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, override
 
 import structlog
 
@@ -142,16 +142,20 @@ class _Session(Connection):
             messages.CANCEL: self._on_cancel,
         }
 
+    @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
         self._server.on_open(self)
 
+    @override
     def pause_writing(self) -> None:
         self.transport.pause_reading()  # A client that does not read its results must not cause more.
 
+    @override
     def resume_writing(self) -> None:
         self.transport.resume_reading()
 
+    @override
     def on_close(self, reason: str) -> None:
         self._server.on_close(self)
         for task in self._calls.values():
@@ -182,6 +186,7 @@ class _Session(Connection):
             log.info("a link was closed, because its node has left the membership", peer=self._remote.hello.node)
             self.close(objection)
 
+    @override
     def preamble(self) -> bytes:
         """Sends a new routing table ahead of every result that may have been computed under it."""
         routing = self._partition.routing
@@ -192,6 +197,7 @@ class _Session(Connection):
 
     # -- requests ---------------------------------------------------------------------------------------------------
 
+    @override
     def on_message(self, message: Message) -> None:
         if (handler := self._handlers.get(message[0])) is not None:
             handler(*message[1:])

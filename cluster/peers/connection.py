@@ -10,7 +10,7 @@ import struct
 import sys
 from collections.abc import Callable
 from time import monotonic
-from typing import Protocol, cast
+from typing import Protocol, cast, override
 
 from konik.cluster.config.address import Address
 from konik.cluster.consensus.network import Frame, Hello, LinkHello
@@ -142,6 +142,7 @@ class PeerConnection(asyncio.Protocol):
 
     # asyncio.Protocol
 
+    @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
         plain = self._transport.get_extra_info("socket")
@@ -152,6 +153,7 @@ class PeerConnection(asyncio.Protocol):
         if self.dialled is not None:
             self.send_hello()
 
+    @override
     def data_received(self, data: bytes) -> None:
         has_frame = False
         try:
@@ -167,6 +169,7 @@ class PeerConnection(asyncio.Protocol):
         if not has_frame:
             self._owner.on_partial_frame(self)
 
+    @override
     def pause_writing(self) -> None:
         self._cancel_deadline()
         loop = asyncio.get_running_loop()
@@ -179,9 +182,11 @@ class PeerConnection(asyncio.Protocol):
         else:
             self.close(f"the peer has read nothing for {UNREAD_SECONDS_MAX} s")
 
+    @override
     def resume_writing(self) -> None:
         self._cancel_deadline()
 
+    @override
     def connection_lost(self, error: Exception | None) -> None:
         self._cancel_deadline()
         self.closed.set()

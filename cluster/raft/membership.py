@@ -12,7 +12,7 @@ they have connected.
 
 import json
 from itertools import pairwise
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from konik.cluster.raft.invariant import BrokenInvariant
 
@@ -64,6 +64,7 @@ class Membership(NamedTuple):
         """The founders whose directories are not recorded yet."""
         return tuple(member for member in self.members if not member.directory)
 
+    @override
     def __str__(self) -> str:
         """The names, those of learners in brackets."""
         return " ".join(member.name if member.votes else f"({member.name})" for member in self.members)

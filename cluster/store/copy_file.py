@@ -6,7 +6,7 @@ import os
 import shutil
 from compression import zstd
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, override
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
@@ -33,6 +33,7 @@ class CopyFile(io.RawIOBase):
         free = shutil.disk_usage(directory).free
         self._spare_bytes = spare_bytes if free > spare_bytes else free // 2
 
+    @override
     def write(self, data: ReadableBuffer) -> int:
         """Raises OSError. It checks the free space even if `data` is empty, because the state's file may grow too."""
         whole = rest = memoryview(data)

@@ -17,7 +17,7 @@ from collections.abc import AsyncIterator, Callable, Generator, Iterable, Iterat
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import Any, cast
+from typing import Any, cast, override
 
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
@@ -299,6 +299,7 @@ class _Observed(BaseCallbackHandler):
         self.usage = [0, 0, 0]
         self.sent: list[tuple[str, Any]] = []
 
+    @override
     def on_llm_end(self, response: LLMResult, **kwargs: Any) -> None:
         on_model_in_tool()
         first = next(itertools.chain(*response.generations), None)
@@ -317,6 +318,7 @@ class _Pieces(BaseCallbackHandler):
     def __init__(self, on_piece: Callable[[str], None]) -> None:
         self._on_piece = on_piece
 
+    @override
     def on_llm_new_token(self, token: Any, *, chunk: Any = None, **kwargs: Any) -> None:
         self._on_piece(str(chunk.message.text) if isinstance(chunk, ChatGenerationChunk) else "")
 

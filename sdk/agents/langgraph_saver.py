@@ -8,7 +8,7 @@ import asyncio
 import functools
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any, cast
+from typing import Any, cast, override
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.channels import DeltaChannel, UntrackedValue  # pyright: ignore[reportMissingTypeStubs]
@@ -182,6 +182,7 @@ class Saver(BaseCheckpointSaver[int]):
         if self._failures:  # It never returns, and a running tool may be waiting for the lock.
             await self._journal.stop(self._failures[0])
 
+    @override
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         if (saved := self._checkpoints.get(namespace_of(config))) is None:
             return None
@@ -195,9 +196,11 @@ class Saver(BaseCheckpointSaver[int]):
                     writes[change["task"], index] = (change["task"], channel, value)
         return CheckpointTuple(_address(config, saved["id"]), checkpoint, metadata, None, [*writes.values()])
 
+    @override
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         return self.get_tuple(config)
 
+    @override
     async def aput(
         self,
         config: RunnableConfig,
@@ -221,6 +224,7 @@ class Saver(BaseCheckpointSaver[int]):
         await self._save(change)
         return _address(config, checkpoint["id"])
 
+    @override
     async def aput_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
@@ -243,10 +247,12 @@ class Saver(BaseCheckpointSaver[int]):
         }
         await self._save(change)
 
+    @override
     def put(self, *args: Any, **kwargs: Any) -> RunnableConfig:
         """A plain node calls a subgraph from its thread."""
         return self._journal.wait_for(self.aput(*args, **kwargs))
 
+    @override
     def put_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:

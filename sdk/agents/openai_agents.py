@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
-from typing import Any, cast
+from typing import Any, cast, override
 
 import agents
 from agents import Agent, FunctionTool, Handoff, ItemHelpers, Model, ModelProvider, ModelResponse, RunConfig, RunState
@@ -383,6 +383,7 @@ class _Provider(ModelProvider):
     provider: ModelProvider
     copies: _Copies
 
+    @override
     def get_model(self, model_name: str | None) -> Model:
         return cast(Model, self.copies.model(self.provider.get_model(model_name)))
 

@@ -6,7 +6,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Final, NoReturn, cast
+from typing import Any, Final, NoReturn, cast, override
 
 from pydantic import TypeAdapter
 from pydantic_ai import DeferredToolRequests, ModelRetry, RunContext, ToolDenied
@@ -133,15 +133,19 @@ class _Durability(AbstractCapability[Any]):
     failed_step: int | None = None
     """The latest step in which a tool call has raised an error that may end the run."""
 
+    @override
     def get_ordering(self) -> CapabilityOrdering:
         return CapabilityOrdering(position="outermost")  # Other capabilities may add tools, or replace the request.
 
+    @override
     def get_wrapper_model(self, model: Model) -> Model:
         return _Model(model, self)
 
+    @override
     def get_wrapper_toolset(self, toolset: AbstractToolset[Any]) -> AbstractToolset[Any]:
         return _Toolset(toolset, self)
 
+    @override
     async def wrap_tool_execute(
         self, ctx: RunContext[Any], *, args: Any, handler: Callable[[Any], Awaitable[Any]], **_: Any
     ) -> Any:
@@ -164,6 +168,7 @@ class _Model(WrapperModel):
         super().__init__(wrapped)
         self._durability = durability
 
+    @override
     async def request(
         self,
         messages: list[ModelMessage],
@@ -197,6 +202,7 @@ class _Model(WrapperModel):
             return response
 
     @asynccontextmanager
+    @override
     async def request_stream(
         self,
         messages: list[ModelMessage],
@@ -221,6 +227,7 @@ def _piece(event: object) -> str:
 class _Toolset(WrapperToolset[Any]):
     durability: _Durability
 
+    @override
     async def get_tools(self, ctx: RunContext[Any]) -> dict[str, ToolsetTool[Any]]:
         tools = await super().get_tools(ctx)
         if missing := self.durability.decided - tools.keys():
@@ -228,6 +235,7 @@ class _Toolset(WrapperToolset[Any]):
         self.durability.decided.clear()
         return tools
 
+    @override
     async def call_tool(
         self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]
     ) -> Any:

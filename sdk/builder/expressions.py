@@ -7,7 +7,7 @@ object itself. The methods that raise are added dynamically, so that type checke
 
 import copy
 from collections.abc import Callable, Iterable, Mapping
-from typing import Never, Protocol, Self
+from typing import Never, Protocol, Self, override
 
 from google.protobuf.text_format import MessageToString
 
@@ -92,6 +92,7 @@ class Expression:
         self._thread: Thread | None = next(filter(None, threads), None)
         """The only thread that can evaluate the expression, if it contains the output of a step."""
 
+    @override
     def __repr__(self) -> str:
         return f"<{type(self).__name__}, {RUN_TIME_VALUE}: {MessageToString(self._assignment, as_one_line=True)}>"
 
@@ -237,9 +238,11 @@ class Expression:
 
     # `==` must not fall back to Python's identity, or `do_if(x == 3, …)` would compile to a literal `false`. `object`
     # declares these methods as returning bool, hence the type ignores.
+    @override
     def __eq__(self, other: object) -> Comparison:  # type: ignore[override]
         return self.is_equal_to(other)
 
+    @override
     def __ne__(self, other: object) -> Comparison:  # type: ignore[override]
         return self.is_not_equal_to(other)
 

@@ -5,6 +5,7 @@ The cluster's templates use the syntax of Java's MessageFormat, in which an apos
 """
 
 import re
+from typing import override
 
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.expressions_pb2 import VariableAssignment
@@ -49,11 +50,13 @@ class _Placeholder:
     def __init__(self, number: int) -> None:
         self._number = number
 
+    @override
     def __format__(self, format: str) -> str:
         if format:
             raise WorkflowError(f"the cluster cannot apply the format {format!r} to a run-time value; remove it")
         return f"\0{self._number}\0"
 
+    @override
     def __repr__(self) -> str:
         raise WorkflowError("the cluster cannot apply `!r` or `!s` to a run-time value; remove it")
 

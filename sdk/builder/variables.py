@@ -1,7 +1,7 @@
 """A variable of a thread: its declaration, and a handle to read and assign it."""
 
 from collections.abc import Callable
-from typing import Protocol, Self
+from typing import Protocol, Self, override
 
 from konik.api.pb.enums_pb2 import VariableType
 from konik.api.pb.expressions_pb2 import VariableAssignment, VariableDef, VariableMutation, VariableMutationType
@@ -115,6 +115,7 @@ class WfRunVariable(PathExpression):
         self.declaration.var_def.default_value.CopyFrom(literal)
         return self
 
+    @override
     def with_json_path(self, path: str) -> Self:
         """Selects a part of a JSON variable, which can be read and assigned. The path starts with `$.`."""
         if not self.has_path and self.type not in JSON_TYPES:

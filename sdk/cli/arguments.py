@@ -5,7 +5,7 @@ import re
 import typing
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, override
 
 import typer
 from typer.core import TyperGroup
@@ -24,6 +24,7 @@ _NEGATIVE = re.compile(r"-\.?\d")
 class ListsByDefault(TyperGroup):
     """A group of commands that runs `list` if no other is named."""
 
+    @override
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         is_command = bool(args) and (args[0] in self.commands or args[0] in ctx.help_option_names)
         return super().parse_args(ctx, args if is_command else ["list", *args])

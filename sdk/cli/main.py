@@ -11,7 +11,7 @@ import sys
 from collections.abc import Sequence
 from difflib import get_close_matches
 from importlib.metadata import entry_points, version
-from typing import Annotated, Any
+from typing import Annotated, Any, override
 
 import typer
 from typer.core import TyperGroup
@@ -46,6 +46,7 @@ _VERBS_OF_OTHER_ENGINES = {
 class Commands(TyperGroup):
     """The SDK's commands, followed by those of other installed packages."""
 
+    @override
     def main(self, args: Sequence[str] | None = None, *rest: Any, **extra: Any) -> Any:
         arguments = list(sys.argv[1:] if args is None else args)
         with in_one_line(arguments):
@@ -53,12 +54,15 @@ class Commands(TyperGroup):
             extra.update(prog_name="konik", standalone_mode=False)
             sys.exit(super().main(arguments, *rest, **extra))
 
+    @override
     def list_commands(self, ctx: Any) -> list[str]:
         return [*COMMANDS, "version", *sorted(found.name for found in entry_points(group=GROUP))]
 
+    @override
     def format_commands(self, ctx: Any, formatter: Any) -> None:
         write_overview(formatter, self.list_commands(ctx))
 
+    @override
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
         if self.get_command(ctx, args[0]) is None:
             meant = _VERBS_OF_OTHER_ENGINES.get(args[0], args[0])
@@ -66,6 +70,7 @@ class Commands(TyperGroup):
                 ctx.fail(f"No such command {args[0]!r}. Did you mean {similar[0]!r}?")
         return super().resolve_command(ctx, args)
 
+    @override
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
         if cmd_name not in self.commands and (definition := load(cmd_name)):
             self.commands[cmd_name] = _built(cmd_name, definition)

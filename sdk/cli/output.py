@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable
 from enum import StrEnum
-from typing import Annotated, Any
+from typing import Annotated, Any, override
 
 import typer
 from google.protobuf.json_format import MessageToDict
@@ -44,6 +44,7 @@ def is_terminal() -> bool:
 
 
 class _LogFormatter(logging.Formatter):
+    @override
     def format(self, record: logging.LogRecord) -> str:
         return printable(super().format(record))
 
@@ -71,9 +72,11 @@ Watch = Annotated[bool, typer.Option("--watch", "-w", help="Refresh the output u
 class _Console(Console):
     """Escapes control characters in every string that it prints, also in the cells of a table."""
 
+    @override
     def render_str(self, text: str, **options: Any) -> Text:
         return super().render_str(printable(text), **options)
 
+    @override
     def render(self, renderable: RenderableType, options: ConsoleOptions | None = None) -> Iterable[Segment]:
         if isinstance(renderable, Text) and (escaped := printable(renderable.plain)) != renderable.plain:
             renderable = Text(escaped, renderable.style, end=renderable.end)

@@ -4,7 +4,7 @@ import random
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import UTC, date, datetime, timedelta
 from functools import cached_property
-from typing import Any, Literal, TypeAlias, TypeVar, Unpack, overload
+from typing import Any, Literal, TypeAlias, TypeVar, Unpack, overload, override
 from uuid import UUID
 
 import grpc
@@ -878,6 +878,7 @@ class Client(Connection):
     def _feed_readers(self) -> Readers:
         return Readers(self)
 
+    @override
     async def close(self) -> None:
         """Sends the acknowledgements of changes, and closes this event loop's connections. Calls in flight fail."""
         try:

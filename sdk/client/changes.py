@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from operator import attrgetter
-from typing import Any, Final, Literal, cast, get_args, overload
+from typing import Any, Final, Literal, cast, get_args, overload, override
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -76,6 +76,7 @@ class _Content:
     ) -> None:
         self._message, self._acknowledge, self._client = message, acknowledge, client
 
+    @override
     def __repr__(self) -> str:
         return f"{type(self).__name__}(id={self.id!r}, kind={self.kind!r}, root_id={self.root_id!r})"
 

@@ -5,7 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
-from typing import Any, Final, NamedTuple, Self
+from typing import Any, Final, NamedTuple, Self, override
 
 import grpc
 from google.protobuf.empty_pb2 import Empty
@@ -115,6 +115,7 @@ class FormId(NamedTuple):
     def run(self) -> str:
         return wf_run_id_text(self.task.wf_run_id)
 
+    @override
     def __str__(self) -> str:
         return SEPARATOR.join((self.run, self.task.user_task_guid, str(self.scheduled_ms)))
 

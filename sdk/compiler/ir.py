@@ -6,7 +6,7 @@ that can contain them, and variables whose names are not final. Expressions neve
 
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Self, TypeGuard
+from typing import Any, Self, TypeGuard, override
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node
@@ -86,9 +86,11 @@ class Wrapper(tree.Computation):
 
     code: tree.Expression
 
+    @override
     def parts(self) -> Sequence[object]:
         return (self.code,)
 
+    @override
     def with_parts(self, parts: Sequence[Any]) -> Self:
         return replace(self, code=parts[0])
 
@@ -123,9 +125,11 @@ class Output(tree.StepOutput):
     keeps_secrets: bool = False
     """Whether it may have what it was given, whatever its type says. A task's type is trusted."""
 
+    @override
     def parts(self) -> Sequence[object]:
         return (self.described,)
 
+    @override
     def with_parts(self, parts: Sequence[Any]) -> Self:
         return self
 
@@ -163,6 +167,7 @@ class Permit:
 class Compound(tree.Statement):
     """A statement that `graph.py` can turn into graph nodes. Passes change it in place, and not with `rewrite`."""
 
+    @override
     def parts(self) -> Sequence[object]:
         return *targets_of(self), *expressions_of(self), *blocks_of(self)
 

@@ -9,6 +9,7 @@ As in Python, the assignment takes the first iterator, and the rest is evaluated
 import ast
 from collections.abc import Iterator
 from copy import deepcopy
+from typing import override
 from weakref import WeakKeyDictionary
 
 from konik.sdk.source_files import Definition
@@ -71,6 +72,7 @@ def _move(assignment: ast.Assign, read: ast.Name, function: Definition) -> None:
     assert isinstance(generator, ast.GeneratorExp)
 
     class Replacer(ast.NodeTransformer):
+        @override
         def visit_Name(self, node: ast.Name) -> ast.expr:
             return generator if node is read else node
 

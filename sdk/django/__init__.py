@@ -14,7 +14,7 @@ from contextlib import suppress
 from datetime import UTC
 from functools import cached_property
 from importlib import import_module
-from typing import Any
+from typing import Any, override
 
 from django.apps import apps
 from django.core import checks
@@ -78,6 +78,7 @@ class TaskBackend(BaseTaskBackend):
     if len(FRAMEWORKS) > 1:
         task_class: Any = cached_property[Any](lambda self: self._framework.base.Task)
 
+    @override
     def validate_task(self, task: base.Task[..., Any]) -> None:
         if task.priority and not self.supports_priority:
             raise framework_of(task).invalid_task(
@@ -86,6 +87,7 @@ class TaskBackend(BaseTaskBackend):
             )
         framework_of(task).backend_class.validate_task(self, task)
 
+    @override
     def enqueue(self, task: base.Task[..., Any], args: Any, kwargs: Any) -> base.TaskResult[Any]:
         self.validate_task(task)
         if (found := declared(task.module_path)) is None or found.func is not task.func:
@@ -102,6 +104,7 @@ class TaskBackend(BaseTaskBackend):
         framework_of(task).signals.task_enqueued.send(type(self), task_result=result)
         return result
 
+    @override
     def get_result(self, result_id: str) -> base.TaskResult[Any]:
         client, missing = shared_client(), self._framework.exceptions.TaskResultDoesNotExist(result_id)
         try:
@@ -118,6 +121,7 @@ class TaskBackend(BaseTaskBackend):
             result_id, _imported(inputs["function"], self._framework), call, next(iter(task_runs), None), run
         )
 
+    @override
     def check(self, **kwargs: Any) -> Iterator[checks.CheckMessage]:
         try:
             self._carriers(None)

@@ -4,7 +4,7 @@ import time
 from contextlib import suppress
 from datetime import datetime
 from functools import cache
-from typing import Any
+from typing import Any, override
 
 from konik.sdk.client import standalone
 from konik.sdk.client.async_client import Client
@@ -30,6 +30,7 @@ class Queue(Carrier):
         self._usable: dict[str, Task[Any]] = {}
         self._recheck_at: dict[str, float] = {}
 
+    @override
     def functions(self) -> dict[str, bool]:
         return {path: path == task.module_path and self._declares(task) for path, task in declarations().items()}
 

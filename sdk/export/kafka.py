@@ -7,7 +7,7 @@ from concurrent.futures import Future
 from contextlib import asynccontextmanager, closing
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, override
 
 from konik.api.pb.output_topic_pb2 import MetadataOutputTopicRecord
 from konik.sdk import versions
@@ -66,6 +66,7 @@ class Kafka:
     def __init__(self, producer: OrderedProducer, topics: Topics, skips_gaps: bool) -> None:
         self._producer, self._topics, self._skips_gaps = producer, topics, skips_gaps
 
+    @override
     def __str__(self) -> str:
         return f"the topics {self._topics.execution} and {self._topics.metadata}"
 

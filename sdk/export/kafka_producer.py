@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Final, Self
+from typing import Final, Self, override
 
 from confluent_kafka import KafkaError, KafkaException, Message, Producer
 
@@ -46,6 +46,7 @@ class Record:
     def size(self) -> int:
         return len(self.key.encode()) + len(self.value)
 
+    @override
     def __str__(self) -> str:
         return f"the record of {self.key[:KEY_CHARACTERS_SHOWN]!r} ({self.size:,} bytes) in {self.topic}"
 

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from functools import partial
 from http import HTTPStatus
 from http.cookiejar import CookieJar, DefaultCookiePolicy
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 from urllib.parse import quote, urlsplit
 
 import httpx2
@@ -117,6 +117,7 @@ class Webhook:
         self._paused_until = clock.monotonic()
         self._gone: ExportError | None = None
 
+    @override
     def __str__(self) -> str:
         return self._origin
 

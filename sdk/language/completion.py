@@ -5,7 +5,7 @@ import math
 import re
 from contextlib import suppress
 from datetime import timedelta
-from typing import Final, NamedTuple, cast
+from typing import Final, NamedTuple, cast, override
 
 from google.protobuf.message import DecodeError
 
@@ -49,6 +49,7 @@ class CompleteLater(Exception):
         self.timeout = timedelta(seconds=seconds)
         super().__init__(self.timeout)
 
+    @override
     def __str__(self) -> str:
         return f"the task waits up to {self.timeout} for its completion"
 

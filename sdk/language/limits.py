@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import Any, Final, cast
+from typing import Any, Final, cast, override
 
 from konik.api.pb.limits_pb2 import LimitRate, LimitSettings, PutLimitRequest
 from konik.sdk.errors import WorkflowError
@@ -143,6 +143,7 @@ class Limit(_Block):
         declared.is_no_lock = self._is_no_lock
         return PutLimitRequest(name=self.name, settings=declared)
 
+    @override
     def __repr__(self) -> str:
         lock = ", lock=False" if self._is_no_lock else ""
         return f"Limit({self.name!r}, concurrent={self.concurrent!r}, rate={self.rate!r}{lock})"

@@ -4,7 +4,7 @@ import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from typing import Any, Literal, Protocol, Self, cast
+from typing import Any, Literal, Protocol, Self, cast, override
 
 from konik.api.pb.expressions_pb2 import TaskNode
 from konik.sdk.errors import TaskSignatureError, WorkerError
@@ -57,6 +57,7 @@ class RetryAfter(Exception):
         self.delay, self.close = timedelta(seconds=min(max(seconds, 0), _RETRY_AFTER_MAX.total_seconds())), close
         super().__init__(self.delay)
 
+    @override
     def __str__(self) -> str:
         return f"another attempt follows after {self.delay.total_seconds():g} s"
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from traceback import format_tb
 from types import BuiltinFunctionType
-from typing import Any, Final, cast
+from typing import Any, Final, cast, override
 
 from konik.sdk.language.sealed_errors import HIDDEN_TEXT, public_text
 
@@ -26,9 +26,11 @@ class StandIn:
 
     __slots__ = ()
 
+    @override
     def __init_subclass__(cls) -> None:
         """Keeps the original's class from registering this one."""
 
+    @override
     def __getattribute__(self, name: str) -> Any:
         if name == "__notes__":  # The class may compute them from the real attributes.
             return vars(self)[name]
@@ -41,12 +43,15 @@ class StandIn:
         """The class's own fallback would supply what `__getattribute__` has withheld."""
         raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
 
+    @override
     def __str__(self) -> str:
         return public_text(vars(self)[_ORIGINAL]())
 
+    @override
     def __format__(self, spec: str) -> str:
         return str(self)
 
+    @override
     def __repr__(self) -> str:
         return f"{type(self).__name__}({str(self)!r})"
 

@@ -1,7 +1,7 @@
 """`Stream`, to which tasks write output that readers see at once."""
 
 import json
-from typing import Any, Final, cast, overload
+from typing import Any, Final, cast, overload, override
 
 from konik.sdk.errors import ValueConversionError, WorkerError, WorkflowError
 from konik.sdk.language.pieces import current_sink
@@ -37,6 +37,7 @@ class Stream[T]:
             )
         self.name, self.content = name, content
 
+    @override
     def __repr__(self) -> str:
         return f"Stream({self.name!r})"
 

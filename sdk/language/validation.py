@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 from enum import StrEnum, auto
 from functools import cache
-from typing import Any, cast
+from typing import Any, cast, override
 
 from konik.api.pb.task_run_pb2 import VarNameAndVal
 from konik.sdk.errors import ValueConversionError, WorkflowError
@@ -36,6 +36,7 @@ def validate[T](value: T) -> T:
 class Validation(Task[Any]):
     """A worker builds a task's argument with its class. This task gets the class's refusal in place of the argument."""
 
+    @override
     def _argument(self, variable: VarNameAndVal, parameter: Parameter) -> Any:
         try:
             return from_value(variable.value, parameter.annotation)

@@ -13,7 +13,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from datetime import date
 from decimal import Decimal
 from enum import Enum
-from typing import Any, Final, cast
+from typing import Any, Final, cast, override
 from uuid import UUID, uuid4
 
 from google.protobuf.message import Message
@@ -120,6 +120,7 @@ class Start(Command[RunWfRequest]):
         self._limits = [each.limit for each in task.permits if each not in task.declared.permits] if task else []
         super().__init__(Owner(tenant, "runs", (self.id,)))
 
+    @override
     def _request(self) -> RunWfRequest:
         request = self._workflow.request(*self._args, **self._kwargs)
         if not request.HasField("id"):
@@ -137,6 +138,7 @@ class Start(Command[RunWfRequest]):
         return request
 
     @contextmanager
+    @override
     def writing(self, request: RunWfRequest) -> Generator[Columns]:
         """Headers and the trace are the application's, at the time of its call."""
         with ExitStack() as stack:
@@ -189,6 +191,7 @@ class Send(Command[PutCorrelatedEventRequest]):
         _check_event(event, content, {"key": self._key, "id": self._id})
         super().__init__(Owner(tenant, "events", (event.name, self._key)))
 
+    @override
     def _request(self) -> PutCorrelatedEventRequest:
         name = ExternalEventDefId(name=self._event.name)
         content = rules.sent(self._content, self._event.content, f"the event {self._event.name}")
@@ -198,6 +201,7 @@ class Send(Command[PutCorrelatedEventRequest]):
         return request
 
     @contextmanager
+    @override
     def writing(self, request: PutCorrelatedEventRequest) -> Generator[Columns]:
         yield _columns("event", self._event.name, self._key, request)
 

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 from dataclasses import fields
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from typing import Any, Final, overload
+from typing import Any, Final, overload, override
 from uuid import UUID
 
 import sqlalchemy as sa
@@ -172,6 +172,7 @@ class Outbox(BaseOutbox):
         old = self._once.delete().where(self._once.c.created_at < prune_before(older_than))
         return self._in_transaction(session, self._once, lambda connection: connection.execute(old).rowcount)
 
+    @override
     async def relay(self, client: Client, *, poll_s: float | timedelta = POLL_S) -> None:
         """Delivers committed rows until it is cancelled. Any number of processes may do so at once.
 
@@ -183,6 +184,7 @@ class Outbox(BaseOutbox):
         async with _opened(engine) as own:
             await BaseOutbox(_Store(own, self._rows), (), self._tenant).relay(client, poll_s=poll_s)
 
+    @override
     async def flush(self, client: Client) -> int:
         """Delivers the rows that are due now, and returns their number. It suits tests. Raises at an outage."""
         self._database.require_own_connection(is_concurrent=False)
@@ -236,15 +238,19 @@ class _Unawaited(Coroutine[Any, Any, bool]):
         self.close()
         raise TypeError("outbox.once() got an async session, so write `if await outbox.once(session):`")
 
+    @override
     def __await__(self) -> Generator[Any, None, bool]:
         return self._answer.__await__()
 
+    @override
     def send(self, value: Any) -> Any:
         return self._answer.send(value)
 
+    @override
     def throw(self, *error: Any) -> Any:
         return self._answer.throw(*error)
 
+    @override
     def close(self) -> None:
         self._answer.close()
 

@@ -10,7 +10,7 @@ import enum
 import typing
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any, Final, override
 
 from konik.sdk.values.annotations import PORTABLE, constraints_of, is_alias, unportable_constraints
 from konik.sdk.values.codec.choices import Choice, Enumeration, has_missing_hook
@@ -96,6 +96,7 @@ class DetailedDescriber(Describer):
         super().__init__()
         self._with_subclasses = with_subclasses
 
+    @override
     def _choice(self, shape: Enumeration | Choice) -> TypeJson:
         choice = OneOf(shape.name, [shape.dump(value) for value in shape.values])
         if not issubclass(kind := shape.kind, enum.Enum):
@@ -114,6 +115,7 @@ class DetailedDescriber(Describer):
         )
         return type_json(replace(choice, members=details))
 
+    @override
     def _other(self, shape: Shape) -> TypeJson:
         match shape:
             case Array():
@@ -129,13 +131,16 @@ class DetailedDescriber(Describer):
             case _:
                 return shape.describe(self)
 
+    @override
     def _identity(self, shape: RecordShape) -> object:
         return shape.kind, shape.name, shape.field_dialect
 
+    @override
     def _filled(self, record: Record, shape: RecordShape) -> Record:
         record = replace(super()._filled(record, shape), name=shape.kind.__name__)
         return replace(record, subclasses=dict(self._subclasses(shape))) if self._with_subclasses else record
 
+    @override
     def _field(self, name: str, slot: Slot, owner: type) -> Field:
         field = super()._field(name, slot, owner)
         return replace(field, attribute=slot.field.name, constraints=_constraints(slot, owner))

@@ -18,7 +18,7 @@ from copy import copy
 from dataclasses import dataclass
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast, override
 from uuid import UUID
 
 from konik.api.inputs.numbers import WrittenFloat
@@ -417,6 +417,7 @@ class _Reader:
 class _ArgumentReader(_Reader):
     """Reads a value that a command sends."""
 
+    @override
     def _record(self, path: str, document: Any, reference: RecordRef) -> Any:
         if not (isinstance(document, str) and _is_file(self._classes[reference.id])):
             return super()._record(path, document, reference)
@@ -429,13 +430,16 @@ class _ArgumentReader(_Reader):
 class _ValueReader(_Reader):
     """Reads the result of `_with_scalars`. Its messages show no value, because the variable may be masked."""
 
+    @override
     def _content(self, path: str, document: Any, marked: Marked) -> Any:
         self.problems.append(f"{path} is {marked.marking.title}, and this value would be sent as plain data")
         return document
 
+    @override
     def _mismatch(self, path: str, document: object, expected: str) -> None:
         self.problems.append(f"the {type(document).__name__} for {path} is not {expected}")
 
+    @override
     def _scalar(self, path: str, document: Any, name: str) -> Any:
         if _scalar_name(document) == name:
             return document

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import groupby
 from operator import attrgetter
-from typing import Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple, override
 
 from konik.api.pb.ids_pb2 import WfRunId
 from konik.api.pb.repairs_pb2 import Verdict
@@ -107,6 +107,7 @@ class MigrationReport:
         """The number of runs that keep their version, except those that need no switch."""
         return sum(each.runs for each in self.groups if stays(each))
 
+    @override
     def __str__(self) -> str:
         return table(self)
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from functools import partial
-from typing import Any, Generic, Literal, ParamSpec, TypeVar, cast, get_args
+from typing import Any, Generic, Literal, ParamSpec, TypeVar, cast, get_args, override
 from zoneinfo import ZoneInfo
 lazy import asyncio
 
@@ -177,6 +177,7 @@ _NEEDS_ID = (
 class _ScheduledTime:
     """Not a real datetime, so that it cannot be sent as a value by mistake."""
 
+    @override
     def __repr__(self) -> str:
         return "SCHEDULED_TIME"
 

@@ -5,7 +5,7 @@
 
 from collections.abc import AsyncGenerator, Sequence
 from datetime import timedelta
-from typing import Any, Protocol
+from typing import Any, Protocol, override
 
 from google.protobuf.message import Message
 
@@ -52,6 +52,7 @@ class ApiClient(Caller, Protocol):
 class SearchClient(ApiClient, Protocol):
     """Can also reverse the order of a search. `Client` implements it."""
 
+    @override
     async def call[Response: Message](
         self,
         name: str,

@@ -12,7 +12,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
-from typing import Any, Final
+from typing import Any, Final, override
 
 import grpc
 
@@ -96,6 +96,7 @@ def start(target: Callable[[], object], name: str) -> Thread:
 class _GeventPool(ThreadPoolExecutor):
     """Runs calls in gevent's native threads. The base class's would be greenlets, which can block the loop."""
 
+    @override
     def submit[T](self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         future: Future[T] = Future()
 

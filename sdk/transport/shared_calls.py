@@ -8,7 +8,7 @@ import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, ClassVar, Final, NamedTuple, Protocol
+from typing import Any, ClassVar, Final, NamedTuple, Protocol, override
 
 import grpc
 
@@ -178,6 +178,7 @@ class SharedStarts(SharedCalls):
     is_partitioned = False
     """Whether the cluster has several partitions, as its latest answer says."""
 
+    @override
     async def _call(self, to: Destination, callers: list[_Caller], deadline: float) -> Success | FailedTry:
         request = RunWfsRequest()
         (header, id), time = identity = callers[0].identity
@@ -206,6 +207,7 @@ class SharedWaits(SharedCalls):
 
     method = "AwaitWfRun"
 
+    @override
     async def _call(self, to: Destination, callers: list[_Caller], deadline: float) -> Success | FailedTry:
         request, waiting = AwaitWfRunsRequest(), dict(enumerate(callers))
         arrived: list[tuple[_Caller, RunWfsResponse.Outcome]] = []

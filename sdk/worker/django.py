@@ -10,7 +10,7 @@ from contextlib import (
     contextmanager,
     suppress,
 )
-from typing import Any
+from typing import Any, override
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django import db
@@ -28,10 +28,12 @@ class DjangoConnections(Interceptor):
     task gets a thread of its own for the ORM, whose connections are closed with the attempt.
     """
 
+    @override
     def around_task(self, context: TaskContext) -> AbstractContextManager[object] | AbstractAsyncContextManager[object]:
         return _in_own_thread() if context.is_async else _in_this_thread()
 
     @contextmanager
+    @override
     def around_process(self) -> Generator[None]:
         try:
             yield

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from importlib.util import find_spec
 from socketserver import ThreadingMixIn
 from threading import Thread
-from typing import Any
+from typing import Any, override
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer, make_server
 
 lazy from prometheus_client import CONTENT_TYPE_LATEST, Counter, Gauge, Histogram, generate_latest
@@ -66,6 +66,7 @@ class _Server(ThreadingMixIn, WSGIServer):
 
     daemon_threads = True
 
+    @override
     def handle_error(self, request: Any, client_address: Any) -> None:
         """Ignores a connection that has timed out or broken."""
 
@@ -73,6 +74,7 @@ class _Server(ThreadingMixIn, WSGIServer):
 class _QuietHandler(WSGIRequestHandler):
     timeout = 10
 
+    @override
     def log_message(self, format: str, *args: Any) -> None:
         """Suppresses the access log, which probes would flood."""
 

@@ -7,7 +7,7 @@ and is repeated until the attempt is over.
 import asyncio
 import threading
 from collections.abc import Callable, Coroutine
-from typing import Any
+from typing import Any, override
 
 from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import Message
@@ -53,9 +53,11 @@ class Permits(Blocks):
         self._timer: asyncio.TimerHandle | None = None
         self._waited_s = 0.0
 
+    @override
     def _acquire(self, block: Block) -> None:
         self._loop.call_soon_threadsafe(self._start_wait, block)
 
+    @override
     def _release(self, request: ReleaseTaskPermitRequest) -> None:
         self._loop.call_soon_threadsafe(self._start_release, request)
 
@@ -120,6 +122,7 @@ class Permits(Blocks):
         if change:
             self._on_stall_change(change)
 
+    @override
     def close(self) -> None:
         super().close()
         self._set_waited(0)

@@ -12,7 +12,7 @@ from http import HTTPStatus
 from pathlib import Path
 from time import monotonic
 from types import SimpleNamespace
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, override
 from urllib.parse import urlencode
 
 import httpx2
@@ -105,6 +105,7 @@ class _AsyncOAuthClient(OAuth2Client):
     def __init__(self, post: Callable[..., Awaitable[httpx2.Response]]) -> None:
         super().__init__(SimpleNamespace(post=post))
 
+    @override
     async def parse_response_token(self, resp: Awaitable[httpx2.Response]) -> Any:  # type: ignore[override]
         return super().parse_response_token(await resp)
 

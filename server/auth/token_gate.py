@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from time import perf_counter
 from types import SimpleNamespace
-from typing import Any, Final, cast
+from typing import Any, Final, cast, override
 
 import grpc
 from grpc_health.v1.health_pb2 import HealthCheckRequest
@@ -44,6 +44,7 @@ class TokenInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[type-arg]  #
     def __init__(self, identify: Identify) -> None:
         self._identify = identify
 
+    @override
     async def intercept_service(
         self, continuation: Callable[[Any], Awaitable[Any]], handler_call_details: grpc.HandlerCallDetails
     ) -> Any:

@@ -1,5 +1,7 @@
 """The error with which a command of the server ends."""
 
+from typing import override
+
 import typer
 
 
@@ -10,5 +12,6 @@ class CommandError(typer.BadParameter):
         super().__init__(str(message))
         self.exit_code = exit_code
 
+    @override
     def format_message(self) -> str:
         return self.message

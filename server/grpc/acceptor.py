@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from importlib import import_module
-from typing import Any, Final, cast
+from typing import Any, Final, cast, override
 
 import grpc.aio
 
@@ -44,6 +44,7 @@ def eager_server(options: Sequence[tuple[str, int]], interceptors: Sequence[Any]
 class _NextCall(asyncio.Future[Any]):
     """A future for which `asyncio.wait` does not yield if it is already done."""
 
+    @override
     def add_done_callback(self, callback: Callable[[Any], object], /, *, context: Any = None) -> None:
         if self.done():
             callback(self)

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from typing import Final
+from typing import Final, override
 
 import grpc
 
@@ -71,15 +71,18 @@ class _Polls(WorkerStream):
     """The number of polls that are held back, because the worker is on standby."""
 
     @property
+    @override
     def owed(self) -> int:
         return self.polls.outstanding + self._held
 
+    @override
     async def hold(self, requests: AsyncIterator[bytes]) -> Result:
         try:
             return await super().hold(requests)
         finally:
             self._leave()
 
+    @override
     async def on_message(self, raw: bytes) -> None:
         request = admission.read(PollTaskRequest, raw)
         check_poll(request)
@@ -98,6 +101,7 @@ class _Polls(WorkerStream):
         else:
             self._held += 1
 
+    @override
     async def write_all(self) -> None:
         while not (self._worker and self._worker.is_cut_off) and (delivery := self.polls.take()) is not None:
             if self._worker is not None and not self._worker.has_reported:

@@ -9,7 +9,7 @@ import asyncio
 import re
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, override
 
 import grpc
 from grpc_health.v1.health_pb2 import HealthCheckResponse
@@ -35,6 +35,7 @@ class PulseHandler(grpc.GenericRpcHandler):  # type: ignore[type-arg]  # generic
     def __init__(self, partitions: ClusterPartitions) -> None:
         self._partitions = partitions
 
+    @override
     def service(self, call: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler[Any, Any] | None:
         agent = _AGENT.match(str(dict(call.invocation_metadata).get("user-agent")))
         if call.method != HEALTH_WATCH or agent is None:

@@ -6,6 +6,7 @@ Responses pass through as bytes. Only RegisterTaskWorker's is parsed, to rewrite
 import asyncio
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import override
 
 import grpc
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
@@ -70,6 +71,7 @@ class HandlerTable(grpc.GenericRpcHandler):  # type: ignore[type-arg]  # generic
         self.calls = 0
         """The number of calls received."""
 
+    @override
     def service(self, call: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler[bytes, bytes] | None:
         self.calls += 1
         return self._handlers.get(call.method) or self._handlers.get(wire_path(call.method))

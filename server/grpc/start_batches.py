@@ -5,7 +5,7 @@ from the call's. It therefore runs once, however often and at whichever node the
 """
 
 import asyncio
-from typing import Final
+from typing import Final, override
 
 from konik.api.pb import starts_pb2
 from konik.api.pb.run_requests_pb2 import RunWfRequest
@@ -44,6 +44,7 @@ class StartBatches(Unary):
     def __init__(self, serving: Router, listener: Listener) -> None:
         super().__init__(RPC, serving, listener)
 
+    @override
     async def _run(self, request: bytes, context: RpcContext) -> Result:
         by = await caller(context, self._listener)
         call = Call(_START, by.tenant, by.principal, by.client_id)

@@ -8,7 +8,7 @@ limit never reaches the log.
 
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
-from typing import Final
+from typing import Final, override
 
 from konik.api.pb.internal_pb2 import ConfigureCluster
 from konik.api.pb.task_requests_pb2 import RegisterTaskWorkerRequest, RegisterTaskWorkerResponse
@@ -118,6 +118,7 @@ async def admit(serving: Router, method: str, by: Caller) -> Result | None:
 class Report(Unary):
     """ReportTask, which also shows that its worker can reach this node with results."""
 
+    @override
     async def _run(self, request: bytes, context: RpcContext) -> Result:
         call, checked = await self._read(request, context)
         result = await self._serving.command(call, checked, context.time_remaining())
@@ -129,6 +130,7 @@ class Report(Unary):
 class Registration(Unary):
     """RegisterTaskWorker. On a listener that the member list does not name, it returns addresses on that listener."""
 
+    @override
     async def _run(self, request: bytes, context: RpcContext) -> Result:
         result = await self._register(*await self._read(request, context), context.time_remaining())
         if result.code is not Code.OK or (own := self._listener.address) is None:

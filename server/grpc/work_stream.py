@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import batched, groupby
 from time import perf_counter
-from typing import Final
+from typing import Final, override
 
 from konik.api.pb.enums_pb2 import TASK_PENDING
 from konik.api.pb.ids_pb2 import TaskDefId, TaskRunId
@@ -165,13 +165,16 @@ class _Work(WorkerStream):
         self._pulse_watch: PulseWatch | None = None
 
     @property
+    @override
     def owed(self) -> int:
         return self._reports - self._answered
 
     @property
+    @override
     def is_settled(self) -> bool:
         return not self.owed
 
+    @override
     async def on_message(self, raw: bytes) -> None:
         request = admission.read(WorkRequest, raw)
         if request.HasField("worker"):
@@ -250,6 +253,7 @@ class _Work(WorkerStream):
             self._withdraws = True
             self.wake_writer()
 
+    @override
     async def hold(self, requests: AsyncIterator[bytes]) -> Result:
         try:
             return await super().hold(requests)
@@ -303,6 +307,7 @@ class _Work(WorkerStream):
             lost.task_run_id.ParseFromString(attempt[0])
             self._serving.submit(self._call, lost.SerializeToString(deterministic=True), lambda _: None)
 
+    @override
     def reopen(self, unanswered: list[PollTaskRequest]) -> None:
         if self._worker is not None:
             self._unsubscribe()
@@ -354,6 +359,7 @@ class _Work(WorkerStream):
             self._outcomes.refused.add(number=number, code=int(result.code), message=result.message)
         self.wake_writer()
 
+    @override
     async def write_all(self) -> None:
         while True:
             message, deliveries = self._next_batch()
@@ -365,6 +371,7 @@ class _Work(WorkerStream):
             if self.owed > ANSWERED_AT_ONCE_MAX:
                 await self._gather()
 
+    @override
     def on_writing(self, deliveries: Sequence[AssignedTask]) -> None:
         if self._name is not None:
             now = asyncio.get_running_loop().time()

@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Callable
 from enum import Enum, auto
 from http import HTTPStatus
-from typing import Any, Final, cast
+from typing import Any, Final, cast, override
 
 import h11
 from uvicorn.config import Config
@@ -97,6 +97,7 @@ class HttpConnection(H11Protocol):
         self._is_stopping = False
         self._is_gone = False
 
+    @override
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as in its base
         self._socket = transport
         super().connection_made(cast(asyncio.Transport, _UvicornTransport(transport, self._finish)))
@@ -104,12 +105,14 @@ class HttpConnection(H11Protocol):
         self._port.add(self)
         self._update_phase()
 
+    @override
     def connection_lost(self, exc: Exception | None) -> None:
         self._leave_port()
         super().connection_lost(exc)
         # A cycle would keep the connection's buffers until a full collection, which a node rarely makes.
         cast(_UvicornTransport, self.transport).close = self._socket.close
 
+    @override
     def data_received(self, data: bytes) -> None:
         if self._phase is _Phase.DISCARDING:
             self._discard(data)
@@ -117,34 +120,41 @@ class HttpConnection(H11Protocol):
             super().data_received(data)
             self._update_phase()
 
+    @override
     def handle_events(self) -> None:
         """A response that precedes the end of its request is the last one, because the client may not send the rest."""
         super().handle_events()
         if self.cycle is not None and not self.cycle.response_started:
             self.cycle.keep_alive = not self._is_stopping and self.conn.their_state is not h11.SEND_BODY
 
+    @override
     def on_response_complete(self) -> None:
         if not self._is_ending:
             super().on_response_complete()
             self._update_phase()
 
+    @override
     def timeout_keep_alive_handler(self) -> None:
         """The phase IDLE replaces Uvicorn's timeout, which would also end a response that is still being read."""
 
+    @override
     def send_400_response(self, msg: str) -> None:
         """Uvicorn's own has no length, so a client would wait for the close, which the discarding delays."""
         if self.conn.our_state in (h11.IDLE, h11.SEND_RESPONSE):
             self._refuse(HTTPStatus.BAD_REQUEST, "the request is not valid HTTP, or its headers are too large")
         self._finish()
 
+    @override
     def pause_writing(self) -> None:
         super().pause_writing()
         self._update_phase()
 
+    @override
     def resume_writing(self) -> None:
         super().resume_writing()
         self._update_phase()
 
+    @override
     def shutdown(self) -> None:
         """Closes the connection once its current request is answered."""
         self._is_stopping = True

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from itertools import product
-from typing import Final
+from typing import Final, override
 
 from prometheus_client import ProcessCollector
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
@@ -134,6 +134,7 @@ class Calls(Collector):
         calls.by_status[status] += 1
         calls.seconds.observe(seconds)
 
+    @override
     def collect(self) -> Iterator[Metric]:
         counts = CounterMetricFamily("konik_rpcs_total", "Calls that have ended.", labels=("method", "status"))
         times = HistogramMetricFamily("konik_rpc_seconds", "How long calls took.", labels=("method",))
@@ -161,6 +162,7 @@ class Outcomes(Collector):
     def count(self, *values: str) -> None:
         self.counts[values] += 1
 
+    @override
     def collect(self) -> Iterator[Metric]:
         family = CounterMetricFamily(self._name, self._description, labels=self._labels)
         for values, count in self.counts.items():
@@ -189,6 +191,7 @@ class NodeCollector(Collector):
         self._sources = [({"node": node}, own)]
         self._sources += [({"node": node, "partition": str(number)}, each) for number, each in (replicas or {}).items()]
 
+    @override
     def collect(self) -> Iterator[Metric]:
         families: dict[str, Metric] = {}
         for labels, measurements in self._sources:

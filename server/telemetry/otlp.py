@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import Future
 from itertools import pairwise
-from typing import Final
+from typing import Final, override
 
 import structlog
 from opentelemetry.exporter.otlp.proto.http.metric_exporter import OTLPMetricExporter
@@ -130,6 +130,7 @@ class _FirstMessage(logging.Handler):
 
     text = ""
 
+    @override
     def emit(self, record: logging.LogRecord) -> None:
         self.text = self.text or record.getMessage()
 

@@ -3,7 +3,7 @@
 import json
 from collections import defaultdict
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, override
 
 from konik.api.pb.expressions_pb2 import TaskNode, VariableAssignment
 from konik.api.pb.wf_spec_pb2 import Node, ThreadSpec, WfSpec
@@ -148,9 +148,11 @@ class WorkflowStructure(Structure):
             for (had, _), (has, defaults) in zip(self._calls, new._calls, strict=True)
         )
 
+    @override
     def _declarations(self, thread: ThreadSpec) -> list[Any]:
         return []
 
+    @override
     def _node(self, thread: str, name: str) -> Node:
         node = super()._node(thread, name)
         if node.HasField("task"):
@@ -168,6 +170,7 @@ class WorkflowStructure(Structure):
                 del given[parameter]
         return node
 
+    @override
     def _anonymous(self, node: Node) -> Node:
         defaults, node = node.defaults, super()._anonymous(node)
         if node.HasField("task"):

@@ -3,7 +3,7 @@
 import decimal
 from collections import Counter
 from collections.abc import Callable, Iterable
-from typing import Final
+from typing import Final, override
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.programs import variable_types
@@ -28,6 +28,7 @@ class _WatchedSlot(Slot, kw_only=True):
 
     on_assigned: Callable[[Slot], None]
 
+    @override
     def __setattr__(self, name: str, value: object) -> None:
         Slot.__setattr__(self, name, value)
         if name == "rebound" and value:
@@ -44,6 +45,7 @@ class _WatchedRuntime(Runtime):
         super().__init__(definitions, host)
 
     @property
+    @override
     def place(self) -> str:
         return self._place
 
@@ -53,6 +55,7 @@ class _WatchedRuntime(Runtime):
         if self.on_statement is not None:
             self.on_statement()
 
+    @override
     def close(self) -> None:
         self.on_statement = None
         super().close()
@@ -176,6 +179,7 @@ class ProbingSession(Session):
         slot = self._runtime.slot(0, name)
         slot.value, slot.changed = (self._look(0, other, lambda value: [value]) or [UNBOUND])[0], True
 
+    @override
     def commit(self) -> list[Rebinding]:
         changes = super().commit()
         self._pinned.clear()

@@ -6,7 +6,7 @@ from collections.abc import Sequence as HostSequence
 from dataclasses import dataclass, field
 from datetime import datetime, time
 from hashlib import blake2b
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias, override
 
 from msgspec import Struct
 
@@ -164,6 +164,7 @@ class Runtime(Meter):
         self.search_indexes = {}
         self.slots = self.visible_slots = self.heap = self.frame = self.host = None  # type: ignore[assignment]
 
+    @override
     def identity(self, value: HeapObject) -> int:
         return self.open_heap().reserve_address(value)
 
@@ -174,17 +175,20 @@ class Runtime(Meter):
             self.spend(_ZONE_COST)
         return rules
 
+    @override
     def is_ambiguous(self, moment: datetime) -> bool | None:
         if (rules := self.zone_rules(moment.tzinfo)) is None:
             return None
         return rules.at_wall_clock(moment, 0).offset_s != rules.at_wall_clock(moment, 1).offset_s
 
+    @override
     def with_fold(self, moment: datetime) -> datetime:
         if not version.TAGGED_VALUES.is_in(self.language) or (rules := self.zone_rules(moment.tzinfo)) is None:
             return moment
         first, second = (offset_of(rules.at_wall_clock(moment, fold)) for fold in (0, 1))
         return moment.replace(fold=1) if first != second == moment.utcoffset() else moment
 
+    @override
     def abbreviation(self, moment: datetime | time) -> str | None:
         if (rules := self.zone_rules(moment.tzinfo)) is None:
             return moment.tzname()

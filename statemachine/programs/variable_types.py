@@ -4,7 +4,7 @@ A Decimal, a date or an enum member travels as a string, so reading it without a
 knows the types of most variables. For the others, the value that the variable holds shows its type.
 """
 
-from typing import Any, Final
+from typing import Any, Final, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec import WireType
@@ -37,6 +37,7 @@ class _DequeType(ArrayType):
         super().__init__(runtime.definitions.any_type, List, runtime.definitions.codec.link(item))
         self._maxlen = deque.maxlen
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         return deques.bounded(meter, super().read(document, meter, dialect, tolerance).all(), self._maxlen)
 

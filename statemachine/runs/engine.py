@@ -7,7 +7,7 @@ uses this interface to act on another run.
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from typing import ClassVar
+from typing import ClassVar, override
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
@@ -38,6 +38,7 @@ class Engine(ABC):
 
     semantics: ClassVar[Semantics]
 
+    @override
     def __init_subclass__(cls) -> None:
         assert cls.semantics not in _ENGINES, f"{cls.__name__} is a second engine for its semantics"
         _ENGINES[cls.semantics] = cls()

@@ -11,7 +11,7 @@ created know where it came from. Give the backup process the address of such a n
 
 import re
 from collections.abc import Iterator
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 from konik.api.inputs.foundings import Label, is_same_cluster, predates_foundings, refusal, takeover_refusal
 from konik.api.pb.continuous_backup_pb2 import Cut
@@ -34,6 +34,7 @@ class Folder(NamedTuple):
     number: int
     founding_id: str
 
+    @override
     def __str__(self) -> str:
         return "the top folder" if self == TOP else f"{FOUNDINGS}/{self.number}-{self.founding_id}"
 

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 from datetime import date, datetime, time
 from functools import partial
+from typing import override
 
 from konik.api.programs import tree, walker
 from konik.sdk.compiler import ir
@@ -33,6 +34,7 @@ class _Arguments(Values):
         self.given: Mapping[str, Annotation] = {}
         """For the function that is being read."""
 
+    @override
     def type_of(self, code: walker.Code) -> Annotation:
         match code:
             case ir.Variable(name, thread=None, type=None):

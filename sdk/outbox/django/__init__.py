@@ -4,7 +4,7 @@ from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import fields
 from datetime import timedelta
-from typing import Any, overload
+from typing import Any, overload, override
 from uuid import UUID
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
@@ -109,6 +109,7 @@ class Outbox(BaseOutbox):
         before = before if settings.USE_TZ else before.astimezone().replace(tzinfo=None)
         return int(_objects("OnceKey", self._using).filter(created_at__lt=before).delete()[0])
 
+    @override
     async def relay(self, client: Client, *, poll_s: float | timedelta = POLL_S) -> None:
         """Delivers committed rows until it is cancelled, with a thread and a database connection of its own."""
         _objects("OutboxRow", self._using)  # A missing app is no outage.
@@ -121,6 +122,7 @@ class Outbox(BaseOutbox):
                 await sync_to_async(stack.close)()
                 await sync_to_async(connections.close_all)()
 
+    @override
     async def flush(self, client: Client) -> int:
         """Delivers the rows that are due now, and returns their number. It suits tests. Raises at an outage."""
         was_closed = await sync_to_async(lambda: connections[self._using].connection is None)()

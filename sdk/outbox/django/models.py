@@ -1,5 +1,7 @@
 """The outbox's tables. `konik.sdk.outbox.rows.Row` describes the columns."""
 
+from typing import override
+
 from django.db import models
 from django.utils import timezone
 
@@ -24,6 +26,7 @@ class OutboxRow(models.Model):
         db_table = OUTBOX_TABLE
         indexes = [models.Index(fields=["ordering_key", "id"], name="konik_outbox_order")]
 
+    @override
     def __str__(self) -> str:
         return f"{self.kind} {self.name} for {self.ordering_key}"
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
 from types import NoneType
-from typing import Any
+from typing import Any, override
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.shape import Compiler, Describer, Dialect, Document, Shape, TypeJson, opaque
@@ -54,12 +54,15 @@ class Enumeration(Shape):
         return {str(member.value): member for member in reversed(self.values)}  # The first of equal texts wins.
 
     @property
+    @override
     def is_lossy(self) -> bool:  # type: ignore[override]
         return len(self._by_text) < len(self.values)
 
+    @override
     def dump(self, value: enum.Enum) -> Document:
         return untagged(self.compile(Any, self.dialect).write(value.value)) if self.is_raw else str(value.value)
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         raw = self.compile(Any, self.dialect).read(document, exact)
         if type(raw) not in MEMBER_VALUES:
@@ -79,10 +82,12 @@ class Enumeration(Shape):
         is_numbered = all(type(member.value) is int for member in self.values)
         return int(raw) if is_numbered and isinstance(raw, str) and raw.removeprefix("-").isdecimal() else raw
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         is_readable = is_portable(self.kind) and not self.is_lossy
         return ["enum", describer.class_id(self.kind)] if is_readable else opaque(self)
 
+    @override
     def problem(self) -> str | None:
         if self.is_lossy:
             return f"two values of {self.name} have the same str(); give its members distinct values"
@@ -104,25 +109,31 @@ class Choice(Shape):
         super().__init__(type(values[0]), dialect, compile)
         self.values, self.base = values, compile(self.kind, dialect)
 
+    @override
     def dump(self, value: Any) -> Document:
         return self.base.dump(value)
 
+    @override
     def fits(self, value: Any) -> bool:
         return super().fits(value) and value in self.values
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         with suppress(ValueConversionError):
             if (value := self.base.read(document, exact)) in self.values:
                 return value
         raise ValueConversionError(f"one of {', '.join(map(repr, self.values))} is expected")
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         in_json = self.compile(self.kind, Dialect.JSON)
         return ["literal", describer(self.base), [in_json.dump(value) for value in self.values]]
 
+    @override
     def parts(self) -> Sequence[Shape]:
         return (self.base,)
 
     @property
+    @override
     def name(self) -> str:
         return f"Literal[{', '.join(map(repr, self.values))}]"

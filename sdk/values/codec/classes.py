@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import cached_property
-from typing import Any, NamedTuple, Union
+from typing import Any, NamedTuple, Union, override
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import bare, may_be_none
@@ -115,6 +115,7 @@ class RecordShape(Shape):
         shapes = {each: self.compile(each[arguments] if arguments else each, self.dialect) for each in kinds}
         return {kind: shape for kind, shape in shapes.items() if isinstance(shape, RecordShape)}
 
+    @override
     def write(self, value: object) -> Document:
         if (kind := type(value)) in self.added:
             return self.added[kind].write(value)
@@ -130,6 +131,7 @@ class RecordShape(Shape):
         return document
 
     @cached_property
+    @override
     def renderer(self) -> Renderer | None:
         with suppress(NameError):  # `write` raises it, but only for a value of the class.
             if type(self) is RecordShape and not self.is_native and not self._has_validator:
@@ -137,6 +139,7 @@ class RecordShape(Shape):
         return None
 
     @cached_property
+    @override
     def reader(self) -> Reader:
         with suppress(NameError):
             has_only_fields = not self.tag and {CLASS_KEY, FINAL_KEY}.isdisjoint(self.slots)
@@ -144,6 +147,7 @@ class RecordShape(Shape):
                 return generated.record_reader(self, self.slots, self._read_field, self._refusal)
         return self.read
 
+    @override
     def is_sealed_by(self, other: Shape) -> bool:
         if not isinstance(other, RecordShape):
             return False
@@ -151,6 +155,7 @@ class RecordShape(Shape):
         sealing = (slot.field.name for slot in self.slots.values() if slot.shape.holds_sealed)
         return all(_seals_alike(own[name], others.get(name), self.compile) for name in sealing)
 
+    @override
     def fits(self, value: Any) -> bool:
         """Only the fields of a generic class can tell two of its shapes apart."""
         slots = self.slots.values() if typing.get_args(self.annotation) else ()
@@ -159,6 +164,7 @@ class RecordShape(Shape):
         )
 
     @property
+    @override
     def is_sendable(self) -> bool:  # type: ignore[override]
         return len(self.slots) == len(record_of(self.kind).fields)
 
@@ -166,6 +172,7 @@ class RecordShape(Shape):
     def first_problem(self) -> str | None:
         return next(filter(None, (shape.problem() for shape in walk(self))), None)
 
+    @override
     def dump(self, value: Any) -> Document:
         document = self._dump_fields(value)
         if not self._has_validator or IS_PROBING.get() or not self.would_change(value):
@@ -203,6 +210,7 @@ class RecordShape(Shape):
                 document[key] = shape.write(item)
         return NativeStruct(STRUCTS[self.kind], document) if self.is_native else document
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_dict(document):
             return self.read_other(document, exact)
@@ -227,6 +235,7 @@ class RecordShape(Shape):
                     omitted[id(field)] = field
         return made
 
+    @override
     def read_other(self, document: Document, exact: bool) -> Any:
         if isinstance(document, Tagged) and document.name == "member" and document.detail != [self.kind.__name__, 0]:
             return (self.labelled_subclass(document.detail) or self).read(document.document, exact)
@@ -300,6 +309,7 @@ class RecordShape(Shape):
     def _refusal(self, error: Exception) -> ValueConversionError:
         return ValueConversionError(f"{self.name} refuses its fields: {error}")
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         options: dict[str, Any] = {}
         if typing.get_args(self.annotation):
@@ -313,9 +323,11 @@ class RecordShape(Shape):
         added = [describer(shape) for kind, shape in self.added.items() if kind in describer.added]
         return ["union", own, *added] if added else own
 
+    @override
     def parts(self) -> Iterable[Shape]:
         return [slot.shape for slot in self.slots.values()]
 
+    @override
     def problem(self) -> str | None:
         fields = record_of(self.kind).fields.values()
         if len(self.slots) < len(fields):
@@ -327,6 +339,7 @@ class RecordShape(Shape):
         return None
 
     @property
+    @override
     def name(self) -> str:
         return type_name(self.annotation)
 
@@ -368,12 +381,15 @@ class NamedTupleShape(RecordShape):
 
     form = "array"
 
+    @override
     def subclasses(self) -> dict[str, type]:
         return {}
 
+    @override
     def _dump_fields(self, value: Any) -> Document:
         return [slot.shape.write(item) for slot, item in zip(self.slots.values(), value, strict=True)]
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if is_plain_dict(document) and not exact:
             return self._build(document, exact)

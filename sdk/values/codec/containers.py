@@ -6,7 +6,7 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
 from types import NoneType
-from typing import Any
+from typing import Any, override
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.annotations import substituted, type_bindings
@@ -37,6 +37,7 @@ _compact = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, default=s
 class Untyped(Shape):
     """`Any`: a value is written by its own class, which a tag names unless the document shows it."""
 
+    @override
     def write(self, value: object) -> Document:
         if type(value) is Tagged:
             return Tagged(self.write(value.document), value.name, value.detail)
@@ -47,14 +48,17 @@ class Untyped(Shape):
         is_misread = _number_in(document) is not None if kind is dict else type(document) is not kind
         return with_class(document, kind) if is_misread else document
 
+    @override
     def dump(self, value: object) -> Document:
         raise no_wire_format(type(value))
 
+    @override
     def fits(self, value: Any) -> bool:
         if is_plain_dict(value):
             return all(type(key) is str and self.fits(item) for key, item in value.items())
         return all(map(self.fits, value)) if is_plain_list(value) else class_of(value) in (*_UNCHANGED, int, float)
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         kind = class_of(document)
         if kind is Tagged:
@@ -76,6 +80,7 @@ class Untyped(Shape):
     def _inner(self) -> Shape:
         return self.compile(Any, self.dialect.inner)
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return "any"
 
@@ -113,20 +118,25 @@ class Array(Shape):
         self.item = compile(item, dialect.inner)
         self.is_set = kind in (set, frozenset)
 
+    @override
     def write(self, value: Any) -> Document:
         return self.dump(value) if type(value) in (list, tuple, set, frozenset) else super().write(value)
 
     @cached_property
+    @override
     def renderer(self) -> Renderer | None:
         return generated.array_renderer(self.item)
 
+    @override
     def dump(self, value: Iterable[Any]) -> Document:
         items = list(map(self.item.write, value))
         return _sorted(items) if isinstance(value, set | frozenset) else items
 
+    @override
     def fits(self, value: Any) -> bool:
         return super().fits(value) and all(map(self.item.fits, value))
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_list(document):
             return self.read_other(document, exact)
@@ -141,12 +151,14 @@ class Array(Shape):
         except TypeError:
             raise ValueConversionError(f"the items of this {kind.__name__} are not hashable") from None
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         item = describer(self.item)
         if self.is_set and _has_opaque(item):
             return opaque(self)
         return ["vartuple" if self.kind is tuple else self.kind.__name__, item]
 
+    @override
     def parts(self) -> Sequence[Shape]:
         return (self.item,)
 
@@ -157,12 +169,15 @@ class OpenArray(Array):
     OTHERS = (tuple, set, frozenset)
     renderer = None
 
+    @override
     def dump(self, value: Iterable[Any]) -> Document:
         return with_class(super().dump(value), type(value))
 
+    @override
     def fits(self, value: Any) -> bool:
         return super().fits(list(value) if type(value) in self.OTHERS else value)
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if (kind := tagged_class(document)) is None or kind not in self.OTHERS:
             return super().read(document, exact)
@@ -193,16 +208,19 @@ class FixedTuple(Shape):
         super().__init__(tuple, dialect, compile)
         self.items = [compile(item, dialect.inner) for item in items]
 
+    @override
     def dump(self, value: tuple[Any, ...]) -> Document:
         if len(value) != len(self.items):
             return self.write_undeclared(value)
         return [shape.write(item) for shape, item in zip(self.items, value, strict=True)]
 
+    @override
     def fits(self, value: Any) -> bool:
         if not super().fits(value) or len(value) != len(self.items):
             return False
         return all(shape.fits(item) for shape, item in zip(self.items, value, strict=True))
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_list(document):
             return self.read_other(document, exact)
@@ -210,9 +228,11 @@ class FixedTuple(Shape):
             raise ValueConversionError(f"a tuple of {len(self.items)} is expected, not one of {len(document)}")
         return tuple(shape.read(item, exact) for shape, item in zip(self.items, document, strict=True))
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return ["tuple", *map(describer, self.items)]
 
+    @override
     def parts(self) -> Sequence[Shape]:
         return self.items
 
@@ -229,12 +249,14 @@ class Dictionary(Shape):
         super().__init__(dict, dialect, compile)
         self.key, self.item = compile(key, dialect.inner), compile(item, dialect.inner)
 
+    @override
     def dump(self, value: dict[Any, Any]) -> Document:
         document = dict(map(self._write_entry, value, value.values(), strict=True))
         if len(document) < len(value):
             raise ValueConversionError("two keys of the dict are the same in JSON; use keys of one type")
         return document
 
+    @override
     def fits(self, value: Any) -> bool:
         return super().fits(value) and all(map(self.key.fits, value)) and all(map(self.item.fits, value.values()))
 
@@ -254,6 +276,7 @@ class Dictionary(Shape):
             written = Tagged(written, "key", [is_json, tags])
         return _compact(document) if is_json else document, written
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_dict(document):
             return self.read_other(document, exact)
@@ -271,13 +294,16 @@ class Dictionary(Shape):
             return self.key.read(json.loads(key), exact)
         return self.key.read(key, exact)
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         key = describer(self.key)
         return opaque(self) if _has_opaque(key) else ["dict", key, describer(self.item)]
 
+    @override
     def parts(self) -> Sequence[Shape]:
         return self.key, self.item
 
+    @override
     def problem(self) -> str | None:
         choices = list(walk(self.key, lambda shape: shape.parts() if shape.form in ("union", "wrapper") else ()))
         samples = [shape.dump(value) for shape in choices for value in shape.values]
@@ -350,27 +376,33 @@ class TypedDictionary(Shape):
             key for key, name in qualifiers.items() if name == "Required" or (key in declared and name != "NotRequired")
         ]
 
+    @override
     def dump(self, value: dict[Any, Any]) -> Document:
         if not all(type(key) is str for key in value):
             return self.write_undeclared(value)
         return {key: self.fields.get(key, self._other).write(item) for key, item in value.items()}
 
+    @override
     def fits(self, value: Any) -> bool:
         if not super().fits(value) or not set(self.required) <= value.keys() <= self.fields.keys():
             return False
         return all(self.fields[key].fits(item) for key, item in value.items())
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if not is_plain_dict(document) or (exact and not set(self.required) <= document.keys() <= self.fields.keys()):
             return self.read_other(document, exact)
         return {key: self.fields.get(key, self._other).read(item, exact) for key, item in document.items()}
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return ["typeddict", {key: describer(shape) for key, shape in self.fields.items()}, self.required]
 
+    @override
     def parts(self) -> Iterable[Shape]:
         return [*self.fields.values(), *([self._other] if type(self._other) is not Untyped else [])]
 
     @property
+    @override
     def name(self) -> str:
         return type_name(self.annotation)

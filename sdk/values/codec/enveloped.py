@@ -1,7 +1,7 @@
 """The shape of a `Stored` or `Sealed` type."""
 
 from collections.abc import Iterable
-from typing import Any, TypedDict
+from typing import Any, TypedDict, override
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.enclosure import content_of, enclose, is_file_envelope, marking_of_envelope
@@ -34,9 +34,11 @@ class Enveloped(Converted):
         self.is_sealed = Marking.SEALED in marking
         super().__init__(self.content.kind, carrier, self.dump, self._open, is_selective=True)
 
+    @override
     def write(self, value: object) -> Document:
         return None if value is None else self.dump(value)
 
+    @override
     def dump(self, value: Any) -> Document:
         token = IS_ENCRYPTED.set(self.is_sealed or IS_ENCRYPTED.get())
         try:
@@ -57,6 +59,7 @@ class Enveloped(Converted):
             raise ValueConversionError(f"{self.name}: {error}") from None
         return document
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         return self.content.read(document if IS_PROBING.get() else self._open(document), exact)
 
@@ -68,13 +71,16 @@ class Enveloped(Converted):
             raise ValueConversionError("the content of a File is expected, and this is another Stored value")
         return content_of(document, with_tags=True)
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return opaque(self, ["typeddict", {self.marking.key: "str"}, [self.marking.key]])
 
+    @override
     def parts(self) -> Iterable[Shape]:
         return (self.content,)
 
     @property
+    @override
     def name(self) -> str:
         return f"{self.marking.title}[{self.content.name}]"
 

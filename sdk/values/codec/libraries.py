@@ -13,7 +13,7 @@ from copy import copy as copy_of
 from copy import deepcopy
 from datetime import date, datetime
 from functools import cached_property, partial
-from typing import Annotated, Any
+from typing import Annotated, Any, override
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values import transfers
@@ -159,14 +159,17 @@ class LibraryWritten(Foreign):
         fields = record_of(self.kind).fields.values()
         return next((each.name for each in fields if self.compile(each.type, Dialect.JSON).holds_envelope), None)
 
+    @override
     def dump(self, value: Any) -> Document:
         if self._marked_field is not None:
             raise ValueConversionError(self.problem())
         return super().dump(value)
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         return set_fields.restored(partial(super().read, exact=exact), document)
 
+    @override
     def problem(self) -> str | None:
         if self._marked_field is None:
             return super().problem()
@@ -190,19 +193,24 @@ class Delegated(Shape):
         self.declared = declared
         self.is_masked = any(shape.is_masked for shape in walk(declared, _parts_outside_models))
 
+    @override
     def dump(self, value: Any) -> Document:
         return self.compile(Any, self.dialect).write(value)
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         return self.compile(Any, self.dialect).read(document, exact)
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return opaque(self)
 
     @property
+    @override
     def name(self) -> str:
         return self._name
 
+    @override
     def problem(self) -> str | None:
         return self._problem
 
@@ -220,6 +228,7 @@ class ModelShape(RecordShape):
         self.computed = frozenset(self._computed.values())
         self.keeps_extra = self.kind.model_config.get("extra") == "allow"
 
+    @override
     def _field_shape(self, field: Field, annotation: Any) -> Shape:
         declared = super()._field_shape(field, annotation)
         inside = list(walk(declared, _parts_outside_models))
@@ -276,10 +285,12 @@ class ModelShape(RecordShape):
             declared = substituted(declared, dict(zip(parameters, arguments, strict=False)))
         return self.compile(declared if declares_sealed(declared) else dict, Dialect.PYDANTIC)
 
+    @override
     def parts(self) -> Iterable[Shape]:
         is_declared = self._extra is not self.compile(dict, Dialect.PYDANTIC)
         return [*super().parts(), *([self._extra] if is_declared else [])]
 
+    @override
     def _dump_fields(self, value: Any) -> Document:
         untyped = self.compile(Any, Dialect.PYDANTIC)
         own = self._serialized(value) if self._delegated or self._computed else {}
@@ -340,15 +351,18 @@ class ModelShape(RecordShape):
                     copy.__pydantic_private__[name] = initial
         return copy
 
+    @override
     def distance(self, document: Mapping[str, Document]) -> tuple[int, int]:
         unknown, missing = super().distance(document)
         return 0 if self.keeps_extra else unknown, missing
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if self._delegates_models:
             return set_fields.restored(partial(super().read, exact=exact), document)
         return super().read(document, exact)
 
+    @override
     def _build(self, document: Mapping[str, Document], exact: bool) -> Any:
         unset = {slot.field.name for key, slot in self.slots.items() if is_unset(document.get(key))}
         given = [each for each in self._given(document) if not (each[0].field.name in unset and _is_default(*each))]
@@ -404,6 +418,7 @@ class ModelShape(RecordShape):
     def _aliases(self) -> set[str | int]:
         return {path[0] for paths in self._paths.values() for path in paths}
 
+    @override
     def problem(self) -> str | None:
         if len(self.slots) < len(self.kind.model_fields):
             return f"two fields of {self.name} have the same key in JSON; rename one"
@@ -461,14 +476,17 @@ class RootModelShape(ModelShape):
     def root(self) -> Shape:
         return self.slots["root"].shape
 
+    @override
     def subclasses(self) -> dict[str, type]:
         return {}
 
+    @override
     def _dump_fields(self, value: Any) -> Document:
         if self._delegated:
             require_unsealed(value.root, f"pydantic's serializer of {self.name}")
         return self.root.write(_dump_model(value) if self._delegated else value.root)
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         read = partial(self._read_root, exact=exact)
         return set_fields.restored(read, document) if self._delegates_models else read(document)

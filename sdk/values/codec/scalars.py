@@ -9,7 +9,7 @@ from abc import abstractmethod
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from types import NoneType
-from typing import Any
+from typing import Any, override
 from uuid import UUID
 
 from konik.api.pb.ids_pb2 import WfRunId
@@ -48,9 +48,11 @@ class Scalar(Shape):
         super().__init__(kind, dialect, compile)
         self.verbatim = (kind,) if kind in (NoneType, bool, str, int, float) else ()
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return "none" if self.kind is NoneType else self.kind.__name__.lower()
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if type(document) is self.kind:
             return document
@@ -81,9 +83,11 @@ class Plain(Scalar):
         super().__init__(kind, dialect, compile)
         self.form = {NoneType: "null", bool: "bool", str: "text"}[kind]
 
+    @override
     def dump(self, value: Any) -> Document:
         return value
 
+    @override
     def parse(self, document: Document) -> Any:
         raise self.misfit(document)
 
@@ -91,6 +95,7 @@ class Plain(Scalar):
 class Integer(Scalar):
     form = "int"
 
+    @override
     def dump(self, value: int) -> Document:
         if INT64_MIN <= value <= INT64_MAX:
             return value
@@ -98,6 +103,7 @@ class Integer(Scalar):
             raise ValueConversionError("the number does not fit into INT, which has 64 bits; send it as a Decimal")
         return {"$int": str(value)}  # The cluster would round a JSON number of this size.
 
+    @override
     def parse(self, document: Document) -> int:
         if (digits := escaped(document, "$int")) is None:
             raise self.misfit(document)
@@ -107,9 +113,11 @@ class Integer(Scalar):
 class Float(Scalar):
     form = "float"
 
+    @override
     def dump(self, value: float) -> Document:
         return value if self.dialect.is_native or math.isfinite(value) else {"$float": repr(value)}
 
+    @override
     def parse(self, document: Document) -> float:
         number = document if type(document) is int else escaped(document, "$float") or escaped(document, "$int")
         if number is None:
@@ -124,6 +132,7 @@ class Bytes(Scalar):
         super().__init__(kind, dialect, compile)
         self.form = "bytes" if dialect.is_native else "text"
 
+    @override
     def dump(self, value: bytes) -> Document:
         if self.dialect.is_native:
             return value
@@ -134,6 +143,7 @@ class Bytes(Scalar):
         except UnicodeDecodeError:
             return {"$bytes": base64.b64encode(value).decode()}
 
+    @override
     def parse(self, document: Document) -> bytes:
         if (text := escaped(document, "$bytes")) is not None:
             return base64.b64decode(text, validate=True)
@@ -149,11 +159,13 @@ class Textual(Scalar):
         super().__init__(kind, dialect, compile)
         self.form = kind.__name__.lower()
 
+    @override
     def dump(self, value: Any) -> Document:
         if self.kind is not time:
             return str(value)
         return times.with_tags(times.clock_text(value, zulu=self.dialect.is_library), value)
 
+    @override
     def parse(self, document: Document) -> Any:
         if type(document) in (int, float) and self.kind is Decimal:
             return Decimal(str(document))
@@ -167,17 +179,20 @@ class Textual(Scalar):
 class Timestamp(Scalar):
     form = "datetime"
 
+    @override
     def dump(self, value: datetime) -> Document:
         if not self.dialect.is_library:
             times.require_aware(value)
         document = value if self.dialect.is_native else times.clock_text(value, zulu=self.dialect.is_library)
         return times.with_tags(document, value)
 
+    @override
     def parse(self, document: Document) -> datetime:
         if not isinstance(document, str):
             raise self.misfit(document)
         return times.parse_datetime(document)
 
+    @override
     def is_canonical(self, document: Document, value: Any) -> bool:
         return bool(document[10:11] == "T")
 
@@ -189,6 +204,7 @@ class Duration(Scalar):
         super().__init__(kind, dialect, compile)
         self.form = "duration" if dialect.is_library else "float"
 
+    @override
     def dump(self, value: timedelta) -> Document:
         if self.dialect.is_library:
             return durations.duration_text(value, all_units=self.dialect is Dialect.PYDANTIC)
@@ -199,6 +215,7 @@ class Duration(Scalar):
             raise ValueConversionError("a DOUBLE cannot hold the microseconds of so long a timedelta; round it")
         return {"$duration": durations.duration_text(value, all_units=False)}
 
+    @override
     def parse(self, document: Document) -> timedelta:
         if type(document) in (int, float):
             return timedelta(seconds=document)
@@ -213,14 +230,17 @@ class RunId(Scalar):
         super().__init__(kind, dialect, compile)
         self.form = "run id" if dialect.is_native else "text"
 
+    @override
     def dump(self, value: WfRunId) -> Document:
         return value if self.dialect.is_native else wf_run_id_text(value)
 
+    @override
     def parse(self, document: Document) -> WfRunId:
         if type(document) not in (str, int, float):
             raise self.misfit(document)
         return wf_run_id(str(document))
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return "run_id"
 

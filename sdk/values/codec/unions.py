@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import cached_property
 from itertools import combinations
 from types import NoneType
-from typing import Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple, override
 
 from konik.sdk.errors import ValueConversionError
 from konik.sdk.values.codec.classes import RecordShape
@@ -51,6 +51,7 @@ class Alternatives(Shape):
             self.verbatim = (*self._optional.verbatim, NoneType)
 
     @cached_property
+    @override
     def renderer(self) -> Renderer | None:
         return None if self._optional is None else self._optional.renderer
 
@@ -64,6 +65,7 @@ class Alternatives(Shape):
     def _not_none(self) -> list[Shape]:
         return [member for member in self.members if unwrapped(member).kind is not NoneType]
 
+    @override
     def write(self, value: Any) -> Document:
         if value is None:
             return None
@@ -83,6 +85,7 @@ class Alternatives(Shape):
             return Tagged(document, "member", self._labels[found[0]])
         return document
 
+    @override
     def is_sealed_by(self, other: Shape) -> bool:
         return any(each.holds_sealed and each.is_sealed_by(other) for each in map(unwrapped, self._not_none))
 
@@ -115,12 +118,15 @@ class Alternatives(Shape):
                 return True
         return False
 
+    @override
     def fits(self, value: Any) -> bool:
         return any(member.fits(value) for member in self.members)
 
+    @override
     def dump(self, value: Any) -> Document:
         return self.write(value)
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if isinstance(document, Tagged) and document.name in ("key", UNSET):
             return self.read_other(document, exact)
@@ -144,12 +150,15 @@ class Alternatives(Shape):
                 refusals[member] = str(refusal)
         raise ValueConversionError("; ".join(refusals.values()))
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return ["union", *map(describer, self.members)]
 
+    @override
     def parts(self) -> Sequence[Shape]:
         return self._declared
 
+    @override
     def problem(self) -> str | None:
         for one, other in combinations(map(unwrapped, self.members), 2):
             if is_ambiguous(one, other):
@@ -162,6 +171,7 @@ class Alternatives(Shape):
         return None
 
     @property
+    @override
     def name(self) -> str:
         return " | ".join(member.name for member in self._declared).replace("NoneType", "None")
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import cached_property, partial
-from typing import Any
+from typing import Any, override
 from uuid import UUID
 
 from konik.sdk.errors import ValueConversionError
@@ -25,21 +25,27 @@ class Wrapper(Shape):
     form = "wrapper"
     inner: Shape
 
+    @override
     def write(self, value: Any) -> Document:
         return self.inner.write(value)
 
+    @override
     def dump(self, value: Any) -> Document:
         return self.inner.dump(value)
 
+    @override
     def fits(self, value: Any) -> bool:
         return self.inner.fits(value)
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         return self.inner.read(document, exact)
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return describer(self.inner)
 
+    @override
     def parts(self) -> Sequence[Shape]:
         return (self.inner,)
 
@@ -48,6 +54,7 @@ class Alias(Wrapper):
     """A `type` alias. It is compiled on first use, because it may refer to itself."""
 
     @cached_property
+    @override
     def inner(self) -> Shape:  # type: ignore[override]
         return self.compile(resolved(self.kind), self.dialect)
 
@@ -61,12 +68,14 @@ class Remarked(Wrapper):
         super().__init__(inner.kind, inner.dialect, inner.compile)
         self.inner, self.is_masked, self._constraints, self._check = inner, is_masked, constraints, check
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         value = self.inner.read(document, exact)
         if self._check is not None:
             self._check(value)
         return value
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         inner = describer(self.inner)
         if not self._constraints:
@@ -78,6 +87,7 @@ class Remarked(Wrapper):
         return ["checked", inner, checks]
 
     @property
+    @override
     def name(self) -> str:
         return self.inner.name
 
@@ -107,15 +117,19 @@ class Converted(Shape):
         self.is_selective = is_selective
         """Whether `from_carrier` refuses the documents of other classes."""
 
+    @override
     def dump(self, value: Any) -> Document:
         return self.carrier.write(self._to_carrier(value))
 
+    @override
     def is_sealed_by(self, other: Shape) -> bool:
         return self.carrier.is_sealed_by(other)
 
+    @override
     def fits(self, value: Any) -> bool:
         return super().fits(value) and (self.is_selective or self.carrier.fits(self._to_carrier(value)))
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         is_number_for_text = self.carrier.kind is str and type(document) in (int, float) and not exact
         try:
@@ -127,9 +141,11 @@ class Converted(Shape):
         except ValueError, KeyError, ArithmeticError:
             raise self.malformed(document) from None
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return opaque(self, None if self.form in ("array", "object") else describer(self.carrier))
 
+    @override
     def parts(self) -> Iterable[Shape]:
         return (self.carrier,)
 
@@ -150,22 +166,27 @@ class Foreign(Converted):
         self._annotation, self._writer = annotation, f"{writer} of {self.name}"
 
     @cached_property
+    @override
     def is_sendable(self) -> bool:  # type: ignore[override]
         return self.problem() is None
 
     @cached_property
+    @override
     def is_sealed(self) -> bool:  # type: ignore[override]
         return declares_sealed(self._annotation)
 
+    @override
     def is_sealed_by(self, other: Shape) -> bool:
         return False
 
+    @override
     def dump(self, value: Any) -> Document:
         if not self.is_sendable and not IS_ENCRYPTED.get():
             raise ValueConversionError(self.problem())
         require_unsealed(value, self._writer)
         return super().dump(value)
 
+    @override
     def problem(self) -> str | None:
         return exposure(self._writer, type_name(self._annotation)) if self.is_sealed else None
 
@@ -180,26 +201,33 @@ class Unsupported(Shape):
         self._parts = parts
 
     @cached_property
+    @override
     def is_sealed(self) -> bool:  # type: ignore[override]
         return not self._parts and declares_sealed(self.kind)
 
+    @override
     def is_sealed_by(self, other: Shape) -> bool:
         return any(part.is_sealed_by(other) for part in self._parts)
 
+    @override
     def dump(self, value: object) -> Document:
         raise no_wire_format(type(value))
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if type(self.kind) is type and isinstance(document, self.kind):
             return document
         return self.read_other(document, exact)
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         return opaque(self)
 
+    @override
     def parts(self) -> Sequence[Shape]:
         return self._parts
 
+    @override
     def problem(self) -> str:
         if declares_sealed(self.kind):
             return f"{type_name(self.kind)} has a Sealed part that Konik cannot write; use a plain record or a list"
@@ -254,6 +282,7 @@ def _collection_base(kind: type) -> Any:
 class CounterShape(Converted):
     """A Counter, which programs can open if they can open a dict with its keys."""
 
+    @override
     def describe(self, describer: Describer) -> TypeJson:
         carrier = describer(self.carrier)
         return ["counter", carrier[1]] if carrier[0] == "dict" else super().describe(describer)
@@ -262,10 +291,12 @@ class CounterShape(Converted):
 class DequeShape(Converted):
     """A deque, whose `maxlen` is a tag."""
 
+    @override
     def dump(self, value: Any) -> Document:
         document = super().dump(value)
         return document if value.maxlen is None else Tagged(document, "maxlen", value.maxlen)
 
+    @override
     def read(self, document: Document, exact: bool) -> Any:
         if not isinstance(document, Tagged):
             return super().read(document, exact)
@@ -282,6 +313,7 @@ class FactoryLost(Converted):
 
     is_lossy = True
 
+    @override
     def problem(self) -> str:
         return f"a {self.name} would arrive without its default factory; declare a dict"
 

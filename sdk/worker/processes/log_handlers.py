@@ -7,7 +7,7 @@ any other handler are sent to the worker.
 import logging
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, override
 
 Forward = Callable[[int, dict[str, Any]], None]
 """Takes the number of one of the worker's handlers, and the attributes of a record."""
@@ -72,6 +72,7 @@ class _Forwarder(logging.Handler):
         super().__init__()
         self._number, self._forward = number, forward
 
+    @override
     def emit(self, record: logging.LogRecord) -> None:
         try:
             self.format(record)  # This sets `message` and `exc_text`.

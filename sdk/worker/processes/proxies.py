@@ -10,7 +10,7 @@ from collections.abc import Coroutine
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Any, override
 
 from konik.api.pb.ids_pb2 import CheckpointId, TaskRunId
 from konik.api.pb.limits_pb2 import ReleaseTaskPermitRequest
@@ -138,6 +138,7 @@ class AttemptProxy(Blocks):
             self._ask("write", name, piece).result()
             self._streams.add(name)
 
+    @override
     def _acquire(self, block: Block) -> None:
         def on_answer(answer: Future[bool]) -> None:
             try:
@@ -147,6 +148,7 @@ class AttemptProxy(Blocks):
 
         self._ask("acquire", block.request).add_done_callback(on_answer)
 
+    @override
     def _release(self, request: ReleaseTaskPermitRequest) -> None:
         self._tell("release", request)
 

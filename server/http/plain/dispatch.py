@@ -4,7 +4,7 @@ import re
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import ExitStack, suppress
 from http import HTTPStatus
-from typing import Final, cast
+from typing import Final, cast, override
 from urllib.parse import parse_qsl, unquote
 
 import structlog
@@ -127,10 +127,12 @@ class PlainRoutes(BaseRoute):
         self._files = files
         self._capacity = capacity
 
+    @override
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
         is_own = scope["path"].startswith(http_routes.PREFIX) or scope["path"] == _DOCUMENT.path
         return Match.FULL if is_own else Match.NONE, {}
 
+    @override
     async def handle(self, scope: Scope, receive: Receive, send: Send) -> None:
         with ExitStack() as held, suppress(ClientDisconnect):
             response = await self._response(Request(scope, receive), held)

@@ -5,7 +5,7 @@ import socket
 import ssl
 from contextlib import suppress
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from konik.cluster.background import keep_running
 from konik.cluster.config import PublicConfig
@@ -39,6 +39,7 @@ class PublicPort(Http):
         self._handshakes: list[asyncio.Task[None]] = []
         self._accepting: dict[socket.socket, asyncio.Task[None]] = {}
 
+    @override
     async def start(self) -> None:
         self.address.require_free(WHAT)
         loop = asyncio.get_running_loop()
@@ -51,6 +52,7 @@ class PublicPort(Http):
             self._accepting[listening] = keep_running(partial(self._accept, listening), "public listener")
         bound.close()
 
+    @override
     async def stop(self, grace_s: float = 0.0) -> None:
         tasks = [*self._accepting.values(), *self._handshakes]
         for task in tasks:

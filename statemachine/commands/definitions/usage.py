@@ -9,7 +9,7 @@ survey and the deletion is not seen. It is concurrent with the deletion, and far
 
 from collections.abc import Iterator
 from itertools import islice
-from typing import Final, Literal, NamedTuple, Protocol
+from typing import Final, Literal, NamedTuple, Protocol, override
 
 from konik.api.pb.enums_pb2 import HALTED, HALTING, RUNNING, STARTING
 from konik.api.pb.expressions_pb2 import PermitRequest
@@ -35,6 +35,7 @@ class Definition(NamedTuple):
     name: str
     version: tuple[int, ...] = ()
 
+    @override
     def __str__(self) -> str:
         return f"{self.kind} {self.name} {'.'.join(map(str, self.version))}".rstrip()
 

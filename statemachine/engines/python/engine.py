@@ -1,6 +1,7 @@
 """The operations of `runs/engine.py` with Python's semantics."""
 
 from collections.abc import Mapping
+from typing import override
 
 from konik.api.pb.expressions_pb2 import VariableAssignment
 from konik.api.pb.external_event_pb2 import ExternalEvent
@@ -46,38 +47,48 @@ from konik.statemachine.values.errors import EvaluationError
 class PythonEngine(Engine):
     semantics = PYTHON
 
+    @override
     def wake(self, run: Run, thread: int | None) -> None:
         scheduler.wake(run, thread or 0)
 
+    @override
     def start_task(self, run: Run) -> None:
         try:
             TASK.arrive(current_node(run, run.threads[0]))
         except (failures.NodeFailure, EvaluationError) as error:
             raise invalid(f"the task cannot start: {failures.of(error, run.plan).message}") from None
 
+    @override
     def deliver(self, run: Run, event: ExternalEvent) -> None:
         scheduler.on_event(run, event)
 
+    @override
     def fail_step(self, run: Run, thread: int, position: int, reason: str) -> None:
         at = at_node(run.context, NodeRunId(wf_run_id=run.wf_run.id, thread_run_number=thread, position=position))
         if at is not None:
             timeouts.cancel(at, failures.technical("VAR_SUB_ERROR", reason))
 
+    @override
     def fail(self, run: Run, reason: str) -> None:
         termination.terminate(run, failures.technical("INTERNAL_ERROR", reason))
 
+    @override
     def is_beaten(self, run: Run, thread: int) -> bool:
         return races.is_beaten(current_node(run, run.thread(thread)))
 
+    @override
     def pause(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
         pause.pause(run, thread, by_parent=by_parent)
 
+    @override
     def resume(self, run: Run, thread: ThreadRun, *, by_parent: bool = False) -> None:
         pause.resume(run, thread, by_parent=by_parent)
 
+    @override
     def pausing_thread(self, run: Run, thread: ThreadRun) -> ThreadRun | None:
         return pause.catch_up(run, thread)
 
+    @override
     def abort(self, run: Run, reason: str, *, by_parent: bool = False) -> None:
         if not run.wf_run.is_delayed:
             abort.abort_run(run, reason, by_parent=by_parent)
@@ -85,22 +96,27 @@ class PythonEngine(Engine):
             run.threads[0].aborted = True
             termination.terminate(run, failures.aborted(reason))
 
+    @override
     def terminate(self, run: Run, failure: Failure, *, is_deleted_next: bool = False) -> None:
         termination.terminate(run, failure)
         if is_deleted_next:
             termination.end_other_threads(run, failure)
 
+    @override
     def migrate(self, run: Run) -> None:
         standalone.require_code(run.plan)
         migration_plans.check(run)
 
+    @override
     def is_rescuable(self, thread: ThreadRun) -> bool:
         return thread.rescuable
 
+    @override
     def rescue(self, run: Run, thread: int | None, *, skip: bool) -> None:
         operations.refuse_plain_rescue(run)
         rescue.rescue(run, thread or 0, skip=skip)
 
+    @override
     def end_hold(self, run: Run, thread: int, outcome: FailureHold.Outcome) -> None:
         at = current_node(run, run.thread(thread))
         if not failure_holds.is_held(at):
@@ -110,25 +126,32 @@ class PythonEngine(Engine):
         else:
             rescue.end_hold(at, outcome)
 
+    @override
     def on_child_rescued(self, parent: Run, child: Run) -> None:
         rescue.on_child_rescued(child)
 
+    @override
     def repair(self, run: Run, action: RepairAction, *, is_of_job: bool = False) -> RepairResult:
         return operations.repair(run, action, is_of_job=is_of_job)
 
+    @override
     def preview(self, reader: Reader, id: WfRunId, plan: Plan, request: RepairAction.Migrate) -> RepairResult:
         return operations.preview(reader, id, plan, request)
 
+    @override
     def variables_at(self, reader: Reader, id: NodeRunId) -> StepVariables:
         return operations.variables_at(reader, id)
 
+    @override
     def evaluate(self, run: Run, thread: int, assignment: VariableAssignment) -> VariableValue:
         with evaluator(run, thread) as programs:
             return programs.evaluate(assignment)
 
+    @override
     def read(self, reader: Reader, plan: Plan, stored: Variable) -> Variable:
         return mirror.current(reader, plan, stored)
 
+    @override
     def check_inputs(self, context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> None:
         if not plan.is_task and (reason := placeholders.obstacle(plan)):
             raise not_found(reason)
@@ -136,42 +159,52 @@ class PythonEngine(Engine):
             raise refusal
         (standalone.check_start if plan.is_task else inputs.check)(context, plan, given)
 
+    @override
     def reads_alike(
         self, context: Context, plan: Plan, pairs: Mapping[str, tuple[VariableValue, VariableValue]]
     ) -> bool:
         return inputs.reads_alike(context, plan, pairs)
 
+    @override
     def loop_items(self, run: Run, thread: ThreadRun) -> dict[str, bytes]:
         return loop_items.digests(run, thread)
 
+    @override
     def check_answer(
         self, run: Run, form: UserTaskRun, sent: Mapping[str, VariableValue], *, is_strict: bool
     ) -> dict[str, str]:
         at = at_node(run.context, form.node_run_id)
         return {} if at is None else answers.wrong_parts(at, form, sent, is_strict)
 
+    @override
     def check_event(
         self, context: Context, plan: Plan, name: str, content: VariableValue, sent: VariableValue
     ) -> dict[str, str]:
         return checks.of_event(context, plan, name, content, sent)
 
+    @override
     def check_value(
         self, context: Context, plan: Plan, described: Json, value: VariableValue, note: Note, rounded: set[float]
     ) -> dict[str, str]:
         return checks.of_value(context, plan, described, value, note, rounded)
 
+    @override
     def complete_result(self, context: Context, plan: Plan, task_run: TaskRun, sent: VariableValue) -> dict[str, str]:
         return declared_results.complete(context, plan, task_run, sent)
 
+    @override
     def takes_result(self, run: Run, step: NodeRunId, result: VariableValue) -> bool:
         return results.fits(run, step, result)
 
+    @override
     def check_completion(self, run: Run, step: NodeRunId, task: str, result: VariableValue) -> dict[str, str]:
         return results.wrong_parts(run, step, task, result)
 
+    @override
     def results_read_alike(self, run: Run, step: NodeRunId, one: VariableValue, other: VariableValue) -> bool:
         return results.read_alike(run, step, one, other)
 
+    @override
     def on_assigned(self, run: Run, name: str, by: Run) -> None:
         with evaluator(run, 0) as programs:
             programs.reset(name)

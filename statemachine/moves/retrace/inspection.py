@@ -1,5 +1,7 @@
 """The variables of a run at one of its steps, computed by the version that has taken that step."""
 
+from typing import override
+
 from konik.api.pb.ids_pb2 import NodeRunId
 from konik.api.pb.node_run_pb2 import Repair
 from konik.api.pb.repairs_pb2 import StepVariables
@@ -35,6 +37,7 @@ class _Inspection(Pass):
     def has_reached_step(self) -> bool:
         return self.found.HasField("wf_spec_id")
 
+    @override
     def on_record(self, record: PastStep) -> None:
         is_own = record.thread.number == self._step.thread.number
         if is_own and not self.has_reached_step and self._step.position == 0:
@@ -55,6 +58,7 @@ class _Inspection(Pass):
         is_rewound = any(each.kind == Repair.REWIND for each in self._step.node_run.repairs)
         return is_rewound or following.node_run.HasField("continuation")
 
+    @override
     def on_end(self, thread: ThreadRun) -> None:
         if thread.number == self._step.thread.number:
             self.is_over = True

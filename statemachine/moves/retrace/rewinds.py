@@ -25,7 +25,7 @@ compensation that a running task or branch registers meanwhile runs even without
 from collections.abc import Iterable, Iterator, MutableSequence
 from contextlib import contextmanager, nullcontext
 from hashlib import blake2b
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from konik.api.pb.enums_pb2 import COMPLETED, HALTED, TASK_RUNNING
 from konik.api.pb.node_run_pb2 import Repair
@@ -81,6 +81,7 @@ class _Rewinding(Pass):
         self._plan = plan
         self.current, self.rewound = self.tracers
 
+    @override
     def on_record(self, record: PastStep) -> None:
         """Feeds the record to both tracers. From the target on, notes who changed which variable, and what is lost."""
         progress, was_past_target = self.progress, self._is_past_target
@@ -107,6 +108,7 @@ class _Rewinding(Pass):
                 text = f"it has released the lock {name} since, so what it read earlier in that block may be stale"
                 yield Finding(text=text, consent=f"stale:{name}")
 
+    @override
     def on_repair(self, repair: KeptRepair) -> None:
         with self._outside_change() if self._is_past_target else nullcontext():
             super().on_repair(repair)

@@ -1,6 +1,7 @@
 """Carries a heap over to another version, in memory. A live switch and its retracing both do that here."""
 
 from collections.abc import Mapping
+from typing import override
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
@@ -30,17 +31,21 @@ class DraftHeap(RunHost):
         self.run, self.inputs, self.waited_ms, self._cells = run, inputs, run.now_ms - ms, cells
         self.changes: dict[bytes, bytes | None] = {}
 
+    @override
     def get(self, key: bytes) -> bytes | None:
         if key in self.changes:
             return self.changes[key]
         return super().get(key) if self._cells is None else self._cells.get(key)
 
+    @override
     def put(self, key: bytes, value: bytes) -> None:
         self.changes[key] = value
 
+    @override
     def delete(self, key: bytes) -> None:
         self.changes[key] = None
 
+    @override
     def variable(self, thread: int, name: str) -> VariableValue | None:
         return self.inputs.get(name)
 

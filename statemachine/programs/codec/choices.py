@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from functools import cached_property
 from itertools import count
-from typing import Final
+from typing import Final, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, compact, parse
@@ -46,6 +46,7 @@ class EnumType(WireType):
         """Whether Python code decides what an unknown value means. Such a value stays opaque."""
         self._by_text = {str(member.value): member for member in cls.members.values()}
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(8)
         document = bare(document)
@@ -68,11 +69,13 @@ class EnumType(WireType):
             raise self.misfit(document, meter)
         return member
 
+    @override
     def owns(self, value: Value) -> bool:
         return (type(value) is EnumMember and value.cls is self.cls) or (
             type(value) is Opaque and value.name == self.name
         )
 
+    @override
     def dump(self, value: EnumMember | Opaque, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(6)
         if isinstance(value, Opaque):
@@ -102,6 +105,7 @@ class LiteralType(WireType):
         """Tells whether a value of the base type is among the listed ones."""
         return compact(self.base.write(value, meter, JSON), meter) in self._texts
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.enter()
         value = self.base.read(document, meter, dialect, tolerance)
@@ -110,16 +114,20 @@ class LiteralType(WireType):
         meter.leave()
         return value
 
+    @override
     def owns(self, value: Value) -> bool:
         return self.base.owns(value)
 
     @property
+    @override
     def class_name(self) -> str:
         return self.base.class_name
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         return self.base.fits(value, meter) and self.has(value, meter)
 
+    @override
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         return self.base.write(value, meter, dialect)
 
@@ -138,6 +146,7 @@ class UnionType(WireType):
         self.members = [member for member in members if not isinstance(member, NullType)]
         self.is_optional = len(self.members) < len(members)
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(3)
         if meter.has_tags and is_unset(document, meter):  # A model is read as a dict.
@@ -199,6 +208,7 @@ class UnionType(WireType):
                 by_distance.setdefault(_distance(member, document, meter), []).append(value)
         return by_distance[min(by_distance)] if by_distance else []
 
+    @override
     def source_of(self, value: Packable, dialect: Dialect) -> Packed | None:
         return self.members[0].source_of(value, dialect) if len(self.members) == 1 else None
 
@@ -208,9 +218,11 @@ class UnionType(WireType):
             return self.members
         return sorted(self.members, key=lambda of: _distance(of, document, meter))
 
+    @override
     def owns(self, value: Value) -> bool:
         return True
 
+    @override
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(3 * len(self.members) + 3)
         if value is None and self.is_optional:
@@ -242,6 +254,7 @@ class UnionType(WireType):
                 return tagged(document, "member", self._labels[index], meter)
         return document
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         return (value is None and self.is_optional) or any(all_fit([(each, value)], meter) for each in self.members)
 
@@ -263,12 +276,15 @@ class BackReference(WireType):
     target: WireType
 
     @property
+    @override
     def class_name(self) -> str:
         return self.target.name
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         return all_fit([(self.target, value)], meter)
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(2)
         meter.enter(1)
@@ -276,9 +292,11 @@ class BackReference(WireType):
         meter.leave(1)
         return value
 
+    @override
     def owns(self, value: Value) -> bool:
         return True
 
+    @override
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(2)
         meter.enter(2)

@@ -1,7 +1,7 @@
 """The types of lists, tuples, sets and dicts."""
 
 from collections.abc import Hashable
-from typing import Final
+from typing import Final, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec.messages import Document, StructDocument, compact
@@ -40,6 +40,7 @@ class ArrayType(WireType):
         super().__init__(untyped)
         self.kind, self.item, self.name = kind, item, kind.python_name
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not list:
             is_open = self.kind is List and type(document) is Tagged
@@ -53,15 +54,18 @@ class ArrayType(WireType):
         meter.leave()
         return self.kind(meter, items)
 
+    @override
     def owns(self, value: Value) -> bool:
         return isinstance(value, Sequence | AnySet)
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         if type(value) is not self.kind:
             return False
         items = value.keys(meter) if isinstance(value, AnySet) else value.all()
         return all_fit(((self.item, item) for item in items), meter)
 
+    @override
     def dump(self, value: Sequence | AnySet, meter: Meter, dialect: Dialect) -> Document:
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
             return kept
@@ -94,6 +98,7 @@ class FixedTupleType(WireType):
         super().__init__(untyped)
         self.items = items
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not list:
             return self.read_other(document, meter, dialect, tolerance)
@@ -105,12 +110,15 @@ class FixedTupleType(WireType):
         meter.leave()
         return Tuple(meter, items)
 
+    @override
     def owns(self, value: Value) -> bool:
         return isinstance(value, Sequence) and len(value) == len(self.items)
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         return type(value) is Tuple and self.owns(value) and all_fit(zip(self.items, value.all(), strict=True), meter)
 
+    @override
     def dump(self, value: Sequence, meter: Meter, dialect: Dialect) -> Document:
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
             return kept
@@ -133,6 +141,7 @@ class DictType(WireType):
     def item_type(self, key: Document) -> WireType:
         return self.item
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not dict:
             return self.read_other(document, meter, dialect, tolerance)
@@ -171,13 +180,16 @@ class DictType(WireType):
         value = attempt(meter, self.key.read, _parsed_key(key, meter), meter, dialect, tolerance)
         return self.key.read(key, meter, dialect, tolerance) if isinstance(value, Raised) else value
 
+    @override
     def owns(self, value: Value) -> bool:
         return isinstance(value, Dict)
 
     @property
+    @override
     def class_name(self) -> str:
         return "Counter" if self._kind is Counter else "dict"
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         if not isinstance(value, Dict) or (type(value) is Counter) != (self._kind is Counter):
             return False
@@ -195,6 +207,7 @@ class DictType(WireType):
             return False
         return not isinstance(attempt(meter, self.key.read, text, meter, dialect, EXACT), Raised)
 
+    @override
     def dump(self, value: Dict, meter: Meter, dialect: Dialect) -> Document:
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
             return kept
@@ -233,14 +246,17 @@ class TypedDictType(DictType):
         super().__init__(untyped, untyped, untyped)
         self.fields, self.required = fields, required
 
+    @override
     def item_type(self, key: Document) -> WireType:
         return self.fields.get(key, self.untyped)
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         if type(value) is not Dict or not all(type(key) is str and key in self.fields for key in value.keys(meter)):
             return False
         return all(value.has(meter, key) for key in self.required) and super().fits(value, meter)
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if tolerance == EXACT and type(document) is dict:
             meter.spend(len(self.required) + len(document))

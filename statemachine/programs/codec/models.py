@@ -9,7 +9,7 @@ import operator
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from types import NoneType
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec.choices import BackReference, EnumType, LiteralType, UnionType
@@ -65,6 +65,7 @@ class CheckedType(WireType):
         super().__init__(untyped)
         self.inner, self.name, self.constraints, self.strict = inner, inner.name, constraints, strict
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.enter(1)
         value = self.inner.read(document, meter, dialect, tolerance)
@@ -88,16 +89,20 @@ class CheckedType(WireType):
                 raise invalid(f"Input should {words} {bound}")
         meter.leave(2)
 
+    @override
     def owns(self, value: Value) -> bool:
         return True
 
     @property
+    @override
     def class_name(self) -> str:
         return self.inner.class_name
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         return all_fit([(self.inner, value)], meter)
 
+    @override
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(2)
         meter.enter(2)

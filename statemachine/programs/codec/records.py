@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec.containers import CONTAINER_COST
@@ -95,6 +95,7 @@ class RecordType(WireType):
         self._tags = {subclass.cls.id: tag for tag, subclass in subclasses.items()}
         self._own_dialect = _OWN_DIALECTS.get(self.cls.library)
 
+    @override
     def inner_dialect(self, dialect: Dialect) -> Dialect:
         if dialect in NATIVE:
             return STRUCT if self.format.struct is not None else self._own_dialect or JSON
@@ -116,6 +117,7 @@ class RecordType(WireType):
         meter.spend(len(document))
         return {key: item for key, item in document.items() if key in fields or key not in used} | found
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         fields, tags = self.format.fields, self.format.tag
         meter.spend(CONTAINER_COST + 2 * len(fields))
@@ -160,6 +162,7 @@ class RecordType(WireType):
             record.mark_unset(unset, meter)
         return record
 
+    @override
     def read_other(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         is_labelled = type(document) is Tagged and document.name == "member"
         subclass = self.labelled_subclass(document.detail, meter) if is_labelled else None
@@ -228,15 +231,18 @@ class RecordType(WireType):
         """Returns the document as plain JSON data, and charges for its size."""
         return self.untyped.write(self.untyped.read(document, meter, JSON, LAX), meter, JSON)
 
+    @override
     def owns(self, value: Value) -> bool:
         return type(value) is Record and (value.cls is self.cls or value.cls.id in self._tags)
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         if not self.owns(value):
             return False
         meter.spend(len(self.types))
         return all_fit(((of, value.get(name)) for name, of in self.types.items() if name in value.fields), meter)
 
+    @override
     def dump(self, value: Record, meter: Meter, dialect: Dialect) -> Document:
         if value.packed is not None and (kept := self.packed_document(value, meter, dialect)) is not None:
             return kept

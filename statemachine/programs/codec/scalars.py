@@ -8,7 +8,7 @@ from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from types import NoneType
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.programs import durations
@@ -67,12 +67,15 @@ class ScalarType(WireType):
     kind: ClassVar[type]
     parse_cost: ClassVar[int] = _PARSE_COST
 
+    @override
     def owns(self, value: Value) -> bool:
         return type(value) is self.kind
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         return type(value) is self.kind
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is self.kind:
             meter.spend(_READ_COST)
@@ -113,6 +116,7 @@ class ScalarType(WireType):
 class FieldType(ScalarType):
     """A type whose values are what one field of a VariableValue holds. Most of them need no document."""
 
+    @override
     def encode(self, value: Value, meter: Meter) -> VariableValue:
         kind = type(value)
         if kind is not self.kind or (kind is str and len(value) > _SHORT_MAX) or not (message := plain_message(value)):
@@ -142,13 +146,16 @@ class FieldType(ScalarType):
 class PlainType(ScalarType):
     """A type whose values are their own documents."""
 
+    @override
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(6)
         return value
 
+    @override
     def convert(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
         raise self.misfit(document, meter)
 
+    @override
     def parse(self, text: str) -> Value:
         raise ValueError
 
@@ -164,6 +171,7 @@ class BoolType(PlainType, FieldType):
 class StrType(PlainType, FieldType):
     name, kind = "str", str
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is not str:
             if type(document) is not RunIdDocument:
@@ -172,6 +180,7 @@ class StrType(PlainType, FieldType):
         meter.spend_text(len(document))
         return document
 
+    @override
     def dump(self, value: str, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(5 + len(value) // 4)
         return value
@@ -180,9 +189,11 @@ class StrType(PlainType, FieldType):
 class IntType(FieldType):
     name, kind = "int", int
 
+    @override
     def owns(self, value: Value) -> bool:
         return type(value) is int or type(value) is bool
 
+    @override
     def dump(self, value: int, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(8)
         if INT_MIN <= value <= INT_MAX:
@@ -192,12 +203,14 @@ class IntType(FieldType):
         meter.spend(_PARSE_COST)
         return {"$int": str(value)}
 
+    @override
     def convert(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
         if type(document) is float and document.is_integer() and version.WHOLE_FLOATS.is_in(meter.language):
             if abs(document) < 2**53:  # A larger one may have been rounded.
                 return int(document)
         return self.from_text(escaped(document, "$int"), meter, document)
 
+    @override
     def parse(self, text: str) -> int:
         return checked_int(int(_matching(_INTEGER, text)))
 
@@ -205,16 +218,19 @@ class IntType(FieldType):
 class FloatType(FieldType):
     name, kind = "float", float
 
+    @override
     def dump(self, value: float, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(14 if 1e-3 <= abs(value) < 1e7 else 36)
         # JSON has no NaN or infinity.
         return value if dialect in NATIVE or math.isfinite(value) else {"$float": repr(value)}
 
+    @override
     def convert(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
         if type(document) is int:
             return float(document)
         return self.from_text(escaped(document, "$float") or escaped(document, "$int"), meter, document)
 
+    @override
     def parse(self, text: str) -> float:
         return float(_matching(_DECIMAL, text))
 
@@ -222,11 +238,13 @@ class FloatType(FieldType):
 class BytesType(ScalarType):
     name, kind = "bytes", bytes
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         if type(document) is bytes:
             meter.spend_text(len(document))
         return super().read(document, meter, dialect, tolerance)
 
+    @override
     def dump(self, value: bytes, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(16 + len(value) // 3)
         if dialect in NATIVE:
@@ -238,6 +256,7 @@ class BytesType(ScalarType):
         except UnicodeDecodeError:
             return {"$bytes": base64.b64encode(value).decode()}
 
+    @override
     def convert(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
         text = document if type(document) is str and dialect not in NATIVE else escaped(document, "$bytes")
         if text is None:
@@ -246,6 +265,7 @@ class BytesType(ScalarType):
         # pydantic writes bytes as UTF-8 text. Only an unescaped string can have come from it.
         return text.encode() if text is document and dialect == PYDANTIC else self.parse(text)
 
+    @override
     def parse(self, text: str) -> bytes:
         if len(text) % 4:
             raise ValueError
@@ -255,6 +275,7 @@ class BytesType(ScalarType):
 class TextualType(ScalarType):
     """A type whose documents are the `str` of its values."""
 
+    @override
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(24)
         return str(value)
@@ -263,10 +284,12 @@ class TextualType(ScalarType):
 class DecimalType(TextualType):
     name, kind = "Decimal", Decimal
 
+    @override
     def convert(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
         is_number = type(document) in (int, float)
         return self.from_text(str(document) if is_number else escaped(document, "$int") or document, meter)
 
+    @override
     def parse(self, text: str) -> Decimal:
         return checked_decimal(Decimal(_matching(_DECIMAL, text)))
 
@@ -274,6 +297,7 @@ class DecimalType(TextualType):
 class UuidType(TextualType):
     name, kind = "UUID", Uuid
 
+    @override
     def parse(self, text: str) -> Uuid:
         return Uuid(int(_matching(_UUID, text).replace("-", ""), 16))
 
@@ -281,6 +305,7 @@ class UuidType(TextualType):
 class DateType(TextualType):
     name, kind = "date", date
 
+    @override
     def parse(self, text: str) -> date:
         return times.parse_date(text)
 
@@ -288,10 +313,12 @@ class DateType(TextualType):
 class TimeType(ScalarType):
     name, kind, parse_cost = "time", time, 2 * _PARSE_COST
 
+    @override
     def dump(self, value: time, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(30)
         return times.with_tags(times.clock_text(value, dialect in LIBRARY), value, meter)
 
+    @override
     def parse(self, text: str) -> time:
         return times.parse_time(text)
 
@@ -299,9 +326,11 @@ class TimeType(ScalarType):
 class DatetimeType(ScalarType):
     name, kind, parse_cost = "datetime", datetime, 2 * _PARSE_COST
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         return meter.with_fold(super().read(document, meter, dialect, tolerance))
 
+    @override
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(80 if dialect in NATIVE else 40)
         if value.tzinfo is None and dialect not in LIBRARY:
@@ -309,9 +338,11 @@ class DatetimeType(ScalarType):
         document = value if dialect in NATIVE else times.clock_text(value, dialect in LIBRARY)
         return times.with_tags(document, value, meter)
 
+    @override
     def is_canonical(self, document: Document, value: Value, meter: Meter, dialect: Dialect) -> bool:
         return bool(document[10:11] == "T")
 
+    @override
     def parse(self, text: str) -> datetime:
         return times.parse_datetime(text)
 
@@ -319,6 +350,7 @@ class DatetimeType(ScalarType):
 class TimedeltaType(ScalarType):
     name, kind = "timedelta", timedelta
 
+    @override
     def dump(self, value: timedelta, meter: Meter, dialect: Dialect) -> Document:
         meter.spend(50)
         if dialect in LIBRARY:
@@ -330,12 +362,14 @@ class TimedeltaType(ScalarType):
             raise value_error("a DOUBLE cannot hold the microseconds of so long a timedelta; round it")
         return {"$duration": durations.duration_text(value, False)}
 
+    @override
     def convert(self, document: Document, meter: Meter, dialect: Dialect) -> Value:
         if type(document) in (int, float):
             return timedelta(seconds=document)
         meter.spend(_PARSE_COST)
         return self.from_text(escaped(document, "$duration") or document, meter)
 
+    @override
     def parse(self, text: str) -> timedelta:
         return durations.parse_duration(text)
 

@@ -17,7 +17,7 @@ from decimal import Decimal
 from functools import cache, cached_property, partial
 from hashlib import blake2b
 from itertools import cycle
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.codec import bounds, patterns
@@ -114,10 +114,12 @@ class _ScalarShape(PartShape):
         super().__init__(pattern)
         self._read, self._cost = read, cost
 
+    @override
     def value(self, document: Document, meter: Meter) -> Value:
         meter.fuel -= self._cost if version.LOWER_FUEL.is_in(meter.language) else _SCALAR_COST
         return self._read(document.document if type(document) is Tagged else document)
 
+    @override
     def admits(self, document: Document) -> bool:
         """A dict that was sent for a record has the classes of its items, which the record's type overrules."""
         return type(document) is not Tagged or bool(_only_class(document))
@@ -130,9 +132,11 @@ class _OptionalShape(PartShape):
         if test := inner.test:
             self.test = lambda document: document is None or test(document)
 
+    @override
     def value(self, document: Document, meter: Meter) -> Value:
         return None if document is None else self.inner.value(document, meter)
 
+    @override
     def admits(self, document: Document) -> bool:
         return document is None or (bare(document) is not None and self.inner.admits(document))
 
@@ -143,9 +147,11 @@ class _BoundedShape(PartShape):
         self._inner, self.depth = inner, inner.depth + 1
         self.test = test if (others := inner.test) is None else lambda document: test(document) and others(document)
 
+    @override
     def value(self, document: Document, meter: Meter) -> Value:
         return self._inner.value(document, meter)
 
+    @override
     def admits(self, document: Document) -> bool:
         return self._inner.admits(document)
 
@@ -158,6 +164,7 @@ class _AnyShape(PartShape):
         self.container = container
         """Returns the shape of a list for True, and that of a dict for False."""
 
+    @override
     def value(self, document: Document, meter: Meter) -> Value:
         kind = type(document)
         if kind is Tagged:
@@ -183,6 +190,7 @@ class _AnyShape(PartShape):
         variant = shape.variants.get(_only_class(document))
         return _MISTAGGED if variant is None else variant.packed(Packed(variant, meter, None, document))
 
+    @override
     def admits(self, document: Document) -> bool:
         return True
 
@@ -222,6 +230,7 @@ class ContainerShape(PartShape):
             variant.name = f"{digest} {dialect}:{name} {described}"
         return found
 
+    @override
     def value(self, document: Document, meter: Meter) -> Value:
         shape = self.variants[document.detail] if type(document) is Tagged else self
         return shape.packed(Packed(shape, meter, None, document))
@@ -288,11 +297,13 @@ def _lazily(meter: Meter, count: int, item: Callable[[int], Value]) -> PagedList
 class _SequenceShape(ContainerShape):
     """It has the shape of each position, or one for all."""
 
+    @override
     def admits(self, document: Document) -> bool:
         if type(document) is Tagged and _only_class(document) not in self.variants:
             return False
         return all(part.admits(item) for part, item in zip(cycle(self._parts), bare(document), strict=False))
 
+    @override
     def open(self, value: Sequence | AnySet, packed: Packed) -> None:
         items, parts, meter = bare(packed.document), self._parts, packed.meter
         if isinstance(value, AnySet):
@@ -313,11 +324,13 @@ class _DictShape(ContainerShape):
         self._item = item
         self._type = of
 
+    @override
     def admits(self, document: Document) -> bool:
         if type(document) is Tagged:
             return False
         return all(self._fields.get(key, self._item).admits(_item_in(entry)) for key, entry in document.items())
 
+    @override
     def open(self, value: Dict, packed: Packed) -> None:
         document, meter = bare(packed.document), packed.meter
         keys = names = list(document)
@@ -395,6 +408,7 @@ class _RecordShape(ContainerShape):
         ]
         self.test = bounds.of_parts((key, shape.test) for _, key, shape in self._fields)
 
+    @override
     def packed(self, packed: Packed) -> Value:
         if not isinstance(self._cls, RecordClass):
             return Expired("an object whose class was removed")
@@ -402,11 +416,13 @@ class _RecordShape(ContainerShape):
         record.cls = self._cls
         return record
 
+    @override
     def admits(self, document: Document) -> bool:
         return type(document) is not Tagged and all(
             shape.admits(as_set(document[key])) for _, key, shape in self._fields
         )
 
+    @override
     def open(self, value: Record, packed: Packed) -> None:
         document, meter = packed.document, packed.meter
         meter.spend(2 * len(self._fields))

@@ -1,7 +1,7 @@
 """The types that do not describe their values: `any`, and those whose values programs can only pass on."""
 
 from datetime import datetime
-from typing import Final
+from typing import Final, override
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
@@ -47,6 +47,7 @@ class OpaqueType(WireType):
         super().__init__(untyped)
         self.name, self.carrier = name, carrier
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         document, tags = split(document, meter)
         is_plain = document is not None and type(document) is not dict
@@ -63,12 +64,15 @@ class OpaqueType(WireType):
         text = compact(self.carrier.write(carried, meter, JSON), meter)
         return Opaque(meter, self.name, f"{text}\n{compact(tags, meter)}" if tags else text)
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         return self.name == (loaded(value.name) if type(value) is Opaque else "deque" if type(value) is Deque else None)
 
+    @override
     def owns(self, value: Value) -> bool:
         return type(value) is Opaque
 
+    @override
     def dump(self, value: Opaque | None, meter: Meter, dialect: Dialect) -> Document:
         meter.enter()
         text, _, tags = ("" if value is None else loaded(value.text)).partition("\n")
@@ -81,6 +85,7 @@ class OpaqueType(WireType):
 class RunIdType(OpaqueType):
     """A WfRunId. Its carrier is `str`."""
 
+    @override
     def dump(self, value: Opaque | None, meter: Meter, dialect: Dialect) -> Document:
         text = bare(super().dump(value, meter, dialect))
         return RunIdDocument(text) if dialect in NATIVE else text
@@ -111,6 +116,7 @@ class AnyType(WireType):
         }
         self._tags = {scalar.kind: name for name, scalar in self.scalars.items() if name not in _JSON_SCALARS}
 
+    @override
     def read(self, document: Document, meter: Meter, dialect: Dialect, tolerance: Tolerance) -> Value:
         meter.spend(1)
         kind = type(document)
@@ -126,21 +132,26 @@ class AnyType(WireType):
                         return number
         return self._by_document[kind].read(document, meter, dialect, tolerance)
 
+    @override
     def owns(self, value: Value) -> bool:
         return True
 
+    @override
     def fits(self, value: Value, meter: Meter) -> bool:
         if type(value) is Dict:
             return all(type(key) is str for key in value.keys(meter)) and self._dict.fits(value, meter)
         return value is None or type(value) in (bool, int, float, str) or self._list.fits(value, meter)
 
+    @override
     def source_of(self, value: Packable, dialect: Dialect) -> Packed | None:
         return self._type_of(value).source_of(value, dialect)
 
+    @override
     def encode(self, value: Value, meter: Meter) -> VariableValue:
         _require_class(value, meter)  # A packed record is not written again.
         return super().encode(value, meter)
 
+    @override
     def write(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         _require_class(value, meter)
         document = self._write(value, meter, dialect)
@@ -170,6 +181,7 @@ class AnyType(WireType):
             dialect = JSON
         return (self._by_class.get(kind) or self._type_of(value)).dump(value, meter, dialect)
 
+    @override
     def dump(self, value: Value, meter: Meter, dialect: Dialect) -> Document:
         return self.write(value, meter, dialect)
 

@@ -2,7 +2,7 @@
 
 import json
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, override
 
 from konik.statemachine.programs.documents import nesting
 from konik.statemachine.programs.errors import raised, unsupported, value_error
@@ -104,6 +104,7 @@ class _Writer:
 
 
 class _ModelWriter(_Writer):
+    @override
     def write(self, original: Value, enclosing: tuple[Value, ...], depth: int) -> None:
         if type(original) is float and "e" in repr(original):  # pydantic spells exponents in its own way.
             raise unsupported("model_dump_json of a float below 0.0001 or from 1e16")

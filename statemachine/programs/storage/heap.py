@@ -10,7 +10,7 @@ from datetime import date
 from decimal import Decimal
 from functools import partial
 from operator import attrgetter, is_
-from typing import Any, Final
+from typing import Any, Final, override
 
 from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.errors import Error
@@ -103,9 +103,11 @@ class _Identity:
     def __init__(self, value: object) -> None:
         self.value = value
 
+    @override
     def __hash__(self) -> int:
         return object.__hash__(self.value)
 
+    @override
     def __eq__(self, other: object) -> bool:
         return isinstance(other, _Identity) and other.value is self.value
 

@@ -2,7 +2,7 @@
 
 import collections.abc
 from collections.abc import Callable, Iterable
-from typing import Final
+from typing import Final, override
 
 from konik.statemachine.programs.errors import raised, unsupported, value_error
 from konik.statemachine.programs.meter import OBJECT_COST, Meter, check_size
@@ -40,6 +40,7 @@ class Cursor(Iterator):
         self.position = position
         self.step = step
 
+    @override
     def advance(self, meter: Meter) -> Value:
         meter.spend(4)
         source, position = self.source, self.position
@@ -63,6 +64,7 @@ class DequeCursor(Cursor):
         super().__init__(meter, source, position, step)
         self.version = source.version
 
+    @override
     def advance(self, meter: Meter) -> Value:
         source = self.source
         if source.version != self.version and self.position >= 0:  # CPython's reverse iterator ends first.
@@ -84,6 +86,7 @@ class TableCursor(Iterator):
         self.position, self.step = (len(table.entries) - 2, -2) if backwards else (table.first_position(meter), 2)
         self.size, self.version = len(table), table.version
 
+    @override
     def advance(self, meter: Meter) -> Value:
         table = self.table
         if table is None:
@@ -117,6 +120,7 @@ class Enumerate(Iterator):
         self.inner = inner
         self.count = count
 
+    @override
     def advance(self, meter: Meter) -> Value:
         meter.enter()
         item = self.inner.advance(meter)
@@ -139,6 +143,7 @@ class Repeat(Iterator):
         self.item = item
         self.left = left
 
+    @override
     def advance(self, meter: Meter) -> Value:
         meter.spend(4)
         if self.left is not None:
@@ -158,6 +163,7 @@ class Zip(Iterator):
         self.inners = Tuple(meter, inners)
         self.strict = strict
 
+    @override
     def advance(self, meter: Meter) -> Value:
         meter.spend(2 + len(self.inners))
         meter.enter()
@@ -194,6 +200,7 @@ class Lazy(Iterator):
         self._frames = frames
         self._running = False
 
+    @override
     def advance(self, meter: Meter) -> Value:
         if self._running:
             raise value_error("generator already executing")

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from types import NoneType
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.errors import Error, Raised, type_error, unsupported
@@ -50,6 +50,7 @@ DECIMAL_CONTEXT: Final = decimal.Context(
 class Uuid:
     number: int
 
+    @override
     def __str__(self) -> str:
         digits = f"{self.number:032x}"
         return f"{digits[:8]}-{digits[8:12]}-{digits[12:16]}-{digits[16:20]}-{digits[20:]}"
@@ -66,15 +67,19 @@ class Zone(tzinfo):
     offset: timedelta | None
     """None for a zone without a datetime, unless its offset never changes."""
 
+    @override
     def __repr__(self) -> str:
         return f"zoneinfo.ZoneInfo(key={self.key!r})"
 
+    @override
     def utcoffset(self, moment: datetime | None) -> timedelta | None:
         return self.offset
 
+    @override
     def dst(self, moment: datetime | None) -> None:
         return None
 
+    @override
     def tzname(self, moment: datetime | None) -> str:
         raise unsupported(f"the abbreviation of the time zone {self.key}")
 
@@ -126,6 +131,7 @@ class Sequence(Packable):
         self.address, self.packed = 0, None
         self.items: list[Value] | PagedList = items
 
+    @override
     def content(self) -> list[Value] | PagedList:
         return self.items
 
@@ -202,6 +208,7 @@ class Record(Packable):
         if is_model and version.UNSET_FIELDS.is_in(meter.language):
             self.unset = self.unset.union(names)
 
+    @override
     def content(self) -> dict[str, Value]:
         return self.fields
 

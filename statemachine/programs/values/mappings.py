@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from hashlib import blake2b
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.errors import type_error, unsupported
@@ -55,6 +55,7 @@ class HashTable(Packable):
     def __len__(self) -> int:
         return len(self.index)
 
+    @override
     def content(self) -> list[Value] | PagedList:
         return self.entries
 

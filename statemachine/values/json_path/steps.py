@@ -6,7 +6,7 @@ A step never raises for a document of the wrong shape. It returns None, and the 
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, override
 
 from konik.statemachine.limits import JSON_PATH_VISITS_MAX
 from konik.statemachine.values.errors import EvaluationError
@@ -71,10 +71,12 @@ class Name(PathStep):
     name: str
     definite = True
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         content = at.content
         return [JsonPlace(content, self.name)] if isinstance(content, dict) and self.name in content else None
 
+    @override
     def targets(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         content = at.content
         return [JsonPlace(content, self.name)] if isinstance(content, dict) else None
@@ -87,6 +89,7 @@ class Names(PathStep):
     names: tuple[str, ...]
     definite: bool
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         content = at.content
         if not isinstance(content, dict):
@@ -96,6 +99,7 @@ class Names(PathStep):
             return [JsonPlace([{name: content[name] for name in self.names if name in content}], 0)]
         return [JsonPlace(content, name) for name in self.names if name in content]
 
+    @override
     def targets(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         content = at.content
         visit.spend(len(self.names))
@@ -109,12 +113,14 @@ class Element(PathStep):
     index: int
     definite = True
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         content = at.content
         if not isinstance(content, list) or not -len(content) <= self.index < len(content):
             return None
         return [JsonPlace(content, self.index)]
 
+    @override
     def targets(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         return None if self.index < 0 else self.select(at, visit)
 
@@ -123,6 +129,7 @@ class Element(PathStep):
 class OptionalElement(Element):
     """An index in a path that yields a list. If the index is out of range, that list is empty instead of missing."""
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         return Elements((self.index,)).select(at, visit)
 
@@ -133,6 +140,7 @@ class Elements(PathStep):
 
     indexes: tuple[int, ...]
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         content = at.content
         if not isinstance(content, list):
@@ -148,6 +156,7 @@ class Slice(PathStep):
     start: int | None
     stop: int | None
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         content = at.content
         if not isinstance(content, list):
@@ -164,6 +173,7 @@ class MixedSlice(PathStep):
     start: int
     stop: int
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         content = at.content
         if not isinstance(content, list):
@@ -178,6 +188,7 @@ class MixedSlice(PathStep):
 class Everything(PathStep):
     """`.*`, `[*]`: all children. A scalar has none, which does not count as a miss."""
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         return list(children(at, visit))
 
@@ -192,6 +203,7 @@ class Filter(PathStep):
 
     condition: Condition
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         match at.content:
             case list():
@@ -208,6 +220,7 @@ class DeepFilter(PathStep):
 
     condition: Condition
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         return [at] if isinstance(at.content, dict) and self.condition.is_true(at, visit) else None
 
@@ -218,6 +231,7 @@ class Descend(PathStep):
 
     step: PathStep
 
+    @override
     def select(self, at: JsonPlace, visit: Visit) -> list[JsonPlace] | None:
         return [found for place in containers(at, visit) for found in self.step.select(place, visit) or ()]
 

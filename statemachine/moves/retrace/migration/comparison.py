@@ -1,7 +1,7 @@
 """Retraces a run's own version and another one together, and collects where they differ."""
 
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import NamedTuple, override
 
 from konik.api.pb.enums_pb2 import COMPLETED, ERROR
 from konik.api.pb.repairs_pb2 import Finding
@@ -49,6 +49,7 @@ class VersionComparison(Pass):
         for finding in found:
             self.add(finding)
 
+    @override
     def on_record(self, record: PastStep) -> None:
         thread = record.thread
         own, new = self.own.cursor(thread), self.new.cursor(thread)
@@ -146,6 +147,7 @@ class VersionComparison(Pass):
             if open_steps.is_open(record):
                 self.add_all(open_steps.compare(record, self.own, self.new, self.progress.findings))
 
+    @override
     def on_repair(self, repair: KeptRepair) -> None:
         super().on_repair(repair)
         if repair.name:
@@ -154,6 +156,7 @@ class VersionComparison(Pass):
                 self.add_all(readers.compare(self.own, self.new, repair.name))
         self._compare_conditions(self.new.cursors, self.own.host.ms)
 
+    @override
     def on_end(self, thread: ThreadRun) -> None:
         self.compare_times(thread)
         try:

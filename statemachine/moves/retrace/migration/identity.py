@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
+from typing import override
 
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.api.pb.ids_pb2 import ExternalEventId
@@ -42,6 +43,7 @@ class IdentityComparison(VersionComparison):
         if self.progress.HasField("new_seed"):
             self.new.host.seeds.append(self.progress.new_seed)
 
+    @override
     def on_record(self, record: PastStep) -> None:
         thread = record.thread
         if thread.type == INTERRUPT and record.position == 1 and all(each.cursor(thread) for each in self.tracers):
@@ -56,6 +58,7 @@ class IdentityComparison(VersionComparison):
                 draws.first, draws.checksum = draws.first or number, (draws.checksum + number**3) % 2**64
             tracer.session.drawn.clear()
 
+    @override
     def on_repair(self, repair: KeptRepair) -> None:
         super().on_repair(repair)
         self.progress.is_rewound |= not repair.name

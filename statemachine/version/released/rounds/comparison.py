@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, override
 from weakref import WeakKeyDictionary
 
 from konik.api.pb.internal_pb2 import SwitchOrigin
@@ -47,12 +47,15 @@ def of_run(origin: SwitchOrigin, old: Plan, new: Plan) -> LoopComparison:
 class _ReleasedPlanner(SwitchPlanner):
     _variables = ReleasedVariables
 
+    @override
     def _match(self, olds: list[Loop], news: list[Loop]) -> LoopMatching:
         return LoopMatching(olds, news, lambda loop: (loop.source, loop.source.partition(" in ")[0]))
 
+    @override
     def _check_pair(self, old: Loop, new: Loop, matching: LoopMatching) -> Iterator[Remark]:
         return step_pairs.broken(old, new, partial(_may_settle, new), _later_rounds)
 
+    @override
     def _paired_edits(
         self, names: Variables, pairs: dict[Loop, Loop], transfer: HeapTransfer
     ) -> tuple[list[Remark], dict[str, Override]]:

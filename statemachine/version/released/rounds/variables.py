@@ -1,6 +1,7 @@
 """The variables of a switch, with the guesses about their meanings."""
 
 from functools import cached_property
+from typing import override
 
 from konik.statemachine.moves.analysis.rounds import event_keys, steps
 from konik.statemachine.moves.analysis.rounds.carry import Remark
@@ -18,6 +19,7 @@ class ReleasedVariables(Variables):
     def _meanings(self) -> GuessedMeanings:
         return GuessedMeanings(self.before, self.after)
 
+    @override
     def _check_meanings(self, constants: list[str], pairs: dict[Loop, Loop]) -> None:
         leftovers = Leftovers(self.before, self.after, self.changed)
         for name in filter(self.sources.__contains__, self.new.variables):
@@ -39,6 +41,7 @@ class ReleasedVariables(Variables):
         for loop in filter(pairs.__contains__, (*self.old.enclosing, self.old)):
             self.remarks += leftovers.in_module_constants(loop, pairs[loop])
 
+    @override
     def _find_resets(self) -> None:
         pinned = self.old.version.pinned
         self.obstacles += self.losses_if_set(pinned)
@@ -47,6 +50,7 @@ class ReleasedVariables(Variables):
             if source in pinned:
                 self.remarks += self.bypasses_if_set(source, heir, self.computed)
 
+    @override
     def _check_items(self, old: Loop, new: Loop, names: list[tuple[str, str]]) -> list[Remark] | None:
         has_same_names = all(plain_name(a) in (plain_name(b), "_") or plain_name(b) == "_" for a, b in names)
         has_same_code = (
@@ -56,6 +60,7 @@ class ReleasedVariables(Variables):
             return [each for source, name in names for each in self._meanings.of_edited_value(source, name)]
         return None
 
+    @override
     def _had_whole_deadline(self) -> bool:
         version, deadlines = self.old.version, self.old.deadlines
         line = version.lines.get(self.before[deadlines[0]].place, "") if deadlines else ""

@@ -1,6 +1,6 @@
 """The names that a graph node reads, assigns and mutates."""
 
-from typing import Any
+from typing import Any, override
 
 from konik.api.pb.wf_spec_pb2 import Node
 from konik.statemachine.plan.conditions import _MUTATORS, Conditions, _Effects
@@ -8,6 +8,7 @@ from konik.statemachine.version.released.untyped.lists import as_lists, lists_in
 
 
 class UntypedConditions(Conditions):
+    @override
     def _analyse(self, node: Node) -> _Effects:
         programs, seen = list(programs_of(node)), set[str]()
         for code in programs:  # The loop appends the functions.

@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterable
 from itertools import zip_longest
-from typing import Any
+from typing import Any, override
 
 from konik.api.programs import tree
 from konik.api.programs.walker import Code
@@ -15,12 +15,14 @@ from konik.statemachine.version.released.untyped.search import UntypedSearch
 class UntypedDataflow(Dataflow):
     search = UntypedSearch()
 
+    @override
     def omissions(self, node_name: str, name: str) -> tuple[bool, bool]:
         origins = self.origins(node_name, name)
         has_call = any('["function",' in each for each in origins)
         has_parts = any(each.count('["temporary", ""]') > 1 for each in origins)
         return has_call, has_parts
 
+    @override
     def anonymous(self, code: Any) -> Any:
         match code:
             case tree.Node():
@@ -33,15 +35,19 @@ class UntypedDataflow(Dataflow):
                 return {key: self.anonymous(part) for key, part in code.items()}
         return code
 
+    @override
     def _next_of(self, iterator: tree.Expression) -> Code:
         return ["next", iterator]
 
+    @override
     def _assignment(self, target: tree.Assignable, value: Code) -> _Point:
         return super()._assignment(as_lists(target), value)
 
+    @override
     def _summary(self, code: Code) -> _Point:
         return super()._summary(as_lists(code))
 
+    @override
     def _scan(self, code: Any, point: _Point) -> None:
         match code:
             case ["var", str(name)]:
@@ -63,6 +69,7 @@ class UntypedDataflow(Dataflow):
                         part, _Point(point.reads, set(), point.writes) if self._is_dead_end(part, following) else point
                     )
 
+    @override
     def _is_dead_end(self, statement: Any, following: Any) -> bool:
         match statement, following:
             case (["log", *_], _) | (["assign", _, ["tuple", *_]], ["try", [["log", _, ["binary", "%", *_]]], *_]):
@@ -73,6 +80,7 @@ class UntypedDataflow(Dataflow):
                 return False
         return not any(part[:1] in (["let"], ["method"], ["function"]) for part in lists_in(statement))
 
+    @override
     def _scan_target(self, target: Any, value: Any, point: _Point) -> None:
         names, pending = [], [target]
         while pending:

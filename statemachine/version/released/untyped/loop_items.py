@@ -1,7 +1,7 @@
 """The items of loops. Each list costs a unit of fuel."""
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, override
 
 from konik.api.programs import tree
 from konik.api.programs.walker import Code
@@ -11,6 +11,7 @@ from konik.statemachine.version.released.untyped.lists import lists_in
 
 
 class UntypedLoopItems(LoopItems):
+    @override
     def _parts(self, code: Code) -> Iterator[tree.Node]:
         return iter([code]) if isinstance(code, tree.Var) else map(_as_node, lists_in(code))
 

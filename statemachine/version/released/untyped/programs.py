@@ -1,7 +1,7 @@
 """The analyses of a plan that is cached before `TYPED_ANALYSES` is active."""
 
 import re
-from typing import Any, Final
+from typing import Any, Final, override
 
 from konik.api.programs.walker import Code
 from konik.statemachine.plan.batch_uses import BatchUses
@@ -24,11 +24,13 @@ _HANDOVER: Final = re.compile(
 
 
 class UntypedClauses(Clauses):
+    @override
     def registers_undo(self, node: str) -> bool:
         return _UNDO.search(self._nodes[node].nop.program) is not None
 
 
 class UntypedUsages(Usages):
+    @override
     def _split(self, statement: Code) -> tuple[list[str], Code]:
         names = names_in([lists := as_lists(statement)])
         for part in lists_in(lists):
@@ -40,6 +42,7 @@ class UntypedUsages(Usages):
 class UntypedBatchUses(BatchUses):
     search = UntypedSearch()
 
+    @override
     def _carries(self, code: Code, carriers: frozenset[str]) -> bool:
         return _carries(as_lists(code), carriers)
 
@@ -53,6 +56,7 @@ class UntypedPrograms(Programs):
     _flows_class = UntypedValueFlows
     _usages_class = UntypedUsages
 
+    @override
     def _cut_handover(self, text: str) -> str:
         return _HANDOVER.sub("", text or "[]")
 

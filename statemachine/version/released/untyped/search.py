@@ -1,7 +1,7 @@
 """The searches that several analyses share."""
 
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, override
 
 from konik.api.programs import tree
 from konik.api.programs.serialization import stored
@@ -11,6 +11,7 @@ from konik.statemachine.version.released.untyped.lists import as_lists
 
 
 class UntypedSearch(CodeSearch):
+    @override
     def walk(self, code: Code) -> Iterator[tree.Node]:
         """Yields the nodes from right to left, and a node for each list that looks like one."""
         pending: list[Any] = [code]
@@ -26,6 +27,7 @@ class UntypedSearch(CodeSearch):
             elif isinstance(part, dict):
                 pending += part.values()
 
+    @override
     def renamed(self, code: Code, rename: Callable[[str], str]) -> Code:
         def visit(part: Any) -> Code:
             match part:

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, override
 
 from konik.api.programs import tree
 from konik.api.programs.walker import Code
@@ -11,12 +11,15 @@ from konik.statemachine.version.released.untyped.lists import as_lists, lists_in
 
 
 class UntypedValueFlows(ValueFlows):
+    @override
     def _parsed(self, text: str, parse: Callable[[str], Code]) -> Any:
         return json.loads(text or "[]")
 
+    @override
     def _parts_of(self, function: tree.FunctionDefinition) -> Iterable[Code]:
         return lists_in(as_lists(function))
 
+    @override
     def _read(self, code: Any, contents: dict[str, _Parts]) -> _Parts:
         if (node := _as_node(code)) is not None:
             return super()._read(node, contents)
@@ -43,6 +46,7 @@ class UntypedValueFlows(ValueFlows):
         self._spend(1 + len(found))
         return found
 
+    @override
     def _may_draw(self, code: Any) -> bool:
         match code:
             case ["call", str(name), *_]:
@@ -53,6 +57,7 @@ class UntypedValueFlows(ValueFlows):
                 return any(id.endswith(f".{name}") for id in self._drawing)
         return False
 
+    @override
     def _assign(self, target: Any, parts: _Parts, contents: dict[str, _Parts], is_added: bool = False) -> None:
         match target:
             case ["unpack" | "star", *targets]:

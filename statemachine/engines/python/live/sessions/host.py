@@ -1,6 +1,7 @@
 """A WfRun as its programs see it: the heap, the owners of names, and the time."""
 
 from functools import cached_property
+from typing import override
 
 from konik.api.pb.node_run_pb2 import Failure, NodeRun
 from konik.api.pb.user_task_pb2 import UserTaskRun
@@ -109,19 +110,23 @@ class RunHost(ReadOnlyHost):
         self._threads: dict[int, ThreadRun] = {}
         """The threads that `owner` has looked up. Each name of a branch needs the same ones."""
 
+    @override
     def get(self, key: bytes) -> bytes | None:
         if self.read is not None:
             self.read[key] = None
         return self._reader.txn.get(self._heap + key)
 
+    @override
     def put(self, key: bytes, value: bytes) -> None:
         self.written.append(key)
         self._reader.txn.put(self._heap + key, value)
 
+    @override
     def delete(self, key: bytes) -> None:
         self.written.append(key)
         self._reader.txn.delete(self._heap + key)
 
+    @override
     def owner(self, thread: int, name: str) -> int:
         if thread == 0:
             return 0
@@ -135,36 +140,46 @@ class RunHost(ReadOnlyHost):
                 return thread
             number = known[number].parent_thread_id
 
+    @override
     def output(self, thread: int) -> VariableValue | None:
         return self.step_output
 
+    @override
     def is_result(self, thread: int) -> bool:
         step = self._run.find_node_run(thread, self._run.thread(thread).current_node_position)
         return step is not None and traits_of(step).has_result
 
+    @override
     def task_guid(self, thread: int) -> str:
         step = self._run.find_node_run(thread, self._run.thread(thread).current_node_position)
         return "" if step is None else step.task.task_run_id.task_guid
 
+    @override
     def caught(self, thread: int) -> Failure | None:
         return self.failure
 
+    @override
     def index(self, thread: int) -> int:
         return self._run.thread(thread).group_index
 
+    @override
     def now_ms(self) -> int:
         self.is_volatile = True
         return self._reader.now_ms - self.waited_ms
 
+    @override
     def run_id(self) -> str:
         return keys.wf_run_text(self._run.wf_run.id)
 
+    @override
     def started_by(self) -> str:
         return self._run.wf_run.started_by
 
+    @override
     def is_default(self, name: str, value: VariableValue) -> bool:
         return self._run.plan.programs.is_default(name, value)
 
+    @override
     def form(self) -> UserTaskRun | None:
         if (step := self._last_step()) is None or not step.user_task.HasField("user_task_run_id"):
             return None
@@ -173,6 +188,7 @@ class RunHost(ReadOnlyHost):
     def _last_step(self) -> NodeRun | None:
         return self._run.find_node_run(self._thread, self._run.thread(self._thread).current_node_position)
 
+    @override
     def seed(self, draw: int) -> bytes:
         self.is_volatile = True
         return self._seed

@@ -3,7 +3,7 @@
 import decimal
 import json
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, override
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
@@ -36,9 +36,11 @@ class GivenInputs(ReadOnlyHost):
         super().__init__(context, b"")
         self._given = given
 
+    @override
     def get(self, key: bytes) -> bytes | None:
         return None
 
+    @override
     def variable(self, thread: int, name: str) -> VariableValue | None:
         return self._given.get(name)
 
