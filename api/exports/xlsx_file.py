@@ -5,7 +5,7 @@ from datetime import date, datetime
 from decimal import Decimal
 from functools import cache
 from pathlib import Path
-from typing import IO, Final, override
+from typing import IO, Final, assert_never, override
 
 lazy from xlsxwriter import Workbook
 
@@ -80,6 +80,8 @@ class XlsxFile:
                 self._sheet.write_datetime(row, column, value, self._format(f"yyyy-mm-dd hh:mm:ss{zone}"))
             case date():
                 self._sheet.write_datetime(row, column, value, self._format("yyyy-mm-dd"))
+            case _:
+                assert_never(value)
 
     def _write_text(self, row: int, column: int, text: str, subject: str) -> None:
         if len(text.encode("utf-16-le")) > 2 * CELL_UNITS_MAX:

@@ -29,7 +29,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Protocol
+from typing import Protocol, assert_never
 
 from konik.cluster.consensus.disk import Installation, Snapshot, Snapshots
 from konik.cluster.consensus.network import (
@@ -128,6 +128,8 @@ class SnapshotTransfers:
             case SnapshotWithdrawn():
                 if self._incoming_of(peer, frame.transfer):
                     self._abandon()
+            case _:
+                assert_never(frame)
 
     def on_connection_reset(self, peer: str) -> None:
         """Resume the transfer to `peer`, whose connection was lost or replaced with the frames in flight."""

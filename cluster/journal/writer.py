@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 from queue import Empty, SimpleQueue
-from typing import NamedTuple
+from typing import NamedTuple, assert_never
 
 import lmdb
 from prometheus_client import Histogram
@@ -270,6 +270,8 @@ class Writer:
                         size += sum(len(entry.data) for entry in operation.entries)
                     case PutRecord(key, content):
                         transaction.put(key, seal(key, content))
+                    case _:
+                        assert_never(operation)
             extent = layout.cut(transaction, extent, self._cut_to, self._limits.cut_entries_max)
             if not operations:  # LMDB skips a transaction that changes nothing, and `_free_pages` needs it
                 transaction.put(CUT, seal(CUT, entry_key(extent.first)))

@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable
 from enum import StrEnum
-from typing import Annotated, Any, override
+from typing import Annotated, Any, assert_never, override
 
 import typer
 from google.protobuf.json_format import MessageToDict
@@ -115,6 +115,8 @@ def print_one(output: Format, found: dict[str, Any], table: Callable[[], Rendera
             typer.echo(json.dumps(found, indent=2))
         case Format.YAML:
             typer.echo(_yaml(found), nl=False)
+        case _:
+            assert_never(output)
 
 
 def print_all(output: Format, found: Iterable[dict[str, Any]], table: Callable[[], RenderableType]) -> None:
@@ -127,6 +129,8 @@ def print_all(output: Format, found: Iterable[dict[str, Any]], table: Callable[[
                 typer.echo(json.dumps(each))
         case Format.YAML:
             typer.echo("---\n".join(map(_yaml, found)), nl=False)
+        case _:
+            assert_never(output)
 
 
 def print_note(line: str) -> None:

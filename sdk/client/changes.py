@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from operator import attrgetter
-from typing import Any, Final, Literal, cast, get_args, overload, override
+from typing import Any, Final, Literal, assert_never, cast, get_args, overload, override
 
 from google.protobuf.empty_pb2 import Empty
 
@@ -233,9 +233,11 @@ def _run_of(change: pb.Change, kind: Kind) -> WfRunId | None:
             return change.record.wf_run.id
         case "task_checkpoint":
             return change.record.task_checkpoint.id.task_run.wf_run_id
-        case _:
+        case "task_run" | "user_task_run" | "variable" | "external_event" | "workflow_event":
             run: WfRunId = getattr(change.record, kind).id.wf_run_id
             return run
+        case _:
+            assert_never(kind)
 
 
 @dataclass(frozen=True)

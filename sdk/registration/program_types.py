@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any, Final, assert_never
 
 from konik.sdk.values.codec.shape import Dialect, TypeJson
 from konik.sdk.values.type_json import ModuleTypes
@@ -10,13 +10,16 @@ from konik.sdk.values.type_tree import (
     UNKNOWN,
     UTF8_BYTES,
     ArrayOf,
+    Back,
     Checked,
     CounterOf,
     DictOf,
     EnumOf,
     LiteralOf,
+    Marked,
     Members,
     OneOf,
+    Opaque,
     Record,
     RecordRef,
     Recursive,
@@ -24,6 +27,7 @@ from konik.sdk.values.type_tree import (
     Type,
     TypedDictOf,
     UnionOf,
+    Unrecognized,
     type_text,
     with_parts,
 )
@@ -60,8 +64,10 @@ class ProgramTypes:
                 return with_parts(type, lambda part: self._convert(part, dialect))
             case ArrayOf() | TupleOf() | DictOf() | CounterOf() | TypedDictOf():
                 return with_parts(type, lambda part: self._convert(part, dialect.inner))
-            case _:  # A module says too little about the inside of an opaque or marked type.
+            case OneOf() | Marked() | Opaque() | Back() | Unrecognized():  # A module says too little about these.
                 return UNKNOWN
+            case _:
+                assert_never(type)
 
     def _record(self, reference: RecordRef, outer: Dialect) -> str:
         """Returns the id of the class's description. It has one for each dialect and each set of type arguments."""

@@ -18,7 +18,7 @@ import json
 from collections.abc import Callable, Mapping
 from dataclasses import asdict, fields
 from functools import cached_property
-from typing import Any, Final
+from typing import Any, Final, assert_never
 
 from konik.sdk.values.codec.shape import TypeJson
 from konik.sdk.values.markers import MARKINGS
@@ -207,6 +207,8 @@ def type_json(type: Type) -> TypeJson:
             return stored
         case Recursive() | EnumOf() | LiteralOf():
             raise TypeError(f"{type} belongs to a module, and has no description; convert it with ProgramTypes")
+        case _:
+            assert_never(type)
 
 
 def field_json(field: Field) -> dict[str, Any]:

@@ -6,7 +6,7 @@ itself.
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Final, Self, TypeAlias
+from typing import Any, Final, Self, TypeAlias, assert_never
 
 from konik.sdk.values.markers import Marking
 
@@ -359,6 +359,8 @@ def type_text(type: Type) -> str:
             return name
         case Back():
             return "..."
+        case _:
+            assert_never(type)
 
 
 def _says_more(carrier: Type | None) -> bool:

@@ -44,6 +44,7 @@ class _WatchedRuntime(Runtime):
         self.on_statement: Callable[[], None] | None = None
         super().__init__(definitions, host)
 
+    @override
     @property
     @override
     def place(self) -> str:

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial, singledispatch
 from inspect import Parameter
 from itertools import count
-from typing import Any, NamedTuple, TypeGuard, cast
+from typing import Any, NamedTuple, TypeGuard, assert_never, cast
 
 from google.protobuf.internal.containers import RepeatedCompositeFieldContainer
 
@@ -468,6 +468,8 @@ class Translator:
                 pass
             case Computed():
                 self.emit(tree.Do(operand.code))
+            case _:
+                assert_never(operand)
 
     def operands(
         self,

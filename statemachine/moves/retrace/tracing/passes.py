@@ -1,6 +1,7 @@
 """One pass over the history of a run, in slices, and the check that its own code gives its present state."""
 
 from abc import ABC, abstractmethod
+from typing import assert_never
 
 from konik.api.pb.repairs_pb2 import RepairResult
 from konik.api.pb.retracing_pb2 import KeptRepair
@@ -59,6 +60,8 @@ class Pass(ABC):
                     self.on_end(thread)
                 case None:
                     self.is_over = True
+                case other:
+                    assert_never(other)
             for tracer in self.tracers:
                 tracer.charge()
         if not self.is_over:
