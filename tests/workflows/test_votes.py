@@ -528,10 +528,13 @@ def test_a_vote_of_0_7_becomes_one_thing_and_migrates_to_code_that_counts_its_an
         patch.setattr("konik.sdk.language.votes.several", several_of_0_7)
         kit.deploy(earlier)
     run = kit.start(earlier)
-    for seat, user in zip(kit.forms(), ("ana", "ben"), strict=False):
+    with sdk_of_any_version():
+        seats = kit.forms()
+    for seat, user in zip(seats, ("ana", "ben"), strict=False):
         comment = PutUserTaskRunCommentRequest(user_task_run_id=FormId.parse(seat.id).task, user_id=user, comment=user)
         kit.engine.call("PutUserTaskRunComment", comment)
-    kit.answer(Plain(True), "ana")
+    with sdk_of_any_version():
+        kit.answer(Plain(True), "ana")
 
     activate(kit, 8)
     ((id, *count),) = rows(kit, "open")
