@@ -18,6 +18,7 @@ from konik.cluster.journal.records import HARD_STATE, CorruptLog, entry_key
 from konik.cluster.raft.messages import Entry
 from konik.cluster.raft.ready import HardState
 from tests.sim.journals import LOGS, Log
+from tests.unit.cluster.journal.journals import entries
 
 BASE, NO_HARD_STATE = Entry(0, 0, b""), HardState(0, None, 0)
 
@@ -40,10 +41,6 @@ def stored(log: Log) -> Stored:
     found = log.start()
     log.close()
     return found
-
-
-def entries(first: int, last: int, term: int = 1, data: bytes = b"x") -> tuple[Entry, ...]:
-    return tuple(Entry(index, term, data) for index in range(first, last + 1))
 
 
 def until_synced(log: Log, number: int) -> None:

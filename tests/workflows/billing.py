@@ -60,3 +60,12 @@ def subscribed():
 def total_next_month(cluster):
     cluster.skip(MONTH)
     return cluster.sync_client().run(old, "ada").variables()["paid_total"]
+
+
+@workflow(name="subscription")
+def in_arrears(card: Card, seats: int = 1) -> None:
+    price = 10
+    paid_total = 0
+    while True:
+        sleep(MONTH)
+        paid_total += charge(price)

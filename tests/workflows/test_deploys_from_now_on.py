@@ -10,6 +10,7 @@ from tests.workflows.billing import (
     Card,
     always,
     charge,
+    in_arrears,
     old,
     repriced,
     said,
@@ -19,15 +20,6 @@ from tests.workflows.billing import (
 )
 
 pytestmark = pytest.mark.slow
-
-
-@workflow(name="subscription")
-def in_arrears(card: Card, seats: int = 1) -> None:
-    price = 10
-    paid_total = 0
-    while True:
-        sleep(MONTH)
-        paid_total += charge(price)
 
 
 class Awaited:

@@ -40,6 +40,7 @@ from konik.testing import Cluster
 from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 from tests.engine.feed import Feed
+from tests.workflows.run_records import unread
 
 
 @dataclass
@@ -106,10 +107,6 @@ stars, pin = Event("stars", str), Event("pin", Annotated[str, Var(masked=True)])
 def rated() -> None:
     stars.wait("key")
     pin.wait("key")
-
-
-def unread(client, name="feed"):
-    return list(client.changes(name, follow=False))
 
 
 @pytest.fixture(scope="module")
