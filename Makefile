@@ -61,9 +61,14 @@ programs: ## Install the programs that `test-all` needs, from Debian or conda-fo
 proto: setup ## Generate api/pb from api/proto
 	scripts/make_proto.sh
 
-lint: setup ## ruff: lint and format
+# ruff and import-linter have no wildcard for a part of a module's name, and read no imports in strings.
+IMPORTS_A_TEST := \btests(\.\w+)*\.test_|\bimport (.*, )?test_|^ +test_\w+( as \w+)?,$$
+
+lint: setup ## ruff: lint and format, and no import of a test module
 	$(V)/ruff check .
 	$(V)/ruff format --check .
+	@if grep -rnE --include='*.py' --exclude-dir=releases '$(IMPORTS_A_TEST)' tests scripts bench; then \
+		echo "These lines import a test module. Move what they need into a support module."; exit 1; fi
 
 types: setup ## mypy, strict
 	$(NICE) $(V)/mypy
