@@ -207,10 +207,14 @@ machines: setup ## Run the events of `kubernetes`, without the split, on separat
 starvation: setup ## Give nodes on Kubernetes a fifth of a core each: IMAGE as above; MINUTES=10
 	$(V)/python -m tests.kubernetes.starvation --image "$(IMAGE)" --minutes $(or $(MINUTES),10)
 
-benchmark: setup ## Compare speed with the last release: WRITE=--write updates docs/performance.md; OPTIONS=--help
-	@$(PYTHON) -m tests.programs valgrind
-	$(V)/python -m scripts.benchmark $(if $(LITTLEHORSE),--littlehorse "$(LITTLEHORSE)") $(if $(PIDS),--pids "$(PIDS)") \
-		$(OPTIONS) $(WRITE)
+# The other systems are not in .venv.
+WITH_PEERS := $(filter peers queues,$(PART))
+benchmark: $(if $(WITH_PEERS),comparison-setup,setup) ## Compare speed with the last release, or run PART="jobs disk"; OPTIONS=--help lists the parts; WRITE=--write updates docs/performance.md
+ifneq ($(filter peers,$(PART)),)
+	npm install --prefix .venv-comparison --ignore-scripts --no-audit --no-fund $$(grep -v '^#' $(PINS)/comparison-npm.txt)
+endif
+	$(if $(WITH_PEERS),.venv-comparison/bin,$(V))/python -m scripts.benchmark $(PART) \
+		$(if $(LITTLEHORSE),--littlehorse "$(LITTLEHORSE)") $(if $(PIDS),--pids "$(PIDS)") $(OPTIONS) $(WRITE)
 
 sim: setup ## Simulate whole nodes: SEED=1 SEEDS=200 STEPS=20000
 	$(V)/python -m tests.sim.run_nodes $(or $(SEED),1) $(or $(SEEDS),200) inf $(or $(STEPS),20000)
@@ -237,39 +241,6 @@ comparison-setup: $(V)/python ## Install the systems that Konik is compared with
 
 comparison: comparison-setup ## Write the table in docs/comparison.md; needs a server (LHC_API_PORT) and Temporal's program (TEMPORAL)
 	.venv-comparison/bin/python scripts/comparison.py
-
-benchmark-state: setup ## Measure backups, snapshots and splits of a state larger than memory; needs root; OPTIONS=--help
-	$(V)/python -m scripts.benchmark_state $(OPTIONS)
-
-benchmark-corners: setup ## Measure unchanged deploys, lists of forms, HTTP compression and the start of `konik dev`; OPTIONS=--help
-	$(V)/python -m scripts.benchmark_corners $(OPTIONS)
-benchmark-disk: setup ## Compare the state's size, and the speed on a large state, with the last release; OPTIONS=--help
-	$(V)/python -m scripts.benchmark_disk $(OPTIONS)
-
-benchmark-words: setup ## Measure what the index of words costs in disk and instructions, and what a search costs
-	$(V)/python -m scripts.benchmark_words $(OPTIONS)
-
-benchmark-encryption: setup ## Compare the CPU time of encrypted and plain backups; OPTIONS=--help
-	$(V)/python -m scripts.benchmark_encryption $(OPTIONS)
-
-benchmark-inbox: setup ## Compare a page of an inbox among 100 and among 100,000 open forms; OPTIONS=--help
-	$(V)/python -m scripts.benchmark_inbox $(OPTIONS)
-
-benchmark-json: setup ## Compare the CPU time of a start and of a worker over plain JSON with that of Konik's own protocols; OPTIONS=--help
-	$(V)/python -m scripts.benchmark_json $(OPTIONS)
-	$(V)/python -m scripts.benchmark_json_worker
-
-benchmark-uploads: setup ## Compare a job's latency with and without ten uploads, or a flood
-	$(V)/python -m scripts.benchmark_uploads
-
-benchmark-peers: comparison-setup ## Compare an order's bytes, CPU and time with DBOS and Restate; needs root and npm; WRITE=--write updates docs/performance.md
-	@$(PYTHON) -m tests.programs initdb ip
-	npm install --prefix .venv-comparison --ignore-scripts --no-audit --no-fund $$(grep -v '^#' $(PINS)/comparison-npm.txt)
-	.venv-comparison/bin/python -m scripts.benchmark_peers $(OPTIONS) $(WRITE)
-
-benchmark-queues: comparison-setup ## Compare standalone tasks with Celery; WRITE as above
-	@$(PYTHON) -m tests.programs redis-server
-	.venv-comparison/bin/python -m scripts.benchmark_queues $(OPTIONS) $(WRITE)
 
 clean: ## Remove build output
 	rm -rf .venv .venv-comparison .mypy .mypy_cache .ruff_cache .pytest_cache .import_linter_cache build dist *.egg-info

@@ -71,6 +71,15 @@ class Cluster:
             raise ClusterNotWhole("a node cannot be reached; see `konik status`")
         return {answer.node: answer for answer in found.reachable}
 
+    async def pids(self) -> list[int]:
+        return [node.pid for node in (await self.figures()).values()]
+
+    @property
+    def urls(self) -> list[str]:
+        """The HTTP listener of each node that `konik dev` has started."""
+        ports = (int(address.rpartition(":")[2]) for address in self.client.servers.addresses)
+        return [f"http://127.0.0.1:{port + DEV_PORT_OFFSETS[2]}" for port in ports]
+
     async def report_fields(self, before: Mapping[str, NodeStatus]) -> dict[str, Any]:
         """Returns what a `Report` says about the cluster. `before` has the `figures` from the start of the load."""
         return {"file_system": self.file_system, **node_figures(before, await self.figures())}

@@ -5,8 +5,10 @@ import os
 import platform
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from datetime import UTC, datetime
+from functools import cache
 from importlib.metadata import version
 from pathlib import Path
 from statistics import mean
@@ -68,20 +70,37 @@ def file_systems(pids: Iterable[int]) -> set[str]:
     return {file_system(database) for database in databases}
 
 
-def cpu_s(pid: int) -> float:
-    """Returns the CPU time of a process in seconds. Raises ProcessLookupError if it does not exist.
+def cpu_s(*pids: int, with_children: bool = False) -> float:
+    """Returns the CPU time of the processes in seconds. Raises ProcessLookupError if one of them does not exist.
 
-    It reads the process's CPU clock, because /proc counts in ticks of 10 ms and would miss small amounts of work.
+    It reads their CPU clocks, because /proc counts in ticks of 10 ms and would miss small amounts of work.
+    `with_children` adds all their descendants, both running and reaped.
     """
-    return time.clock_gettime(cpu_clock(pid))
+    seconds = 0.0
+    for pid in pids:
+        clock = ctypes.c_int()
+        if error := _libc().clock_getcpuclockid(pid, ctypes.byref(clock)):
+            raise OSError(error, f"the CPU time of process {pid} cannot be read: {os.strerror(error)}")
+        seconds += time.clock_gettime(clock.value)
+        if with_children:
+            process = psutil.Process(pid)
+            times = process.cpu_times()
+            seconds += times.children_user + times.children_system
+            for child in process.children():
+                with suppress(OSError, psutil.Error):  # A child can exit at any time.
+                    seconds += cpu_s(child.pid, with_children=True)
+    return seconds
 
 
-def cpu_clock(pid: int) -> int:
-    """Returns the id of a process's CPU clock, for `time.clock_gettime`."""
-    clock = ctypes.c_int()
-    if error := ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
-        raise OSError(error, f"the CPU time of process {pid} cannot be read: {os.strerror(error)}")
-    return clock.value
+def cpu_stopwatch(*pids: int, with_children: bool = False) -> Callable[[], float]:
+    """Returns a function that returns the milliseconds of CPU time that the processes have used since this call."""
+    started_s = cpu_s(*pids, with_children=with_children)
+    return lambda: 1000 * (cpu_s(*pids, with_children=with_children) - started_s)
+
+
+@cache
+def _libc() -> ctypes.CDLL:
+    return ctypes.CDLL(None)
 
 
 def memory_bytes(pid: int) -> int:

@@ -4,7 +4,10 @@ import gc
 import os
 import signal
 import socket
+import sys
 from functools import cache
+from importlib.machinery import PathFinder
+from importlib.util import module_from_spec
 from pathlib import Path
 
 import pytest
@@ -37,6 +40,9 @@ os.environ["PYTHONUNBUFFERED"] = "1"
 # Child processes start faster with this folder's `sitecustomize.py`.
 STARTUP = str(Path(__file__).parent / "startup")
 os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), STARTUP]))
+
+# Tests can import `scripts`. The root stays off sys.path, where `sdk` would be a second copy of `konik.sdk`.
+sys.modules["scripts"] = module_from_spec(PathFinder.find_spec("scripts", [str(Path(__file__).parents[1])]))
 
 # In a background job SIGINT is ignored, also by whatever it starts; tests send it, and mean it.
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -2,10 +2,10 @@
 
 import os
 import time
-from contextlib import suppress
 
-import psutil
 import pytest
+
+lazy from konik.bench.machine import cpu_s
 
 # From the table that CI prints. Each of these takes a minute or more.
 LONGEST = [
@@ -61,8 +61,4 @@ class Recorder:
 
 def _clocks():
     """Returns the wall time, and the CPU time of this process and its descendants, both running and reaped."""
-    cpu = sum(os.times()[:4])
-    for process in psutil.Process().children(recursive=True):
-        with suppress(psutil.Error):
-            cpu += sum(process.cpu_times()[:4])
-    return time.monotonic(), cpu
+    return time.monotonic(), cpu_s(os.getpid(), with_children=True)

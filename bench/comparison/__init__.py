@@ -1,1 +1,1 @@
-"""Compares this checkout with a release, and optionally with LittleHorse. `make benchmark` runs it."""
+"""The servers, samples and tables of `make benchmark`, whose parts are in `scripts/benchmark/`."""

@@ -1,20 +1,13 @@
-"""Measures the servers' CPU time for the whole life of a job, from its start until its retention has deleted it.
-
-The comparison also runs this file with the last release's interpreter, so it may import only what that release has.
-"""
+"""Measures the servers' CPU time for the whole life of a job, from its start until its retention has deleted it."""
 
 import asyncio
-import json
-import sys
 from collections.abc import Sequence
 from datetime import timedelta
 from functools import partial
 
-import uvloop
-
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.bench.comparison import jobs
-from konik.bench.comparison.jobs import Way
+from konik.bench.machine import cpu_stopwatch
 from konik.sdk import Client, Worker, task
 
 POLL_INTERVAL_S = 0.1
@@ -28,19 +21,19 @@ async def job(customer: str, amount: float) -> float:
     return amount
 
 
-async def cpu_ms(addresses: Sequence[str], pids: Sequence[int], seconds: float) -> dict[Way, float]:
+async def cpu_ms(addresses: Sequence[str], pids: Sequence[int], seconds: float) -> dict[str, float]:
     """Raises TimeoutError if a job is lost, or is not deleted."""
     count, found = round(jobs.JOBS_PER_S * seconds), {}
     async with Client(addresses) as client, Worker(client, [job], concurrency=jobs.CALLERS):
-        ways: dict[Way, jobs.StartAll] = {
-            Way.START: jobs.one_by_one(partial(client.start, job)),
-            Way.START_MANY: partial(client.start_many, job),
+        ways: dict[str, jobs.StartAll] = {
+            "start": jobs.one_by_one(partial(client.start, job)),
+            "start_many": partial(client.start_many, job),
         }
-        await _run_until_deleted(client, ways[Way.START], jobs.WARM_UP_JOBS)
+        await _run_until_deleted(client, ways["start"], jobs.WARM_UP_JOBS)
         for way, start_all in ways.items():
-            before_s = jobs.cpu_s(pids)
+            used_ms = cpu_stopwatch(*pids, with_children=True)
             await _run_until_deleted(client, start_all, count)
-            found[way] = 1000 * (jobs.cpu_s(pids) - before_s) / count
+            found[way] = used_ms() / count
     return found
 
 
@@ -51,7 +44,3 @@ async def _run_until_deleted(client: Client, start_all: jobs.StartAll, count: in
             await _finished.acquire()
         while (await client.call("SearchWfRun", search, WfRunIdList)).results:
             await asyncio.sleep(POLL_INTERVAL_S)
-
-
-if __name__ == "__main__":
-    print(json.dumps(uvloop.run(cpu_ms(*json.loads(sys.argv[1])))))

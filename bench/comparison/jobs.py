@@ -6,15 +6,12 @@ import random
 import tempfile
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
-from dataclasses import dataclass
-from enum import StrEnum
 from functools import partial
 from statistics import median
 from typing import Any
 
-import psutil
-
+from konik.bench.comparison.tables import Figures
+from konik.bench.machine import cpu_stopwatch
 from konik.sdk.client.async_client import Client
 from konik.sdk.language.tasks import task
 from konik.sdk.worker.worker import Worker
@@ -32,23 +29,6 @@ StartAll = Callable[[list[Arguments]], Awaitable[Sequence[Any]]]
 """Starts a job for each item, and returns their handles."""
 
 
-class Way(StrEnum):
-    """How Konik's jobs are started."""
-
-    START = "start"
-    START_MANY = "start_many"
-
-
-@dataclass(frozen=True)
-class Figures:
-    """The application is the callers and the worker. `latency_ms` is the median time from a start to the task."""
-
-    tasks_per_s: float
-    server_cpu_ms: float
-    application_cpu_ms: float
-    latency_ms: float
-
-
 def job(tally: str, started_at: float) -> float:
     """Returns the seconds since its start. It appends a byte to a file, so that counting costs the servers nothing."""
     waited_s = time.monotonic() - started_at
@@ -58,17 +38,6 @@ def job(tally: str, started_at: float) -> float:
 
 
 konik_job = task(name="bench-job")(job)
-
-
-def cpu_s(pids: Sequence[int]) -> float:
-    """Includes child processes, also those that have exited. PostgreSQL has one for each connection."""
-    parents = [psutil.Process(pid) for pid in pids]
-    processes = [*parents, *(child for parent in parents for child in parent.children(recursive=True))]
-    seconds = 0.0
-    for process in processes:
-        with suppress(psutil.NoSuchProcess):  # A child can exit at any time, as a worker of autovacuum does.
-            seconds += sum(process.cpu_times()[:4])
-    return seconds
 
 
 def one_by_one(start: Callable[[str, float], Awaitable[Any]]) -> StartAll:
@@ -90,11 +59,10 @@ def one_by_one(start: Callable[[str, float], Awaitable[Any]]) -> StartAll:
 async def measure(
     start_all: StartAll, result: Callable[[Any], Awaitable[float]], pids: Sequence[int], seconds: float
 ) -> Figures:
-    """Measures the servers with these ids, and this process with its children. Raises TimeoutError if a job is lost."""
+    """Measures the servers with these ids, and the application: this process with its children.
 
-    def spent_s() -> tuple[float, ...]:
-        return time.monotonic(), cpu_s(pids), cpu_s([os.getpid()])
-
+    `latency_ms` is the median time from a start to the task. Raises TimeoutError if a job is lost.
+    """
     with tempfile.NamedTemporaryFile() as tally:
         async with asyncio.timeout(FINISH_MAX_S):
             for handle in await start_all([(tally.name, time.monotonic())] * WARM_UP_JOBS):
@@ -106,23 +74,26 @@ async def measure(
                 alone += await start_all([(tally.name, time.monotonic())])
             latency_ms = 1000 * median([await result(handle) for handle in alone])
 
-            count, started = round(JOBS_PER_S * seconds), spent_s()
+            count = round(JOBS_PER_S * seconds)
+            servers_ms = cpu_stopwatch(*pids, with_children=True)
+            application_ms = cpu_stopwatch(os.getpid(), with_children=True)
+            started_at = time.monotonic()
             handles = await start_all([(tally.name, time.monotonic())] * count)
             while os.path.getsize(tally.name) < WARM_UP_JOBS + LATENCY_JOBS + count:
                 await asyncio.sleep(POLL_INTERVAL_S)
             await result(handles[-1])
-            passed_s, servers_s, own_s = (now - then for now, then in zip(spent_s(), started, strict=True))
+            figures = {
+                "tasks_per_s": count / (time.monotonic() - started_at),
+                "server_cpu_ms": servers_ms() / count,
+                "application_cpu_ms": application_ms() / count,
+                "latency_ms": latency_ms,
+            }
             for handle in handles[::CALLERS]:  # These reads would time out if results were not stored.
                 await result(handle)
-    return Figures(count / passed_s, 1000 * servers_s / count, 1000 * own_s / count, latency_ms)
+    return figures
 
 
-async def with_konik(way: str, addresses: Sequence[str], pids: Sequence[int], seconds: float) -> Figures:
+async def with_konik(addresses: Sequence[str], pids: Sequence[int], seconds: float) -> Figures:
     """Runs the callers and the worker in this process."""
     async with Client(addresses) as client, Worker(client, [konik_job], concurrency=CALLERS):
-        start_all: StartAll
-        if way == Way.START:
-            start_all = one_by_one(partial(client.start, konik_job))
-        else:
-            start_all = partial(client.start_many, konik_job)
-        return await measure(start_all, lambda run: run.result(), pids, seconds)
+        return await measure(one_by_one(partial(client.start, konik_job)), lambda run: run.result(), pids, seconds)

@@ -10,6 +10,7 @@ from statistics import median
 
 from konik.bench.comparison.servers import Servers
 from konik.bench.load import STEPS, Background, RawClient
+from konik.bench.machine import cpu_stopwatch
 from konik.bench.report import percentiles_ms
 from konik.bench.scenarios import latency, throughput
 from konik.bench.workers import Protocol, reporting_worker
@@ -65,8 +66,6 @@ class Sample:
     latency_p50_ms: float
     latency_p99_ms: float
     memory_mib: float
-    result_ms: float | None = None
-    """The median time from the last report until `result()` returns. Measured only for this checkout."""
 
 
 async def register(servers: Servers, workload: Workload) -> None:
@@ -137,13 +136,14 @@ async def under_load(
             load.start_run()
             await background.until(asyncio.sleep(ramp_up_s / in_flight))
         while not windows or not is_enough(windows):
-            started_at, cpu_before, tasks_before = time.monotonic(), servers.cpu_s(), load.tasks
+            started_at = time.monotonic()
+            tasks_before = load.tasks
+            used_ms = cpu_stopwatch(*servers.pids)
             await background.until(asyncio.sleep(window_s))
             tasks = load.tasks - tasks_before
             if not tasks:
                 raise WrongTaskCount(f"{servers.addresses[0]} completed no task in {window_s:g} s")
-            cpu_ms = (servers.cpu_s() - cpu_before) * 1000
-            windows.append(Window(cpu_ms / tasks, tasks / (time.monotonic() - started_at)))
+            windows.append(Window(used_ms() / tasks, tasks / (time.monotonic() - started_at)))
 
         load.stop_starting()
         deadline = time.monotonic() + FINISH_MAX_S

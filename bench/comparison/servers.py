@@ -40,21 +40,6 @@ ALGORITHM, KEY_ID = "RS256", "bench"
 TOKEN_LIFETIME_S = 3600
 
 
-class Subject(StrEnum):
-    """What a sample is taken of."""
-
-    RELEASE = "release"
-    CHECKOUT = "checkout"
-    CERTIFICATES = "certificates"
-    TOKENS = "tokens"
-    LITTLEHORSE = "LittleHorse"
-
-
-def in_turn[T](subjects: Sequence[T], round_number: int) -> Sequence[T]:
-    """The order of one round. Every second round is reversed, so that a drifting machine favours no subject."""
-    return subjects[::-1] if round_number % 2 else subjects
-
-
 class Security(StrEnum):
     """How callers authenticate. With certificates and with tokens, all connections use TLS."""
 
@@ -72,10 +57,6 @@ class Servers:
     caller: Mapping[str, Any]
     python: str = sys.executable
     """The interpreter whose SDK fits them."""
-
-    def cpu_s(self) -> float:
-        """The CPU time that all processes have used so far."""
-        return sum(map(machine.cpu_s, self.pids))
 
     def memory_mib(self) -> float:
         """The resident memory of the largest process, without mapped files."""

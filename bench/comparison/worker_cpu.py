@@ -1,16 +1,12 @@
-"""Measures the CPU time per job of a worker with all its processes. The callers run in another process.
-
-The comparison also runs this file with the last release's interpreter, so it may import only what that release has.
-"""
+"""Measures the CPU time per job of a worker with all its processes. The callers run in another process."""
 
 import asyncio
-import json
 import multiprocessing
-import sys
 from collections.abc import Sequence
 from enum import StrEnum
 
 from konik.bench.comparison import jobs
+from konik.bench.machine import cpu_stopwatch
 from konik.sdk import Client, Worker, task
 
 CHILDREN = 2
@@ -45,17 +41,21 @@ def _work(addresses: Sequence[str], mode: Mode) -> None:
     asyncio.run(work())
 
 
-async def cpu_ms(addresses: Sequence[str], seconds: float, mode: Mode) -> float:
-    """Raises TimeoutError if a job is lost."""
+async def cpu_ms(addresses: Sequence[str], seconds: float) -> dict[str, float]:
+    """Returns the figure of each mode. Raises TimeoutError if a job is lost."""
+    return {mode: await _cpu_ms_in(mode, addresses, round(jobs.JOBS_PER_S * seconds)) for mode in Mode}
+
+
+async def _cpu_ms_in(mode: Mode, addresses: Sequence[str], count: int) -> float:
     worker = multiprocessing.get_context("spawn").Process(target=_work, args=(addresses, mode))
     worker.start()
     assert worker.pid is not None
     try:
         async with Client(addresses) as client, asyncio.timeout(jobs.FINISH_MAX_S):
             await _run_backlog(client, mode, jobs.WARM_UP_JOBS)
-            count, before_s = round(jobs.JOBS_PER_S * seconds), jobs.cpu_s([worker.pid])
+            used_ms = cpu_stopwatch(worker.pid, with_children=True)
             await _run_backlog(client, mode, count)
-            return 1000 * (jobs.cpu_s([worker.pid]) - before_s) / count
+            return used_ms() / count
     finally:
         worker.terminate()
         worker.join()
@@ -65,8 +65,3 @@ async def _run_backlog(client: Client, mode: Mode, count: int) -> None:
     runs = await client.start_many(JOBS[mode], [(f"customer-{number}", number / 100) for number in range(count)])
     for run in reversed(runs[-jobs.CALLERS :]):  # Jobs start in order, so only the last ones can still be running.
         await run.result()
-
-
-if __name__ == "__main__":
-    servers, duration_s = json.loads(sys.argv[1])
-    print(json.dumps({each: asyncio.run(cpu_ms(servers, duration_s, each)) for each in Mode}))

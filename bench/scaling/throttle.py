@@ -15,7 +15,7 @@ from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 from konik.bench.cluster import own_packages_only
-from konik.bench.machine import cpu_clock
+from konik.bench.machine import cpu_s
 from konik.sdk.errors import KonikError
 
 TICK_S: Final = 0.002
@@ -56,15 +56,14 @@ async def throttled(pids: Iterable[int], share: float) -> AsyncIterator[None]:
 
 def _throttle(share: float, pids: list[int]) -> None:
     """Runs until standard input closes."""
-    clocks = {pid: cpu_clock(pid) for pid in pids}
     buckets = {pid: Bucket(share) for pid in pids}
-    used, last = {pid: time.clock_gettime(clock) for pid, clock in clocks.items()}, time.monotonic()
+    used, last = {pid: cpu_s(pid) for pid in pids}, time.monotonic()
     print("started", flush=True)
     try:
         while not select.select([sys.stdin], [], [], TICK_S)[0]:
             now = time.monotonic()
             for pid, bucket in buckets.items():
-                could_run, before, used[pid] = bucket.may_run, used[pid], time.clock_gettime(clocks[pid])
+                could_run, before, used[pid] = bucket.may_run, used[pid], cpu_s(pid)
                 bucket.account(now - last, used[pid] - before)
                 if bucket.may_run != could_run:
                     os.kill(pid, signal.SIGCONT if bucket.may_run else signal.SIGSTOP)

@@ -5,7 +5,6 @@ select nothing of it. These variants take turns in each round.
 """
 
 import asyncio
-from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager, nullcontext
 from dataclasses import dataclass
@@ -19,6 +18,7 @@ from konik.bench import machine
 from konik.bench.cluster import Cluster
 from konik.bench.load import STEPS
 from konik.bench.report import Report
+from konik.bench.rounds import alternate
 from konik.bench.workloads import Order, order
 from konik.sdk import workflow
 from konik.sdk.client.async_client import Client
@@ -70,7 +70,8 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
 
 async def cpu_ms_by_round(cluster: Cluster, settings: Settings, progress: Progress) -> dict[str, list[float]]:
     """Returns the servers' CPU time per task for each variant."""
-    client, before = cluster.client, await cluster.figures()
+    client = cluster.client
+    pids = await cluster.pids()
     await watched.register(client)
     await idle.register(client)
     variants: dict[str, Callable[[], AbstractAsyncContextManager[None]]] = {
@@ -79,19 +80,16 @@ async def cpu_ms_by_round(cluster: Cluster, settings: Settings, progress: Progre
         DELETIONS: lambda: _subscribed(client, kinds=["deleted"]),
         OTHER: lambda: _subscribed(client, workflows=[idle.name]),
     }
-    found, bar = defaultdict[str, list[float]](list), progress.add_task("changes", total=settings.rounds, now="")
+
+    async def cpu_ms(name: str) -> float:
+        used_ms = machine.cpu_stopwatch(*pids)
+        async with variants[name]():
+            await _run_all(client, settings.runs)
+        return used_ms() / (settings.runs * STEPS)
+
     async with Worker(client, [step], concurrency=IN_FLIGHT):
         await _run_all(client, IN_FLIGHT)  # Warms up the nodes.
-        for _ in range(settings.rounds):
-            for name, variant in variants.items():
-                progress.update(bar, now=name)
-                started_s = sum(machine.cpu_s(node.pid) for node in before.values())
-                async with variant():
-                    await _run_all(client, settings.runs)
-                spent_s = sum(machine.cpu_s(node.pid) for node in before.values()) - started_s
-                found[name].append(spent_s * 1000 / (settings.runs * STEPS))
-            progress.advance(bar)
-    return found
+        return await alternate("changes", variants, settings.rounds, cpu_ms, progress)
 
 
 async def _run_all(client: Client, runs: int) -> None:

@@ -2,14 +2,16 @@
 
 import asyncio
 from dataclasses import dataclass
+from functools import partial
 from statistics import median
 
 from rich.progress import Progress
 
 from konik.bench import programs
 from konik.bench.cluster import Cluster
-from konik.bench.machine import cpu_s
+from konik.bench.machine import cpu_stopwatch
 from konik.bench.report import Report
+from konik.bench.rounds import alternate
 from konik.sdk.errors import KonikError
 from konik.sdk.worker.worker import Worker
 
@@ -29,18 +31,13 @@ class Settings:
 async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:
     """Runs the benchmark. Raises KonikError if a run fails or has a wrong result."""
     sizes = settings.items, settings.items * FACTOR
-    bar = progress.add_task("items", total=len(programs.SCALING) * settings.rounds * sum(sizes), now="")
     before = await cluster.figures()
     cpu_ms = {}
     async with Worker(cluster.client, [programs.double]):
         for name, workflow in programs.SCALING.items():
             await workflow.register(cluster.client)
             await _cpu_ms_of_run(cluster, name, WARM_UP_ITEMS)
-            samples: dict[int, list[float]] = {size: [] for size in sizes}
-            for size in sizes * settings.rounds:
-                progress.update(bar, now=f"{name}, {size} items")
-                samples[size].append(await _cpu_ms_of_run(cluster, name, size))
-                progress.advance(bar, size)
+            samples = await alternate(name, sizes, settings.rounds, partial(_cpu_ms_of_run, cluster, name), progress)
             small, large = (median(samples[size]) for size in sizes)
             cpu_ms[name] = {str(sizes[0]): small, str(sizes[1]): large, "ratio": large / small}
     return Report(
@@ -53,9 +50,8 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
 
 async def _cpu_ms_of_run(cluster: Cluster, name: str, size: int) -> float:
     """Returns the CPU time of all nodes from the start of one run until every node has applied its end."""
-    pids = [node.pid for node in (await cluster.figures()).values()]
     items = list(range(size))
-    started_s = sum(map(cpu_s, pids))
+    used_ms = cpu_stopwatch(*await cluster.pids())
     run = await cluster.client.start(programs.SCALING[name], items)
     try:
         result = await asyncio.wait_for(run.result(), RUN_MAX_S)
@@ -64,4 +60,4 @@ async def _cpu_ms_of_run(cluster: Cluster, name: str, size: int) -> float:
     if result != 2 * sum(items):
         raise KonikError(f"{name} with {size} items returned {result} instead of {2 * sum(items)}")
     await cluster.whole()
-    return (sum(map(cpu_s, pids)) - started_s) * 1000
+    return used_ms()

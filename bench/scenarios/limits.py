@@ -6,7 +6,6 @@ waiters or keys. These variants take turns in each round.
 
 import asyncio
 import time
-from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import timedelta
@@ -19,6 +18,7 @@ from konik.bench import machine
 from konik.bench.cluster import Cluster
 from konik.bench.load import STEPS
 from konik.bench.report import Report
+from konik.bench.rounds import alternate
 from konik.bench.workloads import Order, order
 from konik.sdk import WorkflowFunction, workflow
 from konik.sdk.client.async_client import Client
@@ -144,21 +144,20 @@ async def cpu_ms_by_round(
     cluster: Cluster, variants: Variants, runs: int, rounds: int, progress: Progress
 ) -> dict[str, list[float]]:
     """Returns the servers' CPU time per task for each variant."""
-    client, before = cluster.client, await cluster.figures()
+    client = cluster.client
+    pids = await cluster.pids()
     for flow, _ in variants.values():
         await flow.register(client)
-    found, bar = defaultdict[str, list[float]](list), progress.add_task("limits", total=rounds, now="")
+
+    async def cpu_ms(name: str) -> float:
+        flow, keys = variants[name]
+        used_ms = machine.cpu_stopwatch(*pids)
+        spread = (number * max(keys // runs, 1) % keys for number in range(runs))
+        await asyncio.gather(*(_run_in_turn(client, flow, spread) for _ in range(IN_FLIGHT)))
+        return used_ms() / (runs * STEPS)
+
     async with Worker(client, [step], concurrency=IN_FLIGHT):
-        for _ in range(rounds):
-            for name, (flow, keys) in variants.items():
-                progress.update(bar, now=name)
-                started_s = sum(machine.cpu_s(node.pid) for node in before.values())
-                spread = (number * max(keys // runs, 1) % keys for number in range(runs))
-                await asyncio.gather(*(_run_in_turn(client, flow, spread) for _ in range(IN_FLIGHT)))
-                spent_s = sum(machine.cpu_s(node.pid) for node in before.values()) - started_s
-                found[name].append(spent_s * 1000 / (runs * STEPS))
-            progress.advance(bar)
-    return found
+        return await alternate("limits", variants, rounds, cpu_ms, progress)
 
 
 async def _run_in_turn(client: Client, flow: Flow, keys: Iterator[int]) -> None:

@@ -6,6 +6,7 @@ Both programs are in `bench/users.py`. They run alternately against the same clu
 import asyncio
 import sys
 from dataclasses import dataclass
+from functools import partial
 from importlib.util import find_spec
 from statistics import median
 
@@ -14,6 +15,7 @@ from rich.progress import Progress
 from konik.bench.cluster import Cluster
 from konik.bench.load import STEPS, WORKFLOW, define, ten_steps
 from konik.bench.report import Report
+from konik.bench.rounds import alternate
 from konik.bench.users import PROGRAMS
 from konik.sdk.builder import Workflow
 from konik.sdk.errors import KonikError
@@ -38,13 +40,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     await define(cluster.client, Workflow(WORKFLOW, ten_steps))
     server = (await cluster.status()).members[0].address
     before = await cluster.figures()
-    bar = progress.add_task("overhead", total=settings.rounds * len(PROGRAMS), now="")
-    taken: dict[str, list[float]] = {program: [] for program in PROGRAMS}
-    for _ in range(settings.rounds):
-        for program, seconds in taken.items():
-            progress.update(bar, now=program)
-            seconds.append(await _cpu_s(program, server, settings.runs))
-            progress.advance(bar)
+    taken = await alternate("overhead", PROGRAMS, settings.rounds, partial(_run, server, settings.runs), progress)
     tasks = settings.runs * STEPS
     return Report(
         "overhead",
@@ -55,7 +51,8 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
     )
 
 
-async def _cpu_s(program: str, server: str, runs: int) -> float:
+async def _run(server: str, runs: int, program: str) -> float:
+    """Returns the CPU seconds that the program reports."""
     command = (sys.executable, "-m", "konik.bench.users", program, server, str(runs))
     process = await asyncio.create_subprocess_exec(
         *command, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE

@@ -128,7 +128,7 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
         before = await cluster.figures()
 
         def spent_s() -> tuple[float, ...]:
-            servers = sum(machine.cpu_s(node.pid) for node in before.values())
+            servers = machine.cpu_s(*(node.pid for node in before.values()))
             return time.monotonic(), servers, machine.cpu_s(worker.pid), time.process_time()
 
         started = spent_s()

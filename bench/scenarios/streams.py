@@ -75,9 +75,10 @@ async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> R
 
     async def cpu_ms_of(work: Awaitable[object]) -> tuple[float, float]:
         """Returns the servers' CPU time, and the seconds that have passed."""
-        cpu_s, started = sum(machine.cpu_s(node.pid) for node in before.values()), time.monotonic()
+        used_ms = machine.cpu_stopwatch(*(node.pid for node in before.values()))
+        started = time.monotonic()
         await work
-        return 1000 * (sum(machine.cpu_s(node.pid) for node in before.values()) - cpu_s), time.monotonic() - started
+        return used_ms(), time.monotonic() - started
 
     bar = progress.add_task("streams", total=settings.rounds, now="")
     async with Worker(cluster.client, [writer, relay], concurrency=settings.runs):

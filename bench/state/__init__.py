@@ -1,1 +1,1 @@
-"""The benchmark of a state that is larger than memory. `scripts/benchmark_state.py` builds the state and runs it."""
+"""The benchmark of a state that is larger than memory. `make benchmark PART=state` builds the state and runs it."""

@@ -128,11 +128,6 @@ class Nodes:
     def pid(self, name: str) -> int:
         return self._processes[name].pid
 
-    def cpu_s(self) -> float:
-        """Returns the CPU time of all nodes, including that of their child processes."""
-        times = [each.cpu_times() for name in self.names for each in self._family(name)]
-        return sum(each.user + each.system + each.children_user + each.children_system for each in times)
-
     def private_bytes(self) -> int:
         """Returns the memory of the largest node, without mapped files."""
         sizes = [0]

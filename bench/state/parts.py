@@ -7,19 +7,19 @@ import signal
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
 import psutil
-from rich.filesize import decimal
 
 from konik.api.pb.splits_pb2 import Split
 from konik.api.pb.wf_run_pb2 import WfRun
+from konik.bench.comparison.tables import COUNT, MIB, ROUGH_MS, SECONDS, Row
+from konik.bench.machine import cpu_stopwatch
 from konik.bench.state.limits import evict
 from konik.bench.state.load import JOBS, MIXED, WORKFLOWS, Load, Start, loaded
 from konik.bench.state.nodes import KONIK, POLL_S, Nodes
-from konik.bench.state.results import COPY_RATIO_MAX, CPU_RATIO_MAX, LATENCY_RATIO_MAX, LOST_SECONDS_MAX, Results
 from konik.sdk.admin.partitions import follow_split, latest_split, start_split
 from konik.sdk.admin.status import cluster_status
 from konik.sdk.client.async_client import Client
@@ -29,20 +29,26 @@ from konik.sdk.ids import wf_run_id
 NAMES: Final = "jobs", "steps", "backup", "replacement", "continuous", "absence", "split"
 """The methods of `Parts`, in their order. A split cannot be undone, so it comes last."""
 
+COPY_RATIO_MAX: Final = 3
+LATENCY_RATIO_MAX: Final = 3
+CPU_RATIO_MAX: Final = 1.1
+LOST_SECONDS_MAX: Final = 15
+
 SPLIT_MEMORY_BYTES: Final = 3 * 384 << 20
 """With a lower `memory_bytes`, a node refuses a second replica."""
 
 
-@dataclass(frozen=True)
+@dataclass
 class Parts:
     """`state` is the file from which the nodes were made, and `seconds` the length of a steady measurement."""
 
     nodes: Nodes
     state: Path
-    results: Results
     seconds: float
     absence_s: float
     sweep_s: float
+    rows: list[Row] = field(default_factory=list)
+    """What has been measured so far, also by a measurement that has failed."""
 
     async def jobs(self) -> None:
         await self._size("job", JOBS)
@@ -55,7 +61,7 @@ class Parts:
         async with self._serving() as (_, load):
             async with self._operation("backup", load, await self._copy_s()):
                 await self.nodes.run("backup", *KONIK, "backup", file, "--server", self.nodes.servers)
-        self.results.note("backup: file", decimal(file.stat().st_size))
+        self.rows.append(Row("backup: file", "{:,.1f} MB", [file.stat().st_size / 10**6]))
         file.unlink()
 
     async def replacement(self) -> None:
@@ -71,20 +77,22 @@ class Parts:
     async def continuous(self) -> None:
         nodes, archive = self.nodes, self.nodes.directory / "archive"
         async with self._serving() as (_, load):
-            plain_s = await self._cpu_s()
+            plain_ms = await self._cpu_ms()
             await nodes.spawn("follow", *KONIK, "backup", archive, "--follow", "--server", nodes.servers)
             await nodes.until(lambda: any(archive.glob("base-*.backup")))
             await asyncio.sleep(self.seconds / 6)
             began = time.monotonic()
-            self.results.ratio("continuous backup: server CPU", await self._cpu_s(), plain_s, "s", CPU_RATIO_MAX)
+            followed_ms = await self._cpu_ms()
+            self.rows.append(Row("continuous backup: server CPU", ROUGH_MS, [followed_ms], [plain_ms], CPU_RATIO_MAX))
             nodes.require_alive()
             killed = time.monotonic()
             await nodes.stop(how=signal.SIGKILL)
         lost = await self._lost(archive, [each for each in load.starts if each.answered >= began])
         lost_s = killed - min((each.answered for each in lost), default=killed)
-        self.results.check(
-            "continuous backup: lost with all disks", lost_s, LOST_SECONDS_MAX, f" s ({len(lost)} starts)"
-        )
+        self.rows += [
+            Row("continuous backup: lost with all disks", SECONDS, [lost_s], at_most=LOST_SECONDS_MAX),
+            Row("continuous backup: lost starts", COUNT, [len(lost)]),
+        ]
         shutil.rmtree(archive)
 
     async def absence(self) -> None:
@@ -97,8 +105,11 @@ class Parts:
                 await self.nodes.caught_up(client)
                 is_replaced = not os.path.samestat(os.fstat(before.fileno()), self.nodes.state(name).stat())
             missed = sum(each.id is not None and 0 < each.answered - left < self.absence_s for each in load.starts)
-            details = f" snapshots ({missed:,} starts missed, back in {time.monotonic() - left - self.absence_s:.0f} s)"
-            self.results.check(f"a follower away for {self.absence_s / 60:.3g} min", is_replaced, 0, details)
+            self.rows += [
+                Row(f"absence of {self.absence_s / 60:.3g} min: snapshots", COUNT, [is_replaced], at_most=0),
+                Row("absence: missed starts", COUNT, [missed]),
+                Row("absence: until the follower is back", SECONDS, [time.monotonic() - left - self.absence_s]),
+            ]
 
     async def split(self) -> None:
         """Under load, the sweep that ends a split takes hours. Only its first `sweep_s` are measured."""
@@ -116,8 +127,9 @@ class Parts:
             if time.monotonic() - began >= self.sweep_s:
                 outcome = f"unfinished after {found.keys_read:,} keys"
                 break
-        sweep = f"{time.monotonic() - began:.0f} s of the sweep ({outcome})"
-        self.results.note("split: what is measured", f"the time until both partitions serve; callers also for {sweep}")
+        self.rows.append(
+            Row(f"split: the sweep after both partitions serve, {outcome}", SECONDS, [time.monotonic() - began])
+        )
 
     @asynccontextmanager
     async def _serving(self, mix: Sequence[int] = MIXED) -> AsyncIterator[tuple[Client, Load]]:
@@ -157,18 +169,19 @@ class Parts:
             finally:
                 seconds, tasks = time.monotonic() - began, load.tasks - earlier
                 during_ms, failed = await load.since(began)
-                self.results.ratio(f"{name}: callers' p99", during_ms, before_ms, "ms", LATENCY_RATIO_MAX)
-                self.results.check(
-                    f"{name}: failed calls", failed, 0, f" in {seconds:.0f} s, at {tasks / seconds:.0f} tasks a second"
-                )
-                if failed:
-                    self.results.note(f"{name}: last error", load.last_error)
+                error = f", last with {load.last_error}" if failed else ""
+                self.rows += [
+                    Row(f"{name}: callers' p99", ROUGH_MS, [during_ms], [before_ms], LATENCY_RATIO_MAX),
+                    Row(f"{name}: failed calls{error}", COUNT, [failed], at_most=0),
+                    Row(f"{name}: tasks a second, for {seconds:.0f} s", COUNT, [tasks / seconds]),
+                ]
         finally:
             sampling.cancel()
         self.nodes.require_alive()
-        self.results.scaling(name, block_s, max(sizes))
+        self.rows.append(Row(f"{name}: time", SECONDS, [block_s]))
+        self.rows.append(Row(f"{name}: private memory", MIB, [max(sizes) / 2**20]))
         if copy_s is not None:
-            self.results.ratio(f"{name}: against copying the file", block_s, copy_s, "s", COPY_RATIO_MAX)
+            self.rows.append(Row(f"{name}: against copying the file", SECONDS, [block_s], [copy_s], COPY_RATIO_MAX))
 
     async def _copy_s(self) -> float:
         """Returns how long it takes to copy and sync the state's file within a node's limits."""
@@ -180,10 +193,10 @@ class Parts:
         await asyncio.sleep(self.seconds / 6)  # The copy's disturbance must not count as the callers' usual latency.
         return seconds
 
-    async def _cpu_s(self) -> float:
-        before = self.nodes.cpu_s()
+    async def _cpu_ms(self) -> float:
+        used_ms = cpu_stopwatch(*map(self.nodes.pid, self.nodes.names), with_children=True)
         await asyncio.sleep(self.seconds)
-        return self.nodes.cpu_s() - before
+        return used_ms()
 
     async def _follower(self, client: Client) -> str:
         leader = (await cluster_status(client)).leader
@@ -194,7 +207,7 @@ class Parts:
         restored = Nodes(self.nodes.directory, self.nodes.logs, self.nodes.limits, "restored", count=1)
         (name,), began, lost = restored.names, time.monotonic(), []
         await restored.run("restore", *KONIK, "restore", archive, "--paused", "--config", restored.configure(name))
-        self.results.note("restore", f"{time.monotonic() - began:,.1f} s")
+        self.rows.append(Row("restore", SECONDS, [time.monotonic() - began]))
         async with restored.running() as client:
             for start in starts:
                 try:
@@ -210,9 +223,10 @@ class Parts:
         async with self._serving(mix) as (client, load):
             before, earlier = await self._usage_at_checkpoint(client), load.tasks
             after, tasks = await self._usage_at_checkpoint(client), load.tasks - earlier
-            used = ", ".join(f"{(after[name] - before[name]) / tasks:,.2f} {name}" for name in before)
-            self.results.note(f"each of {tasks:,} {kind}s on one node", used)
-            self.results.note(f"private memory with {kind}s", f"{self.nodes.private_bytes() >> 20} MiB")
+            for name in before:
+                per_task = (after[name] - before[name]) / tasks
+                self.rows.append(Row(f"each of {tasks:,} {kind}s on one node: {name}", "{:,.2f}", [per_task]))
+            self.rows.append(Row(f"private memory with {kind}s", MIB, [self.nodes.private_bytes() / 2**20]))
 
     async def _usage_at_checkpoint(self, client: Client) -> dict[str, float]:
         """Returns the first node's counters after its next checkpoint, because only those write the state."""

@@ -13,6 +13,10 @@ from konik.bench.comparison import sampling
 from konik.bench.comparison.servers import Security, new_cluster
 from konik.bench.workers import Protocol
 from konik.bench.workloads import Workload
+from scripts.benchmark.catalogue import DEFAULT
+from scripts.benchmark.loads import disk
+from scripts.benchmark.parts.disk import WITHOUT_BLOCKS
+from scripts.benchmark.versions import in_new_process
 from tests.polling import eventually
 from tests.releases.history import release
 
@@ -88,18 +92,24 @@ async def test_the_nodes_of_the_last_release_run_the_workload(tmp_path):
         assert "p50" in await sampling.latency_ms(servers, Protocol.KONIK, Workload(), runs=1)
 
 
+@pytest.mark.asyncio
+async def test_a_load_of_this_checkout_runs_with_the_oldest_sdk_that_it_is_compared_with(tmp_path):
+    figures = await in_new_process(disk.jobs, tmp_path, 1, python=str(release(WITHOUT_BLOCKS).python))
+    assert figures["file"] > 0
+
+
 @pytest.mark.fuzz(minutes=20)
 def test_the_comparison_measures_the_last_release_and_every_kind_of_authentication():
     command = (sys.executable, "-m", "scripts.benchmark", "--rounds", "1", "--seconds", "1")
     ran = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=2 * SECONDS_MAX)
     assert ran.returncode == 0 or ran.stderr.startswith("Missed targets"), ran.stdout + ran.stderr
     results = json.loads((ROOT / "build" / "benchmark" / "results.json").read_text())
-    rounds = {subject: len(samples) for subject, samples in results["samples"].items()}
-    assert rounds == {"release": 1, "checkout": 1} and set(results["tls"]) == {"checkout", "certificates", "tokens"}
-    for part in ("million_instructions", "general_path", "sagas", "job_cpu_ms", "worker_cpu_ms"):
-        assert set(results[part]) == {"release", "checkout"}
-    failover = results["failover"]
-    assert (failover["lost"], failover["duplicated"], failover["refused_commands"]) == (0, 0, [])
+    assert list(results) == list(DEFAULT)
+    assert [len(samples) for samples in results["steps"][0]["samples"].values()] == [1, 1]
+    assert set(results["tls"][0]["samples"]) == set(Security)
+    for part in ("instructions", "general-path", "saga", "jobs", "workers"):
+        assert all(row["values"] and row["baseline"] for row in results[part][-1]["rows"])
+    assert [row["values"] for row in results["failover"][0]["rows"] if row["at_most"] == 0] == [[0]] * 3
 
 
 def test_a_terminated_benchmark_removes_its_cluster(tmp_path):

@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+import sys
 import time
 from io import StringIO
 from pathlib import Path
@@ -104,6 +105,19 @@ def test_a_directory_in_memory_is_refused(monkeypatch: Any, tmp_path: Path) -> N
 
 def test_cpu_time_is_counted_more_finely_than_in_ticks_of_the_kernel() -> None:
     assert time.process_time() <= machine.cpu_s(os.getpid()) <= time.process_time()
+
+
+def test_the_cpu_time_of_children_counts_while_they_run_and_after_they_are_reaped() -> None:
+    def children_s() -> float:
+        return machine.cpu_s(os.getpid(), with_children=True) - machine.cpu_s(os.getpid())
+
+    before_s = children_s()
+    program = "import time\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\ninput()"
+    with subprocess.Popen([sys.executable, "-Sc", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
+        child.stdout.readline()
+        assert children_s() - before_s > 0.05
+        child.communicate(b"\n")
+    assert children_s() - before_s > 0.05
 
 
 def test_a_process_that_has_ended_has_no_cpu_time() -> None:

@@ -3,7 +3,6 @@
 import asyncio
 import os
 import statistics
-import sys
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -13,22 +12,20 @@ from http.client import HTTPConnection
 from multiprocessing import get_context
 from pathlib import Path
 
-from rich.console import Console
-from rich.markdown import Markdown
-
-from konik.bench.cluster import DEV_PORT_OFFSETS, run_measurement, started
-from konik.bench.comparison import tables
-from konik.bench.comparison.schedule import alternate
-from konik.bench.report import progress
+from konik.bench.cluster import DEV_PORT_OFFSETS, started
+from konik.bench.comparison.tables import ROUGH_MS, Figures, Metric
 from konik.cluster.config.address import Address
 from konik.sdk import Worker, task
+from konik.sdk.errors import KonikError
+from scripts.benchmark.session import Session
 
 RATIO_MAX = 2.0
-UPLOADS, FILE_BYTES, CHUNK_BYTES = 10, 20_000_000, 250_000
+UPLOADS = 10
+FILE_BYTES = 20_000_000
+CHUNK_BYTES = 250_000
 BYTES_PER_S = 6_250_000
 """Of each upload: 50 Mbit/s."""
 FLOOD_CONNECTIONS = 900
-SECONDS, ROUNDS = 8, 3
 
 
 @task
@@ -65,7 +62,7 @@ async def send_wrong_links(port: int) -> None:
             writer.close()
 
 
-def flood(client_port: int) -> None:
+def send_flood(client_port: int) -> None:
     async def send_all() -> None:
         await asyncio.gather(*(send_wrong_links(client_port + DEV_PORT_OFFSETS[3]) for _ in range(FLOOD_CONNECTIONS)))
 
@@ -84,33 +81,35 @@ def running(load: Callable[[int], None], client_port: int) -> Iterator[None]:
         process.kill()
 
 
-async def p99_ms(load: Callable[[int], None], has_load: bool) -> float:
-    async with started(3, Path("build/uploads")) as cluster, Worker(cluster.client, [echo]):
+async def sample(directory: Path, seconds: float, load: Callable[[int], None] | None) -> Figures:
+    async with started(3, directory) as cluster, Worker(cluster.client, [echo]):
         status = await cluster.whole()
-        leader = next(each for each in status.members if each.node == status.leader)
+        leader = next(member for member in status.members if member.node == status.leader)
         took = list[float]()
-        with running(load, Address.parse(leader.address).port) if has_load else nullcontext():
+        with running(load, Address.parse(leader.address).port) if load else nullcontext():
             await asyncio.sleep(2)
             await (await cluster.client.start(echo, "a")).result()
-            while sum(took) < SECONDS:
+            while sum(took) < seconds:
                 start = time.monotonic()
                 await (await cluster.client.start(echo, "a")).result()
                 took.append(time.monotonic() - start)
-        stored = sum(each.stat().st_size for each in Path("build/uploads").glob("**/objects/**/*") if each.is_file())
-        if has_load and load is upload_at_once and stored < UPLOADS * FILE_BYTES:
-            raise RuntimeError(f"the uploads have stored only {stored} bytes")
-        return statistics.quantiles(took, n=100)[-1] * 1000
+        stored = sum(file.stat().st_size for file in directory.glob("**/objects/**/*") if file.is_file())
+        if load is upload_at_once and stored < UPLOADS * FILE_BYTES:
+            raise KonikError(f"the uploads have stored only {stored} bytes; use more --seconds")
+        return {"p99_ms": statistics.quantiles(took, n=100)[-1] * 1000}
 
 
-def main() -> int:
-    rows = []
-    with progress(console := Console()) as shown:
-        for name, load in (("ten uploads", upload_at_once), ("a flood at the public listener", flood)):
-            found = run_measurement(alternate(name, [True, False], ROUNDS, partial(p99_ms, load), shown))
-            rows.append(tables.Row(f"p99 of a job, beside {name}", "{:.1f} ms", found[True], found[False], RATIO_MAX))
-    console.print(Markdown(tables.table(tables.FEATURE_COSTS, rows)))
-    return any(row.is_missed for row in rows)
+async def compare(session: Session, rounds: int, seconds: float, load: Callable[[int], None]) -> None:
+    measure = partial(sample, session.directory / "uploads", seconds)
+    samples = await session.alternate({"With": load, "Without": None}, rounds, measure)
+    session.compare(samples, [Metric("A job's latency, p99", "p99_ms", ROUGH_MS, RATIO_MAX)])
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+async def uploads(session: Session, rounds: int = 3, seconds: float = 8) -> None:
+    """A job's latency beside ten uploads to the leader, against none."""
+    await compare(session, rounds, seconds, upload_at_once)
+
+
+async def flood(session: Session, rounds: int = 3, seconds: float = 8) -> None:
+    """A job's latency beside a flood at the leader's public listener, against none."""
+    await compare(session, rounds, seconds, send_flood)

@@ -12,6 +12,7 @@ from pathlib import Path
 import psycopg
 from dbos import DBOS, SetWorkflowID
 
+from konik.bench.comparison.tables import Figures
 from konik.bench.scenarios.orders import (
     IN_FLIGHT,
     PAYMENT_TIMEOUT,
@@ -22,7 +23,7 @@ from konik.bench.scenarios.orders import (
     run_id,
     total_cents,
 )
-from scripts.peers.samples import HOST, Application, Sample, measure
+from scripts.benchmark.loads.peers import HOST, Application, measure, with_sizes
 from tests.programs import require
 
 URL = f"postgresql://bench@{HOST}:5432/bench"
@@ -122,8 +123,8 @@ def _bytes_after(vacuum: str) -> int:
     return int(size)
 
 
-async def sample(directory: Path, orders: int) -> Sample:
+async def sample(directory: Path, orders: int) -> Figures:
     """Takes the first size after a plain VACUUM, which autovacuum would soon run."""
     with _postgres(directory) as pid:
         load = await measure(_application, pid, orders)
-        return Sample(load, _bytes_after("VACUUM"), _bytes_after("VACUUM FULL"))
+        return with_sizes(load, _bytes_after("VACUUM"), _bytes_after("VACUUM FULL"))

@@ -7,9 +7,10 @@ from pathlib import Path
 
 from konik.api.pb.queries_pb2 import ListTaskRunsRequest, TaskRunList
 from konik.bench.cluster import output_of, whole
+from konik.bench.comparison.tables import Figures
 from konik.bench.scenarios.orders import shop
 from konik.sdk import Client, wf_run_id
-from scripts.peers.samples import HOST, START_MAX_S, Application, Sample, allocated_bytes, measure, server
+from scripts.benchmark.loads.peers import HOST, START_MAX_S, Application, allocated_bytes, measure, server, with_sizes
 
 PORT = 2023
 ADDRESS = f"{HOST}:{PORT}"
@@ -36,11 +37,11 @@ async def _node(directory: Path) -> AsyncIterator[int]:
         yield node.pid
 
 
-async def sample(directory: Path, orders: int) -> Sample:
+async def sample(directory: Path, orders: int) -> Figures:
     """Takes each size after a clean stop, because the latest changes are only in the log until then."""
     async with _node(directory) as pid:
         load = await measure(_application, pid, orders)
     stored_bytes = allocated_bytes(directory.glob(STATE_FILES))
     async with _node(directory):
         await output_of(*KONIK, "compact", "--server", ADDRESS)
-    return Sample(load, stored_bytes, allocated_bytes(directory.glob(STATE_FILES)))
+    return with_sizes(load, stored_bytes, allocated_bytes(directory.glob(STATE_FILES)))

@@ -1,32 +1,28 @@
 """Compares the CPU time of rarely used paths with that of their common counterparts, on one node.
 
-It exits with 1 if a ratio misses its target, or if an unchanged deploy writes to the log.
+It fails if an unchanged deploy writes to the log.
 """
 
-import argparse
 import asyncio
+import os
 import sys
 import time
-from collections import defaultdict
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import psutil
 from aiohttp import ClientSession
-from rich.console import Console
-from rich.markdown import Markdown
 
-from konik.bench.cluster import DEV_PORT_OFFSETS, Cluster, free_ports, output_of, run_measurement, started
-from konik.bench.comparison import tables
-from konik.bench.machine import cpu_s
-from konik.cluster.config.address import Address
+from konik.bench.cluster import Cluster, free_ports, output_of, started
+from konik.bench.comparison.tables import Figures, Row
+from konik.bench.machine import cpu_s, cpu_stopwatch
+from konik.bench.state.nodes import KONIK
 from konik.sdk import ask, workflow
+from konik.sdk.errors import KonikError
+from scripts.benchmark.session import Session
 
-KONIK = (sys.executable, "-m", "konik.sdk.cli")
-DIRECTORY = Path("build/corners")
 WORKFLOWS = 50
 FORMS = 1_000
 PAGE = 100
@@ -94,20 +90,20 @@ def write_program(path: Path) -> Path:
     return path
 
 
-async def cpu_ms(pids: list[int], action: Callable[[], Awaitable[object]]) -> float:
-    before = sum(map(cpu_s, pids))
-    await action()
-    return (sum(map(cpu_s, pids)) - before) * 1000
+async def cpu_ms(action: Awaitable[object], *pids: int) -> float:
+    used_ms = cpu_stopwatch(*pids)
+    await action
+    return used_ms()
 
 
 async def registration(cluster: Cluster, *command: str | Path) -> Pair:
     """Runs the command twice. Returns the node's CPU time of the second run, and of the first, without its idle use."""
-    (node,) = (await cluster.figures()).values()
-    idle_ms_per_s = await cpu_ms([node.pid], partial(asyncio.sleep, 1))
+    (node,) = await cluster.pids()
+    idle_ms_per_s = await cpu_ms(asyncio.sleep(1), node)
 
     async def run() -> float:
         started_s = time.monotonic()
-        return await cpu_ms([node.pid], partial(output_of, *command)) - idle_ms_per_s * (time.monotonic() - started_s)
+        return await cpu_ms(output_of(*command), node) - idle_ms_per_s * (time.monotonic() - started_s)
 
     new_ms = await run()
     (before,) = (await cluster.figures()).values()
@@ -115,7 +111,7 @@ async def registration(cluster: Cluster, *command: str | Path) -> Pair:
     (after,) = (await cluster.figures()).values()
     # The leader appends entries of its own now and then.
     if (entries := after.commit_index - before.commit_index) > WORKFLOWS // 10:
-        raise RuntimeError(f"registering unchanged workflows has written {entries} log entries")
+        raise KonikError(f"registering unchanged workflows has written {entries} log entries")
     return unchanged_ms, new_ms
 
 
@@ -125,12 +121,12 @@ async def forms(cluster: Cluster, node: int) -> Pair:
         while page.next:
             page = await cluster.client.inbox(groups=["clerks"], limit=PAGE, after=page.next)
 
-    pids = [node, psutil.Process().pid]
-    return await cpu_ms(pids, partial(cluster.client.forms, group="clerks")), await cpu_ms(pids, read_inbox)
+    pids = node, os.getpid()
+    return await cpu_ms(cluster.client.forms(group="clerks"), *pids), await cpu_ms(read_inbox(), *pids)
 
 
-async def sent_kb(session: ClientSession, path: str, encoding: str) -> float:
-    async with session.get(path, headers={"accept-encoding": encoding}, raise_for_status=True) as response:
+async def sent_kb(http: ClientSession, path: str, encoding: str) -> float:
+    async with http.get(path, headers={"accept-encoding": encoding}, raise_for_status=True) as response:
         return len(await response.read()) / 1000
 
 
@@ -146,46 +142,44 @@ async def dev() -> Pair:
         await process.communicate()
 
 
-async def one_round(folder: Path) -> dict[str, Pair]:
+async def pairs(folder: Path) -> dict[str, Pair]:
     found = {"dev": await dev()}
-    async with started(1, DIRECTORY) as cluster:
-        (node,) = (await cluster.figures()).values()
-        server = (await cluster.status()).members[0].address
+    async with started(1, folder) as cluster:
+        (node,) = await cluster.pids()
+        server = cluster.client.servers.addresses[0]
         deploy = (*KONIK, "deploy", write_program(folder / "deployed.py"), "--yes", "--server", server)
         found["deploy"] = await registration(cluster, *deploy)
         found["worker"] = await registration(cluster, sys.executable, write_program(folder / "served.py"), server)
-        url = f"http://127.0.0.1:{Address.parse(server).port + DEV_PORT_OFFSETS[2]}"
-        async with ClientSession(url, auto_decompress=False) as session:
-            read_document = partial(sent_kb, session, "/openapi.json", "gzip")
-            first_ms = await cpu_ms([node.pid], read_document)
-            found["document"] = await cpu_ms([node.pid], read_document), first_ms
+        async with ClientSession(cluster.urls[0], auto_decompress=False) as http:
+            first_ms = await cpu_ms(sent_kb(http, "/openapi.json", "gzip"), node)
+            found["document"] = await cpu_ms(sent_kb(http, "/openapi.json", "gzip"), node), first_ms
             for path in ("/console.js", "/openapi.json"):
-                found[path] = await sent_kb(session, path, "gzip"), await sent_kb(session, path, "identity")
+                found[path] = await sent_kb(http, path, "gzip"), await sent_kb(http, path, "identity")
         await cluster.client.deploy(application)
         await cluster.client.start_many(application, [(number,) for number in range(FORMS)])
         while len(await cluster.client.forms(group="clerks")) < FORMS:  # A form can open after its start has returned.
             await asyncio.sleep(0.1)
-        found["forms"] = await forms(cluster, node.pid)
+        found["forms"] = await forms(cluster, node)
     return found
 
 
-def main(arguments: list[str]) -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=5, help="each has a new cluster; default: 5")
-    rounds = parser.parse_args(arguments).rounds
-    pairs = defaultdict[str, list[Pair]](list)
-    for number in range(rounds):
-        print(f"round {number + 1} of {rounds}", file=sys.stderr)
-        with TemporaryDirectory() as folder:
-            for key, pair in run_measurement(one_round(Path(folder))).items():
-                pairs[key].append(pair)
+async def corners(session: Session, rounds: int = 5) -> None:
+    """Unchanged deploys, lists of forms, HTTP compression and the start of `konik dev`, against their counterparts."""
+
+    async def sample(base: Path) -> Figures:
+        figures = {}
+        with TemporaryDirectory(prefix="corners-", dir=base) as folder:
+            for key, (value, counterpart) in (await pairs(Path(folder))).items():
+                figures |= {key: value, f"{key} counterpart": counterpart}
+        return figures
+
+    def by_round(figure: str) -> list[float]:
+        return [figures[figure] for figures in samples]
+
+    # A path and its counterpart have a fixed order, such as a new deploy and its repetition, so they are one subject.
+    (samples,) = (await session.alternate({"a new node": session.directory}, rounds, sample)).values()
     rows = [
-        tables.Row(name, format, [value for value, _ in pairs[key]], [base for _, base in pairs[key]], ratio_max)
-        for key, (name, format, ratio_max) in ROWS.items()
+        Row(name, format, by_round(key), by_round(f"{key} counterpart"), at_most)
+        for key, (name, format, at_most) in ROWS.items()
     ]
-    Console().print(Markdown(tables.table(("Path", "Counterpart"), rows)))
-    return any(row.is_missed for row in rows)
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    session.report(("Metric", "Path", "Counterpart"), rows)

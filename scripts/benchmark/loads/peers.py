@@ -1,22 +1,19 @@
-"""The load that each system gets, and the figures of one sample."""
+"""The orders that Konik, DBOS and Restate get, and the figures of one sample."""
 
 import asyncio
-import multiprocessing
+import os
 import random
-import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from concurrent.futures import ProcessPoolExecutor
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
-from typing import Any
-
-import uvloop
 
 from konik.bench.cluster import child_process
-from konik.bench.comparison.jobs import cpu_s
+from konik.bench.comparison.tables import Figures
+from konik.bench.machine import cpu_stopwatch
 from konik.bench.scenarios.orders import IN_FLIGHT, TASKS, Place, place_orders
+from scripts.benchmark.versions import in_new_process
 
 HOST = "127.0.0.1"
 START_MAX_S = 120.0
@@ -37,58 +34,32 @@ class Application:
 StartApplication = Callable[[], AbstractAsyncContextManager[Application]]
 
 
-@dataclass(frozen=True)
-class Load:
-    """`orders` counts all that the system has stored. CPU times are per task, and `alone_ms` is per order."""
-
-    orders: int
-    server_cpu_ms: float
-    application_cpu_ms: float
-    alone_ms: float
+def with_sizes(load: Figures, stored_bytes: int, compacted_bytes: int) -> Figures:
+    """Adds the state's bytes per order, without any log, before and after the system's own compaction."""
+    return {**load, "stored_bytes": stored_bytes / load["orders"], "compacted_bytes": compacted_bytes / load["orders"]}
 
 
-@dataclass(frozen=True)
-class Sample:
-    """The sizes are those of the state without any log, before and after the system's own compaction."""
-
-    load: Load
-    stored_bytes: int
-    compacted_bytes: int
-
-
-async def measure(start: StartApplication, server_pid: int, orders: int) -> Load:
+async def measure(start: StartApplication, server_pid: int, orders: int) -> Figures:
     """Runs the application in a new process, and places orders. The server's children count as the server."""
     return await in_new_process(_measure, start, server_pid, orders)
 
 
-async def _measure(start: StartApplication, server_pid: int, orders: int) -> Load:
+async def _measure(start: StartApplication, server_pid: int, orders: int) -> Figures:
     async with start() as application:
         warm_up = await place_orders(application.place, IN_FLIGHT)
 
-        server_s = cpu_s([server_pid])
-        own_s = time.process_time()
+        server_ms = cpu_stopwatch(server_pid, with_children=True)
+        own_ms = cpu_stopwatch(os.getpid())
         loaded = await place_orders(application.place, orders)
         await asyncio.sleep(SETTLE_S)
-        own_s = time.process_time() - own_s
-        server_s = cpu_s([server_pid]) - server_s
+        figures = {"application_cpu_ms": own_ms() / (orders * TASKS), "server_cpu_ms": server_ms() / (orders * TASKS)}
 
         alone = await place_orders(application.place, ORDERS_ALONE, in_flight=1)
         ids = [*warm_up, *loaded, *alone]
         for id in random.sample(ids, HISTORIES_CHECKED):
             steps = await application.stored_steps(id)
             assert steps >= TASKS, f"the history of {id} has only {steps} steps, so the sizes cannot be compared"
-    tasks = orders * TASKS
-    return Load(len(ids), 1000 * server_s / tasks, 1000 * own_s / tasks, 1000 * median(alone.values()))
-
-
-async def in_new_process[T](application: Callable[..., Awaitable[T]], *arguments: Any) -> T:
-    """Runs a coroutine function in a new process, whose CPU time is then that of one system's library."""
-    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
-        return await asyncio.wrap_future(process.submit(_run, application, *arguments))
-
-
-def _run(application: Callable[..., Any], *arguments: Any) -> Any:
-    return uvloop.run(application(*arguments))
+    return figures | {"orders": len(ids), "alone_ms": 1000 * median(alone.values())}
 
 
 @asynccontextmanager

@@ -1,14 +1,10 @@
-"""Takes one sample of `make benchmark-disk`, and prints its figures as JSON: samples.py SAMPLE DIRECTORY COUNT
-
-It also runs with the last release's interpreter, so it may import only what that release has.
-"""
+"""The samples of the part `disk`. They also run with the SDK of 0.7.0, so they may import only what that has."""
 
 import asyncio
-import json
-import logging
+import os
 import random
 import resource
-import sys
+import shutil
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -17,24 +13,19 @@ from datetime import UTC
 from pathlib import Path
 
 import psutil
-import uvloop
 
 from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.bench import machine, workloads
+from konik.bench.comparison.tables import Figures
 from konik.bench.load import STEPS
 from konik.bench.report import percentiles_ms
+from konik.bench.scenarios import orders
 from konik.bench.state import load
 from konik.bench.state.nodes import KONIK, Nodes
 from konik.bench.state.parts import Parts
-from konik.bench.state.results import Results
 from konik.sdk import Client, Worker, ask, wf_run_id, workflow
 from konik.sdk.resources import deletions
-
-sys.path.append(str(Path(__file__).parents[2] / "bench" / "scenarios"))  # The release lacks this module.
-import orders  # noqa: E402
-
-Figures = dict[str, float]
 
 READS = 200
 PAGE = 100
@@ -47,8 +38,15 @@ def single_node(directory: Path) -> Nodes:
     return nodes
 
 
+def reaped_bytes() -> int:
+    """Returns what the child processes that have exited wrote to the disk."""
+    return 512 * resource.getrusage(resource.RUSAGE_CHILDREN).ru_oublock
+
+
 @asynccontextmanager
-async def measured(directory: Path, figures: Figures, runs: int, tasks_per_run: int = 1) -> AsyncIterator[Client]:
+async def measured(
+    directory: Path, figures: dict[str, float], runs: int, tasks_per_run: int = 1
+) -> AsyncIterator[Client]:
     """Runs the node during the block. Its CPU time and writes include the checkpoint with which it stops."""
     nodes = single_node(directory)
     units = runs * tasks_per_run
@@ -65,14 +63,14 @@ async def measured(directory: Path, figures: Figures, runs: int, tasks_per_run: 
             await asyncio.sleep(0.2)
 
     async with nodes.running() as client:
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        start_s, start_bytes = nodes.cpu_s(), psutil.Process(nodes.pid(name)).io_counters().write_bytes
+        all_ms = machine.cpu_stopwatch(os.getpid(), with_children=True)
+        own_ms = machine.cpu_stopwatch(os.getpid())
+        written = reaped_bytes() + psutil.Process(nodes.pid(name)).io_counters().write_bytes
         watching = asyncio.create_task(watch_memory())
         yield client
         watching.cancel()
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    figures["cpu"] = 1000 * (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime - start_s) / units
-    figures["written"] = (512 * (after.ru_oublock - before.ru_oublock) - start_bytes) / units
+    figures["cpu"] = (all_ms() - own_ms()) / units
+    figures["written"] = (reaped_bytes() - written) / units
     figures["file"] = 512 * nodes.state(name).stat().st_blocks / runs
 
 
@@ -81,7 +79,7 @@ async def concurrently(call: Callable[[], Awaitable[object]], count: int) -> Non
 
 
 async def sagas(directory: Path, count: int) -> Figures:
-    figures = Figures()
+    figures = dict[str, float]()
     async with measured(directory, figures, count, orders.TASKS) as client, orders.shop(client) as place:
         seconds = await orders.place_orders(place, count)
     return figures | {"p99": percentiles_ms(list(seconds.values()))["p99"]}
@@ -92,7 +90,7 @@ async def ten_tasks(directory: Path, count: int) -> Figures:
         placed = workloads.orders.options(id=orders.run_id(orders.random_order()))
         await (await client.start(placed, load.token(), load.random_order())).result()
 
-    figures = Figures()
+    figures = dict[str, float]()
     async with measured(directory, figures, count, STEPS) as client:
         await workloads.orders.register(client)
         async with Worker(client, [workloads.next_order], concurrency=orders.IN_FLIGHT):
@@ -104,7 +102,7 @@ async def jobs(directory: Path, count: int) -> Figures:
     async def run() -> None:
         await (await client.start(load.mail, f"{load.token()}@example.org", f"Order {load.token()}")).result()
 
-    figures = Figures()
+    figures = dict[str, float]()
     async with measured(directory, figures, count) as client, Worker(client, [load.mail], concurrency=orders.IN_FLIGHT):
         await concurrently(run, count)
     return figures
@@ -130,7 +128,7 @@ async def approvals(directory: Path, count: int) -> Figures:
         await client.answer(started, Review(True, f"Checked against {load.token()}"), "clerk")
         await started.result()
 
-    figures = Figures()
+    figures = dict[str, float]()
     async with measured(directory, figures, count) as client:
         await approval.register(client)
         async with Worker(client, [load.mail], concurrency=orders.IN_FLIGHT):
@@ -165,44 +163,18 @@ async def reads(directory: Path, count: int) -> Figures:
     return {"search": sum(search_ms) / len(search_ms), "history": sum(history_ms) / len(cold), "deletion": deletion_ms}
 
 
-class Collected(Results):
-    """Keeps the times of operations, and the callers' 99th percentile during each."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.figures = Figures()
-
-    def note(self, measure: str, text: str) -> None:
-        print(measure, text, file=sys.stderr)
-
-    def check(self, measure: str, value: float, most: float, details: str = "") -> None:
-        assert not value or not measure.endswith("failed calls"), f"{measure}: {value}"
-
-    def ratio(self, measure: str, value: float, base: float, unit: str, most: float) -> None:
-        self.figures[measure] = value
-
-    def scaling(self, operation: str, seconds: float, private_bytes: int) -> None:
-        self.figures[operation] = seconds
-
-
 async def operations(directory: Path, count: int) -> Figures:
     """Restores the node's backup on three nodes, and measures these under a light load."""
     source, backup = single_node(directory), directory / "orders.backup"
     async with source.running():
         await source.run("backup", *KONIK, "backup", backup, "--server", source.servers)
     (directory := directory / "restored").mkdir()
-    nodes, results = Nodes(directory, directory, None, "restored"), Collected()
+    nodes = Nodes(directory, directory, None, "restored")
     for name in nodes.names:
         await nodes.run("restore", *KONIK, "restore", backup, "--config", nodes.configure(name))
-    parts = Parts(nodes, source.state(source.names[0]), results, BASELINE_S, absence_s=0, sweep_s=BASELINE_S)
+    parts = Parts(nodes, source.state(source.names[0]), BASELINE_S, absence_s=0, sweep_s=BASELINE_S)
     for part in parts.backup, parts.replacement, parts.split:
         await part()
-    return results.figures
-
-
-SAMPLES = {sample.__name__: sample for sample in (sagas, ten_tasks, jobs, approvals, reads, operations)}
-
-if __name__ == "__main__":
-    logging.getLogger("konik").setLevel(logging.ERROR)  # The worker warns of each node that is stopped on purpose.
-    _, name, directory, count = sys.argv
-    print(json.dumps(uvloop.run(SAMPLES[name](Path(directory), int(count)))))
+    shutil.rmtree(directory)
+    assert not (failures := [row for row in parts.rows if "failed calls" in row.name and row.is_missed]), failures
+    return {row.name: row.values[0] for row in parts.rows}

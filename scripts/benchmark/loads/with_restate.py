@@ -16,6 +16,7 @@ import restate
 from restate.serde import DefaultSerde
 
 from konik.bench.cluster import output_of
+from konik.bench.comparison.tables import Figures
 from konik.bench.scenarios.orders import (
     PAYMENT_TIMEOUT,
     RETENTION,
@@ -26,7 +27,7 @@ from konik.bench.scenarios.orders import (
     run_id,
     total_cents,
 )
-from scripts.peers.samples import HOST, START_MAX_S, Application, Sample, allocated_bytes, measure, server
+from scripts.benchmark.loads.peers import HOST, START_MAX_S, Application, allocated_bytes, measure, server, with_sizes
 
 # The server's ports are its defaults.
 NODE = f"http://{HOST}:5122"
@@ -165,11 +166,11 @@ async def _node(directory: Path) -> AsyncIterator[int]:
         yield pid
 
 
-async def sample(directory: Path, orders: int) -> Sample:
+async def sample(directory: Path, orders: int) -> Figures:
     """Takes each size after a clean stop, which flushes RocksDB's memtables."""
     async with _node(directory) as pid:
         load = await measure(_application, pid, orders)
     stored_bytes = allocated_bytes(directory.glob(STATE_FILES))
     async with _node(directory):
         await output_of(_program("restatectl"), "storage", "compact", "--yes", "-d", "partition-store", "-s", NODE)
-    return Sample(load, stored_bytes, allocated_bytes(directory.glob(STATE_FILES)))
+    return with_sizes(load, stored_bytes, allocated_bytes(directory.glob(STATE_FILES)))

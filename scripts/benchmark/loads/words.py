@@ -1,7 +1,7 @@
-"""One side of `make benchmark-words`.
+"""One side of the part `words`.
 
-`fill LOAD DIRECTORY STORED COUNTED` runs a load in the test kit, and applies its entries to a real store. `serve
-DIRECTORY` then takes one step for each line of its input, so that valgrind counts it without the timers of a node.
+`fill DIRECTORY LOAD STORED` runs a load in the test kit, and applies its entries to a real store. `count DIRECTORY
+SEARCH…` then applies further runs and searches, so that valgrind counts them without the timers of a node.
 
 It also runs with an earlier commit's interpreter, so it may import only what that commit has.
 """
@@ -33,6 +33,8 @@ Entries = list[tuple[int, Batch]]
 
 RUNS_PER_CHECKPOINT = 250
 WARM_UP_RUNS = 10
+COUNTED_RUNS = 20
+"""They share a checkpoint, and are so few that most entries rewrite a block of their own, as in a large state."""
 PAGE_MATCHES = 20
 
 FIRST_NAMES = "Ada Anna Ben Chen Fatima Jean-Luc John Jörg Léa Maria Mohammed Nora Olga Priya Søren Zoë".split()
@@ -163,30 +165,35 @@ class Replica:
             request.bookmark = page.bookmark
 
 
-def fill(load: str, directory: Path, stored: int, counted: int) -> None:
+def fill(directory: Path, load: str, stored: int) -> None:
     """Prints the bytes per run of the pages that hold records."""
     random.seed(load)
     replica = Replica(directory)
-    runs = recorded(load, stored + WARM_UP_RUNS + counted)
+    runs = recorded(load, stored + WARM_UP_RUNS + COUNTED_RUNS)
     for numbers in batched(range(stored), RUNS_PER_CHECKPOINT, strict=False):
         replica.apply([next(runs) for _ in numbers])
     (directory / "entries").write_bytes(pickle.dumps(list(runs)))
     print(replica.store.image.occupied_bytes / stored)
 
 
-def serve(directory: Path) -> None:
-    """An empty line applies the counted runs, and any other is a text to find."""
+def count(directory: Path, searches: Iterable[str]) -> None:
+    """Announces each case as `versions.million_instructions` expects."""
     replica = Replica(directory)
     runs = pickle.loads((directory / "entries").read_bytes())
     replica.apply(runs[:WARM_UP_RUNS])
-    print(replica.find("warm up"), flush=True)
-    for line in sys.stdin:
-        print(replica.find(line) if line.strip() else replica.apply(runs[WARM_UP_RUNS:]), flush=True)
+    replica.find("warm up")
+    input("runs\n")
+    replica.apply(runs[WARM_UP_RUNS:])
+    input(f"{COUNTED_RUNS}\n")
+    for text in searches:
+        input(f"{text}\n")
+        assert replica.find(text), f"no run has {text!r}"
+        input("1\n")
 
 
 if __name__ == "__main__":
     match sys.argv[1:]:
-        case "fill", load, directory, stored, counted:
-            fill(load, Path(directory), int(stored), int(counted))
-        case "serve", directory:
-            serve(Path(directory))
+        case "fill", directory, load, stored:
+            fill(Path(directory), load, int(stored))
+        case "count", directory, *searches:
+            count(Path(directory), searches)
