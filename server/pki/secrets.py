@@ -17,7 +17,7 @@ import httpx2
 from konik.api.inputs.documents import read_text
 from konik.cluster.peers.pem import client_context
 from konik.httpclient.proxies import proxy_for
-from konik.httpclient.responses import error_text, failure_text
+from konik.httpclient.responses import error_text, failure_text, json_object
 from konik.server.pki.ca import issue_for_client, issue_for_nodes
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")
@@ -75,7 +75,8 @@ class InCluster:
             raise OSError(f"the Kubernetes API at {url} cannot be reached: {failure_text(error)}") from None
         if response.is_success or (method, response.status_code) == ("GET", HTTPStatus.NOT_FOUND):
             return response
-        raise OSError(f"the Kubernetes API refuses {method} {url}: {response.status_code} {error_text(response)}")
+        reason = (json_object(response) or {}).get("message") or error_text(response)
+        raise OSError(f"the Kubernetes API refuses {method} {url}: {response.status_code} {reason}")
 
 
 def in_cluster() -> InCluster:

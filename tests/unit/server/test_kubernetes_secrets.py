@@ -34,8 +34,11 @@ def serve(monkeypatch):
                 stored[secret["metadata"]["name"]] = secret
             found = stored.get(self.path.rpartition("/")[2], {})
             status = 200 if found or self.command == "POST" else 404
+            if self.headers["Authorization"] != "Bearer token":
+                status = 403
+                found = {"kind": "Status", "message": "secrets is forbidden"}
             body = json.dumps(found).encode()
-            self.send_response(status if self.headers["Authorization"] == "Bearer token" else 403)
+            self.send_response(status)
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             self.wfile.write(body)
@@ -62,10 +65,12 @@ def test_a_renewal_replaces_the_certificates_and_keeps_the_cas(ca, serve):
     assert first["ca.crt"] == second["ca.crt"] and first["tls.crt"] != second["tls.crt"]
 
 
-def test_a_refusal_names_the_request(ca, serve):
+def test_a_refusal_names_the_request_and_the_reason(ca, serve):
     serve(ca.issue("api", "127.0.0.1"))
     ca.root.with_name("token").write_text("wrong")
-    with pytest.raises(OSError, match=r"refuses GET https://127.0.0.1:\d+/api/v1/namespaces/work/secrets/konik: 403"):
+    with pytest.raises(
+        OSError, match=r"refuses GET https://.+/namespaces/work/secrets/konik: 403 secrets is forbidden$"
+    ):
         in_cluster().read("konik")
 
 
