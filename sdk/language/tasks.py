@@ -126,10 +126,43 @@ class Parameter:
         return VariableDef(name=remarks(self.annotation).name or self.name, type_def=task_type(self.annotation))
 
 
+@dataclass(frozen=True)
+class _Signature:
+    """The evaluated annotations of the task function with the name `function`."""
+
+    function: str
+    parameters: list[Parameter]
+    returns: Any
+
+    @property
+    def types(self) -> list[Any]:
+        return [*(each.annotation for each in self.parameters if not each.is_context), self.returns]
+
+    def added_to(self, request: PutTaskDefRequest) -> PutTaskDefRequest:
+        for parameter in self.parameters:
+            with _naming(f"{self.function}({parameter.name})"):
+                if (variable := parameter.variable) is not None:
+                    request.input_vars.append(variable)
+        if self.returns not in (object, Any, None, type(None)):
+            with _naming(f"the result of {self.function}"):
+                request.return_type.CopyFrom(ReturnType(return_type=task_type(self.returns)))
+        # Earlier releases registered the same task without the masks that come from inside its types.
+        if any(is_masked(each) and not remarks(each).masked for each in self.types):
+            request.merge_masks = True
+        return request
+
+    def warn_of_problems(self, file: str, line: int) -> None:
+        for parameter in self.parameters:
+            if not parameter.is_context:
+                warn_of_problem(parameter.annotation, f"{self.function}({parameter.name})", file, line)
+        warn_of_problem(self.returns, f"the result of {self.function}", file, line)
+
+
 class Task(Generic[Function]):  # noqa: UP046
     """A task function with its name and options. Calling it calls the function, so it can be tested directly.
 
-    Raises TaskSignatureError if the signature cannot be described to the cluster.
+    Its first use reads the annotations, so they may name a class that is defined further down. A call, a start, a
+    deploy and a worker raise TaskSignatureError if the signature cannot be described to the cluster.
     """
 
     __name__: str  # of the function, from update_wrapper
@@ -181,26 +214,26 @@ class Task(Generic[Function]):  # noqa: UP046
         """The arguments of each call of `options` since then. A standalone start takes the others from its worker."""
         _DEFINED[id(self)] = self
         self.is_async = inspect.iscoroutinefunction(self.function)
-        hints = _hints(self.function)
-        self.parameters = _parameters(self.function, hints)
-        self.returns = hints.get("return", object)
-        """The annotation of the result."""
-        with suppress(UnresolvedAnnotation):  # A class may name one that is defined later. `definition` checks again.
-            self.definition()
-            self._warn_of_problems()
 
-    def _warn_of_problems(self) -> None:
-        code = getattr(inspect.unwrap(self.function), "__code__", None)
-        file, line = (code.co_filename, code.co_firstlineno) if code else (self.name, 1)
-        for parameter in self.parameters:
-            if not parameter.is_context:
-                subject = f"{self.function.__name__}({parameter.name})"
-                warn_of_problem(parameter.annotation, subject, file, line)
-        warn_of_problem(self.returns, f"the result of {self.function.__name__}", file, line)
+    @functools.cached_property
+    def _signature(self) -> _Signature:
+        """The first use reads the annotations, so that they may name a class that is defined after the task."""
+        return _checked_signature(self.function) if self.plain is self else self.plain._signature
+
+    @property
+    def parameters(self) -> list[Parameter]:
+        """The parameters of the function, with their annotations."""
+        return self._signature.parameters
+
+    @property
+    def returns(self) -> Any:
+        """The annotation of the result."""
+        return self._signature.returns
 
     @property
     def __call__(self) -> Function:
         """The function itself, so that type checkers see its signature."""
+        _ = self._signature  # A test that only calls the task must find its mistakes too.
         function: Any = rehearsal.as_step(self.name, self.function, self.retry_policy)
         return typing.cast(Function, function)
 
@@ -279,22 +312,11 @@ class Task(Generic[Function]):  # noqa: UP046
     @property
     def types(self) -> list[Any]:
         """The annotations of the parameters and of the result."""
-        return [*(each.annotation for each in self.parameters if not each.is_context), self.returns]
+        return self._signature.types
 
     def definition(self) -> PutTaskDefRequest:
         """The request that registers the task. A function without a return annotation may return anything."""
-        request = PutTaskDefRequest(name=self.name, description=self.description)
-        for parameter in self.parameters:
-            with _naming(f"{self.function.__name__}({parameter.name})"):
-                if (variable := parameter.variable) is not None:
-                    request.input_vars.append(variable)
-        if self.returns not in (object, Any, None, type(None)):
-            with _naming(f"the result of {self.function.__name__}"):
-                request.return_type.CopyFrom(ReturnType(return_type=task_type(self.returns)))
-        # Earlier releases registered the same task without the masks that come from inside its types.
-        if any(is_masked(each) and not remarks(each).masked for each in self.types):
-            request.merge_masks = True
-        return request
+        return self._signature.added_to(PutTaskDefRequest(name=self.name, description=self.description))
 
     def arguments(self, scheduled: ScheduledTask, context: TaskContext) -> list[Any]:
         """Converts an attempt's variables to arguments. Parameters that an older run does not pass take their defaults.
@@ -440,13 +462,23 @@ def _checked(function: Any, name: str | None) -> Any:
     return function
 
 
+def _checked_signature(function: Callable[..., Any]) -> _Signature:
+    hints = _hints(function)
+    signature = _Signature(function.__name__, _parameters(function, hints), hints.get("return", object))
+    code = getattr(inspect.unwrap(function), "__code__", None)
+    with suppress(UnresolvedAnnotation):  # A local call needs no readable fields. `definition` checks again.
+        signature.added_to(PutTaskDefRequest())
+        signature.warn_of_problems(*((code.co_filename, code.co_firstlineno) if code else (function.__name__, 1)))
+    return signature
+
+
 def _hints(function: Callable[..., Any]) -> dict[str, Any]:
     try:
         return typing.get_type_hints(function, include_extras=True)
-    except NameError as error:
+    except Exception as error:  # An annotation can be any expression.
         raise TaskSignatureError(
             f"an annotation of {function.__name__} cannot be read: {error}; import or define it at the top level of "
-            "the module, before the task and not below `if TYPE_CHECKING`"
+            "the module, and not below `if TYPE_CHECKING`"
         ) from None
 
 

@@ -6,7 +6,7 @@ from typing import Any, Literal
 
 from konik.api.pb.webhooks_pb2 import WebhookRoute
 from konik.api.programs.webhook_routes import GITHUB_EVENT, SIGNATURES
-from konik.sdk.errors import WorkflowError
+from konik.sdk.errors import TaskSignatureError, WorkflowError
 from konik.sdk.language.primitives import Event, Request
 from konik.sdk.values import schema
 
@@ -39,13 +39,24 @@ class Webhook:
         }
         if unmet := [need for need, is_met in needs.items() if not is_met]:
             raise WorkflowError(f"the webhook {name} needs {unmet[0]}")
-        if schema.holds_envelope(event.content):
-            raise WorkflowError(f"the webhook {name} gets plain JSON, so its event cannot be Sealed, Stored or a File")
         self.name = name
         self.event = event
         self.signature = signature
-        self._route = WebhookRoute(event=event.name, key=key, content=content)
-        self._route.is_masked = schema.is_masked(event.content)
+        self._paths = WebhookRoute(event=event.name, key=key, content=content)
         for path in sorted(when):
-            self._route.when.add(path=path, json=json.dumps(when[path]))
+            self._paths.when.add(path=path, json=json.dumps(when[path]))
         event._webhooks.append(self)  # pyright: ignore[reportPrivateUsage]
+
+    def _route(self) -> WebhookRoute:
+        """Reads the event's class, which may name one that is defined after the webhook. Raises WorkflowError."""
+        try:
+            holds_envelope = schema.holds_envelope(self.event.content)
+            route = WebhookRoute(is_masked=schema.is_masked(self.event.content))
+        except TaskSignatureError as error:
+            raise WorkflowError(f"the webhook {self.name}: {error}") from None
+        if holds_envelope:
+            raise WorkflowError(
+                f"the webhook {self.name} gets plain JSON, so its event cannot be Sealed, Stored or a File"
+            )
+        route.MergeFrom(self._paths)
+        return route

@@ -19,7 +19,7 @@ def requests_of(events: Iterable[Event[Any]], *, is_deploy: bool) -> list[PutWeb
     for webhook in (webhook for event in events for webhook in event._webhooks):  # pyright: ignore[reportPrivateUsage]
         new = PutWebhookRequest(name=webhook.name, signature=webhook.signature, unless_known=not is_deploy)
         request = requests.setdefault(webhook.name, new)
-        if (route := webhook._route) not in request.routes:  # pyright: ignore[reportPrivateUsage]
+        if (route := webhook._route()) not in request.routes:  # pyright: ignore[reportPrivateUsage]
             request.routes.append(route)
         if problem := overlap(request.routes) if request.signature == new.signature else "it has two signatures":
             raise DeployError(f"the webhook {webhook.name} is ambiguous: {problem}")

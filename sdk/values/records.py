@@ -138,7 +138,7 @@ def hints_of(kind: type) -> dict[str, Any]:
         parameters = [each for base in kind.__mro__ for each in getattr(base, "__type_params__", ())]
         names = {**vars(kind), **{each.__name__: each for each in (*parameters, kind)}}
         return typing.get_type_hints(kind, localns=names, include_extras=True)
-    except (NameError, AttributeError, TypeError, SyntaxError) as error:
+    except (NameError, ImportError, AttributeError, TypeError, SyntaxError) as error:
         raise UnreadableAnnotation(kind, error) from error
 
 

@@ -415,7 +415,7 @@ def _checked_queues(queues: Iterable[str]) -> list[str]:
 
 
 def _checked(client: object, tasks: object, concurrency: int) -> Sequence[Task[Any]]:
-    """Validates a worker's arguments and returns the tasks that it serves. Raises WorkerError."""
+    """Validates a worker's arguments and returns the tasks that it serves. Raises WorkerError or TaskSignatureError."""
     if not isinstance(client, Client):
         raise WorkerError(f"{client!r} is not a Client; write Worker(Client('localhost:2023'), [greet])")
     if isinstance(tasks, Task) or not isinstance(tasks, Iterable):
@@ -427,6 +427,7 @@ def _checked(client: object, tasks: object, concurrency: int) -> Sequence[Task[A
         if not isinstance(each, Task):
             what = f"{each.__name__} is a plain function" if inspect.isroutine(each) else f"{each!r} is not a task"
             raise WorkerError(f"{what}; write @task above the function")
+        each.definition()  # A mistake in one signature must not leave the other tasks registered.
     names = [each.name for each in answer]
     if twice := sorted({name for name in names if names.count(name) > 1}):
         raise WorkerError(f"there are two tasks named {', '.join(twice)}; rename one: @task(name='…')")

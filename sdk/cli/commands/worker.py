@@ -16,6 +16,7 @@ import typer
 lazy from django.apps import apps
 
 from konik.api.pb.ids_pb2 import WfSpecId
+from konik.api.pb.webhooks_pb2 import PutWebhookRequest
 from konik.sdk.cli import django_project, loader
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.connection import Certificates, Server, ask
@@ -190,11 +191,10 @@ async def _register(client: Client, workflows: Sequence[WorkflowFunction[..., An
             raise DeployError(f"{error}\nTo start this worker before that deploy, pass --no-register") from None
 
 
-async def _register_webhooks(client: Client, found: Sequence[loader.Loaded], options: _Options) -> None:
+async def _register_webhooks(client: Client, routes: Sequence[PutWebhookRequest]) -> None:
     """Includes those whose events only other workflows use. The worker's tasks need none of them."""
-    events = [event for place in found for event in place.events_with_webhooks()]
     try:
-        await webhooks.register(client, webhooks.requests_of(events, is_deploy=options.deploys))
+        await webhooks.register(client, routes)
     except RequestError as error:
         log.warning("this worker leaves its webhooks to `konik deploy`: %s", error.message)
 
@@ -239,6 +239,8 @@ def _work(options: _Options) -> None:
     found, workflows, (tasks, interceptors) = _load(options)
     declared, tasks = [x.name for x in tasks if is_stub(x)], [x for x in tasks if not is_stub(x)]
     outboxes = _outboxes(found) if options.relays else []
+    events = [event for place in found for event in place.events_with_webhooks()] if options.registers else []
+    routes = webhooks.requests_of(events, is_deploy=options.deploys)
     if not tasks and not outboxes:
         raise UsageError(
             f"{', '.join(options.places)} has no task with a body and no outbox; write @task above a function, "
@@ -264,8 +266,7 @@ def _work(options: _Options) -> None:
                 registration = partial(_register_after_upgrade, client, workflows, before, options)
             else:
                 await _register(client, workflows, options)
-        if options.registers:
-            await _register_webhooks(client, found, options)
+        await _register_webhooks(client, routes)
         doing = [f"working on {', '.join(x.name for x in tasks)}"] if tasks else []
         if outboxes:
             doing.append("relaying the outbox")

@@ -123,7 +123,7 @@ def written_annotations(owner: Any) -> dict[str, Any]:
         if not isinstance(owner, type) and not hasattr(owner, "__annotations__"):
             owner = inspect.unwrap(owner)  # `wraps` gives only a function the annotations.
         return inspect.get_annotations(owner) if isinstance(owner, type) else getattr(owner, "__annotations__", {})
-    except NameError:
+    except NameError, ImportError:
         return get_annotations(owner, format=Format.STRING)
 
 

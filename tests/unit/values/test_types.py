@@ -161,27 +161,27 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("annotation", "reason"), WARNED, ids=lambda each: each if isinstance(each, str) else "")
-def test_a_type_that_could_arrive_changed_causes_a_warning_when_the_task_is_defined(annotation, reason):
+def test_a_type_that_could_arrive_changed_causes_a_warning_at_the_first_use_of_the_task(annotation, reason):
     def takes(given: annotation) -> None: ...
 
     def returns() -> annotation: ...
 
     with pytest.warns(UserWarning, match=rf"takes\(given\): .*{reason}"):
-        task(takes)
+        task(takes).definition()
     with pytest.warns(UserWarning, match=f"the result of returns: .*{reason}"):
-        task(returns)
+        task(returns).definition()
 
 
 @pytest.mark.parametrize(("annotation", "reason"), REFUSED, ids=lambda each: each if isinstance(each, str) else "")
-def test_a_type_that_cannot_be_sent_is_refused_when_the_task_is_defined(annotation, reason):
+def test_a_type_that_cannot_be_sent_is_refused_at_the_first_use_of_the_task(annotation, reason):
     def takes(given: annotation) -> None: ...
 
     def returns() -> annotation: ...
 
     with pytest.raises(TaskSignatureError, match=rf"takes\(given\): .*{reason}"):
-        task(takes)
+        task(takes).definition()
     with pytest.raises(TaskSignatureError, match=f"the result of returns: .*{reason}"):
-        task(returns)
+        task(returns).definition()
 
 
 def test_a_subclass_that_could_arrive_changed_causes_a_warning_when_it_is_sent():

@@ -163,7 +163,7 @@ def test_a_class_that_its_library_serializes_cannot_have_a_sealed_field():
     def take(own: Own) -> None: ...
 
     with pytest.raises(TaskSignatureError, match="would send its Stored or Sealed field ssn as plain data"):
-        task(take)
+        task(take).definition()
     with pytest.raises(ValueConversionError, match="mark the whole Own instead"):
         to_value(Own(ssn=SECRET))
 

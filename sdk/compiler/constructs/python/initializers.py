@@ -3,6 +3,7 @@
 import ast
 import inspect
 import types
+from annotationlib import Format, get_annotations
 from typing import Any
 
 from konik.api.programs import tree
@@ -122,7 +123,7 @@ def attribute_names(kind: type) -> set[str]:
             found.add("message")  # Its `exceptions` do not travel.
         elif base is not BaseException and not base.__module__.startswith("konik."):
             found.update(name for name, member in vars(base).items() if not inspect.isfunction(member))
-            found.update(inspect.get_annotations(base))
+            found.update(get_annotations(base, format=Format.FORWARDREF))
             if inspect.isfunction(initializer := vars(base).get("__init__")):
                 found.update(names_in(inspect.unwrap(initializer).__code__))
     return found - {"name", "message", "content"} if issubclass(kind, TaskException) else found

@@ -24,7 +24,7 @@ from konik.sdk.compiler.source import signature_of
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none, type_of
 from konik.sdk.compiler.translation.translator import Translator
 from konik.sdk.compiler.types import Annotation, class_of, hints_of, named
-from konik.sdk.errors import WorkflowError
+from konik.sdk.errors import TaskSignatureError, WorkflowError
 from konik.sdk.language import validation
 from konik.sdk.language.limits import DEFAULT_QUEUE
 from konik.sdk.language.named_limits import named_limits
@@ -118,7 +118,7 @@ def task_arguments(
 ) -> Arguments:
     """Translates the arguments of a call that ends in `task_call`. They can be unpacked if the `task` is given."""
     with to.within(task_arguments=(*node.args, *(each.value for each in node.keywords))):
-        found = arguments_of(node, to) if task is None else arguments_for(_signature(task), node, to)
+        found = arguments_of(node, to) if task is None else arguments_for(_signature(task, node, to), node, to)
         return for_step(found, to, is_lasting)
 
 
@@ -129,7 +129,8 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
     task = configured.task
     if to.definitions.tasks.setdefault(task.name, task).function is not task.function:
         raise to.refuse(node, f"two tasks are named {task.name}. Give one another name: @task(name='…')")
-    annotations, bound = _annotations(task), bind(_signature(task), arguments, node, to)
+    bound = bind(_signature(task, node, to), arguments, node, to)
+    annotations = _annotations(task)
     for name, annotation in annotations.items():
         operand, subject = bound[name], f"{name!r} of {task.name}"
         # The run has skipped this value's validators, and a worker runs them only for the parameter's own class.
@@ -143,7 +144,9 @@ def task_call(called: object, arguments: Arguments, node: ast.AST, to: Translato
     return TaskCall(configured, [to.code(bound[name], node) for name in annotations], defaults)
 
 
-def _signature(task: Task[Any]) -> inspect.Signature:
+def _signature(task: Task[Any], node: ast.AST, to: Translator) -> inspect.Signature:
+    with to.refusing(node, TaskSignatureError):
+        task.definition()
     whole = signature_of(task.function)
     return whole.replace(parameters=[whole.parameters[name] for name in _annotations(task)])
 

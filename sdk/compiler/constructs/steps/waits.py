@@ -21,7 +21,7 @@ from konik.sdk.compiler.translation.asyncio_objects import Future
 from konik.sdk.compiler.translation.operands import NONE, Computed, Known, Operand, is_none
 from konik.sdk.compiler.translation.translator import Translator, expression
 from konik.sdk.compiler.types import Annotation
-from konik.sdk.errors import TaskSignatureError
+from konik.sdk.errors import TaskSignatureError, WorkflowError
 from konik.sdk.language import primitives
 from konik.sdk.values import rules, schema
 from konik.sdk.values.codec.compiler import shape_of
@@ -136,6 +136,9 @@ def define(event: primitives.Event[Any], node: ast.AST, to: Translator) -> None:
             node, f"two events are named {event.name}, and their queue= or expires= differ. Declare the event once"
         )
     to.definitions.events[event.name] = definition
+    with to.refusing(node, WorkflowError):
+        for webhook in event._webhooks:  # pyright: ignore[reportPrivateUsage]
+            webhook._route()
     to.definitions.event_objects.append(event)
     to.definitions.declarations.add(_declaration(event))
     to.definitions.exchanged["event", event.name] = event.content

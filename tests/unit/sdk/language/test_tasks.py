@@ -103,4 +103,4 @@ MISTAKES: list[tuple[Any, str]] = [
 @pytest.mark.parametrize(("function", "part"), MISTAKES)
 def test_a_signature_that_a_task_def_cannot_hold_is_refused(function: Any, part: str) -> None:
     with pytest.raises(TaskSignatureError, match=part):
-        task(function)
+        task(function).definition()
