@@ -23,6 +23,7 @@ _MOVE = "Move this into a @task"
 _WRITTEN_TIME = re.compile(r"(?:[^%]|%[%aAbBdDefFGHIjmMpRSTuUVwWyYzZ]|%-[dHIjmMS])*")
 _PARSED_TIME = re.compile(r"(?:[^%]|%[%aAbBdfHImMpSyYz])*")
 _LOCAL_NUMBER = re.compile(r"(.?[<>=^])?[-+ #\d.]*n")
+_GROUPED_FRACTION = re.compile(r"(.?[<>=^])?[-+ z#\d,_]*\.\d*[,_].?")
 _CODEC = re.compile(r"utf8|(us)?ascii|latin1|iso88591|strict|ignore|replace")
 
 
@@ -117,6 +118,16 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
             yield from _unsupported(tree.MethodCall(value, "strftime", [text]), values, to)
         case tree.FormatField(_, _, str(text)) if _LOCAL_NUMBER.fullmatch(text):
             yield "a run has no locale for the format `n`. Write `,` or `d`"
+        case tree.FormatField(_, _, str(text)) | tree.BuiltInCall("format", [_, str(text)]) if (
+            _GROUPED_FRACTION.fullmatch(text)
+        ):
+            yield f"a run cannot group the digits of a fraction. {_MOVE}"
+        case tree.BinaryOp("^", left, right) if _is_counter(left, values) and _is_counter(right, values):
+            yield "a run has no `^` for counters. Write (a - b) | (b - a)"
+        case tree.BuiltInCall("bytes.fromhex", [value]) if (
+            isinstance(value, tree.Bytes) or values.type_of(value) is bytes
+        ):
+            yield "in a run, fromhex() takes only a string. Write .decode() after its argument"
         case tree.BinaryOp("%", tree.Bytes()):
             yield "a run cannot format bytes with %. Format a string, and encode it"
         case tree.FormatField(value) | tree.BinaryOp("%", str(), value) | tree.BinaryOp("%", tree.Item(value, 0)):
@@ -131,6 +142,9 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
             yield f"a run cannot write the time format {text!r}. {_MOVE}"
         case tree.BuiltInCall("datetime.datetime.strptime", [_, str(text)]) if not _PARSED_TIME.fullmatch(text):
             yield f"a run cannot parse the time format {text!r}. {_MOVE}"
+        case tree.BuiltInCall("datetime.datetime.strptime", [_, str(text)]):
+            if "%d" in (fields := re.findall("%.", text)) and "%y" not in map(str.lower, fields):
+                yield f"Python parses no day without a year. Add a year to the string, and %Y to {text!r}"
         case tree.BuiltInCall("datetime.datetime.fromtimestamp", [_], named) if not named:
             yield "a run has no local time zone. Write fromtimestamp(…, UTC)"
         case tree.MethodCall(value, "timestamp" | "astimezone" as name):
@@ -142,6 +156,11 @@ def _unsupported(node: tree.Node, values: Values, to: Translator) -> Iterator[st
                     yield f"a run cannot encode or decode with {each!r}. {_MOVE}"
         case _:
             pass
+
+
+def _is_counter(code: walker.Code, values: Values) -> bool:
+    origins = values.origins(code, None, set())
+    return any(isinstance(each, tree.BuiltInCall) and each.name == "collections.Counter" for each in origins)
 
 
 def _not_data(action: str, pending: list[walker.Code], values: Values) -> Iterator[str]:

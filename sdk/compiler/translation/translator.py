@@ -724,6 +724,7 @@ _UNSUPPORTED: dict[type[ast.AST], str] = {
         "`except*` is not supported. A parallel block raises its first failure, so use `except`. For a TaskGroup, "
         "catch the exception inside its coroutine, or the whole group with `except Exception`"
     ),
+    ast.TemplateStr: "a run cannot hold a t-string. Write an f-string, or build the template in a @task",
     ast.Yield: "generators are not supported. Collect the items in a list and return it",
     ast.YieldFrom: "generators are not supported. Collect the items in a list and return it",
     ast.GeneratorExp: (
