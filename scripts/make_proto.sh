@@ -6,6 +6,8 @@ t=$(mktemp -d)
 trap 'rm -rf "$t"' EXIT
 .venv/bin/python -m grpc_tools.protoc -Iapi/proto --python_out="$t" --pyi_out="$t" $(cd api/proto && ls konik/v1/*.proto)
 sed -i -E "s/^from konik\.v1 import /from konik.api.pb import /; s/'konik\.v1\.([a-z_]+_pb2)'/'konik.api.pb.\1'/" "$t"/konik/v1/*_pb2.py "$t"/konik/v1/*_pb2.pyi
+# A file is imported only so that it enters protobuf's pool. Under `-X lazy_imports=all`, that takes a use of its name.
+sed -i -E 's/^from \S+ import \w+_pb2 as (\w+)$/&\n\1.DESCRIPTOR/' "$t"/konik/v1/*_pb2.py
 # In the stub of VariableValue, the field `bytes` hides the type from the fields after it.
 sed -i '1s/^/import builtins as _builtins\n/; s/^    unset: bytes$/    unset: _builtins.bytes/' "$t"/konik/v1/values_pb2.pyi
 mkdir -p "$out"

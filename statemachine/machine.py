@@ -7,13 +7,12 @@ An entry is applied as a sequence of transactions, one for each timer, command a
 order, and `execution/` runs them.
 """
 
-import importlib
 import operator
-import pkgutil
 from collections import Counter
 from collections.abc import Callable, Iterator
 
-from konik.statemachine import commands, dedup, engines, limits, meta, metrics, queries, runs, version
+from konik.api.packages import import_modules_of
+from konik.statemachine import dedup, limits, meta, version
 from konik.statemachine.commands import security
 from konik.statemachine.commands.recovery_reviews import rounds
 from konik.statemachine.context import Analyser, Reader
@@ -49,9 +48,8 @@ from konik.statemachine.topology import routing
 from konik.statemachine.values.work import WorkExceeded
 from konik.statemachine.version.release import THIS, Release
 
-for _package in (commands, queries, engines, runs, metrics):
-    for _module in sorted(module.name for module in pkgutil.walk_packages(_package.__path__, f"{_package.__name__}.")):
-        importlib.import_module(_module)
+# A replica that lacked one command, timer or step would compute other bytes.
+import_modules_of("konik.statemachine")
 timers.require_all()
 homes.require_all()
 

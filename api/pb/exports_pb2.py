@@ -23,7 +23,9 @@ _sym_db = _symbol_database.Default()
 
 
 from konik.api.pb import export_rows_pb2 as konik_dot_v1_dot_export__rows__pb2
+konik_dot_v1_dot_export__rows__pb2.DESCRIPTOR
 from konik.api.pb import forms_pb2 as konik_dot_v1_dot_forms__pb2
+konik_dot_v1_dot_forms__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16konik/v1/exports.proto\x12\x08konik.v1\x1a\x1akonik/v1/export_rows.proto\x1a\x14konik/v1/forms.proto\"\xd3\x01\n\rExportRequest\x12.\n\x06\x66ormat\x18\x01 \x01(\x0e\x32\x1e.konik.v1.ExportRequest.Format\x12/\n\x07\x61nswers\x18\x02 \x01(\x0b\x32\x1c.konik.v1.ListAnswersRequestH\x00\x12,\n\x04runs\x18\x03 \x01(\x0b\x32\x1c.konik.v1.ListRunRowsRequestH\x00\"+\n\x06\x46ormat\x12\x07\n\x03\x43SV\x10\x00\x12\x08\n\x04XLSX\x10\x01\x12\x0e\n\nJSON_LINES\x10\x02\x42\x06\n\x04list\"A\n\x0b\x45xportPiece\x12\x0c\n\x04rows\x18\x01 \x01(\x05\x12\x0f\n\x07\x63ontent\x18\x02 \x01(\x0c\x12\x13\n\x0bis_complete\x18\x03 \x01(\x08\x32G\n\x07\x45xports\x12<\n\x06\x45xport\x12\x17.konik.v1.ExportRequest\x1a\x15.konik.v1.ExportPiece\"\x00\x30\x01\x62\x06proto3')

@@ -23,15 +23,25 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
+google_dot_protobuf_dot_timestamp__pb2.DESCRIPTOR
 from konik.api.pb import external_event_pb2 as konik_dot_v1_dot_external__event__pb2
+konik_dot_v1_dot_external__event__pb2.DESCRIPTOR
 from konik.api.pb import struct_def_pb2 as konik_dot_v1_dot_struct__def__pb2
+konik_dot_v1_dot_struct__def__pb2.DESCRIPTOR
 from konik.api.pb import task_def_pb2 as konik_dot_v1_dot_task__def__pb2
+konik_dot_v1_dot_task__def__pb2.DESCRIPTOR
 from konik.api.pb import task_run_pb2 as konik_dot_v1_dot_task__run__pb2
+konik_dot_v1_dot_task__run__pb2.DESCRIPTOR
 from konik.api.pb import user_task_pb2 as konik_dot_v1_dot_user__task__pb2
+konik_dot_v1_dot_user__task__pb2.DESCRIPTOR
 from konik.api.pb import variable_pb2 as konik_dot_v1_dot_variable__pb2
+konik_dot_v1_dot_variable__pb2.DESCRIPTOR
 from konik.api.pb import wf_run_pb2 as konik_dot_v1_dot_wf__run__pb2
+konik_dot_v1_dot_wf__run__pb2.DESCRIPTOR
 from konik.api.pb import wf_spec_pb2 as konik_dot_v1_dot_wf__spec__pb2
+konik_dot_v1_dot_wf__spec__pb2.DESCRIPTOR
 from konik.api.pb import workflow_event_pb2 as konik_dot_v1_dot_workflow__event__pb2
+konik_dot_v1_dot_workflow__event__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1bkonik/v1/output_topic.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1dkonik/v1/external_event.proto\x1a\x19konik/v1/struct_def.proto\x1a\x17konik/v1/task_def.proto\x1a\x17konik/v1/task_run.proto\x1a\x18konik/v1/user_task.proto\x1a\x17konik/v1/variable.proto\x1a\x15konik/v1/wf_run.proto\x1a\x16konik/v1/wf_spec.proto\x1a\x1dkonik/v1/workflow_event.proto\"\xbd\x03\n\x11OutputTopicRecord\x12-\n\ttimestamp\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12%\n\x08task_run\x18\x02 \x01(\x0b\x32\x11.konik.v1.TaskRunH\x00\x12\x31\n\x0eworkflow_event\x18\x03 \x01(\x0b\x32\x17.konik.v1.WorkflowEventH\x00\x12!\n\x06wf_run\x18\x04 \x01(\x0b\x32\x0f.konik.v1.WfRunH\x00\x12.\n\ruser_task_run\x18\x05 \x01(\x0b\x32\x15.konik.v1.UserTaskRunH\x00\x12&\n\x08variable\x18\x06 \x01(\x0b\x32\x12.konik.v1.VariableH\x00\x12\x31\n\x0e\x65xternal_event\x18\x07 \x01(\x0b\x32\x17.konik.v1.ExternalEventH\x00\x12\x35\n\x10\x63orrelated_event\x18\x08 \x01(\x0b\x32\x19.konik.v1.CorrelatedEventH\x00\x12/\n\x0ftask_checkpoint\x18\t \x01(\x0b\x32\x14.konik.v1.CheckpointH\x00\x42\t\n\x07payload\"\xc9\x02\n\x19MetadataOutputTopicRecord\x12#\n\x07wf_spec\x18\x01 \x01(\x0b\x32\x10.konik.v1.WfSpecH\x00\x12%\n\x08task_def\x18\x02 \x01(\x0b\x32\x11.konik.v1.TaskDefH\x00\x12\x38\n\x12\x65xternal_event_def\x18\x03 \x01(\x0b\x32\x1a.konik.v1.ExternalEventDefH\x00\x12\x38\n\x12workflow_event_def\x18\x04 \x01(\x0b\x32\x1a.konik.v1.WorkflowEventDefH\x00\x12.\n\ruser_task_def\x18\x05 \x01(\x0b\x32\x15.konik.v1.UserTaskDefH\x00\x12)\n\nstruct_def\x18\x06 \x01(\x0b\x32\x13.konik.v1.StructDefH\x00\x42\x11\n\x0fmetadata_recordb\x06proto3')

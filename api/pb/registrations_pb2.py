@@ -23,11 +23,17 @@ _sym_db = _symbol_database.Default()
 
 
 from konik.api.pb import event_requests_pb2 as konik_dot_v1_dot_event__requests__pb2
+konik_dot_v1_dot_event__requests__pb2.DESCRIPTOR
 from konik.api.pb import limits_pb2 as konik_dot_v1_dot_limits__pb2
+konik_dot_v1_dot_limits__pb2.DESCRIPTOR
 from konik.api.pb import metadata_requests_pb2 as konik_dot_v1_dot_metadata__requests__pb2
+konik_dot_v1_dot_metadata__requests__pb2.DESCRIPTOR
 from konik.api.pb import standalone_pb2 as konik_dot_v1_dot_standalone__pb2
+konik_dot_v1_dot_standalone__pb2.DESCRIPTOR
 from konik.api.pb import user_task_requests_pb2 as konik_dot_v1_dot_user__task__requests__pb2
+konik_dot_v1_dot_user__task__requests__pb2.DESCRIPTOR
 from konik.api.pb import webhooks_pb2 as konik_dot_v1_dot_webhooks__pb2
+konik_dot_v1_dot_webhooks__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1ckonik/v1/registrations.proto\x12\x08konik.v1\x1a\x1dkonik/v1/event_requests.proto\x1a\x15konik/v1/limits.proto\x1a konik/v1/metadata_requests.proto\x1a\x19konik/v1/standalone.proto\x1a!konik/v1/user_task_requests.proto\x1a\x17konik/v1/webhooks.proto\"\x8c\x04\n\x0cRegistration\x12-\n\x07wf_spec\x18\x01 \x01(\x0b\x32\x1a.konik.v1.PutWfSpecRequestH\x00\x12/\n\x08task_def\x18\x02 \x01(\x0b\x32\x1b.konik.v1.PutTaskDefRequestH\x00\x12=\n\x0fstandalone_task\x18\x03 \x01(\x0b\x32\".konik.v1.PutStandaloneTaskRequestH\x00\x12\x33\n\nstruct_def\x18\x04 \x01(\x0b\x32\x1d.konik.v1.PutStructDefRequestH\x00\x12\x38\n\ruser_task_def\x18\x05 \x01(\x0b\x32\x1f.konik.v1.PutUserTaskDefRequestH\x00\x12\x42\n\x12\x65xternal_event_def\x18\x06 \x01(\x0b\x32$.konik.v1.PutExternalEventDefRequestH\x00\x12\x42\n\x12workflow_event_def\x18\x07 \x01(\x0b\x32$.konik.v1.PutWorkflowEventDefRequestH\x00\x12*\n\x05limit\x18\x08 \x01(\x0b\x32\x19.konik.v1.PutLimitRequestH\x00\x12/\n\x07webhook\x18\xf4\x1c \x01(\x0b\x32\x1b.konik.v1.PutWebhookRequestH\x00\x42\t\n\x07request\"9\n\x13UnchangedDefinition\x12\x15\n\x08response\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_responseb\x06proto3')

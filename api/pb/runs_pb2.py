@@ -23,26 +23,47 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import empty_pb2 as google_dot_protobuf_dot_empty__pb2
+google_dot_protobuf_dot_empty__pb2.DESCRIPTOR
 from konik.api.pb import bulk_control_pb2 as konik_dot_v1_dot_bulk__control__pb2
+konik_dot_v1_dot_bulk__control__pb2.DESCRIPTOR
 from konik.api.pb import bulk_job_pb2 as konik_dot_v1_dot_bulk__job__pb2
+konik_dot_v1_dot_bulk__job__pb2.DESCRIPTOR
 from konik.api.pb import bulk_migration_pb2 as konik_dot_v1_dot_bulk__migration__pb2
+konik_dot_v1_dot_bulk__migration__pb2.DESCRIPTOR
 from konik.api.pb import calls_pb2 as konik_dot_v1_dot_calls__pb2
+konik_dot_v1_dot_calls__pb2.DESCRIPTOR
 from konik.api.pb import enums_pb2 as konik_dot_v1_dot_enums__pb2
+konik_dot_v1_dot_enums__pb2.DESCRIPTOR
 from konik.api.pb import external_event_pb2 as konik_dot_v1_dot_external__event__pb2
+konik_dot_v1_dot_external__event__pb2.DESCRIPTOR
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 from konik.api.pb import incidents_pb2 as konik_dot_v1_dot_incidents__pb2
+konik_dot_v1_dot_incidents__pb2.DESCRIPTOR
 from konik.api.pb import repairs_pb2 as konik_dot_v1_dot_repairs__pb2
+konik_dot_v1_dot_repairs__pb2.DESCRIPTOR
 from konik.api.pb import requesters_pb2 as konik_dot_v1_dot_requesters__pb2
+konik_dot_v1_dot_requesters__pb2.DESCRIPTOR
 from konik.api.pb import retention_pb2 as konik_dot_v1_dot_retention__pb2
+konik_dot_v1_dot_retention__pb2.DESCRIPTOR
 from konik.api.pb import run_actions_pb2 as konik_dot_v1_dot_run__actions__pb2
+konik_dot_v1_dot_run__actions__pb2.DESCRIPTOR
 from konik.api.pb import standalone_pb2 as konik_dot_v1_dot_standalone__pb2
+konik_dot_v1_dot_standalone__pb2.DESCRIPTOR
 from konik.api.pb import step_times_pb2 as konik_dot_v1_dot_step__times__pb2
+konik_dot_v1_dot_step__times__pb2.DESCRIPTOR
 from konik.api.pb import task_requests_pb2 as konik_dot_v1_dot_task__requests__pb2
+konik_dot_v1_dot_task__requests__pb2.DESCRIPTOR
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
+konik_dot_v1_dot_values__pb2.DESCRIPTOR
 from konik.api.pb import webhooks_pb2 as konik_dot_v1_dot_webhooks__pb2
+konik_dot_v1_dot_webhooks__pb2.DESCRIPTOR
 from konik.api.pb import wf_run_pb2 as konik_dot_v1_dot_wf__run__pb2
+konik_dot_v1_dot_wf__run__pb2.DESCRIPTOR
 from konik.api.pb import wf_spec_pb2 as konik_dot_v1_dot_wf__spec__pb2
+konik_dot_v1_dot_wf__spec__pb2.DESCRIPTOR
 from konik.api.pb import workflow_event_pb2 as konik_dot_v1_dot_workflow__event__pb2
+konik_dot_v1_dot_workflow__event__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x13konik/v1/runs.proto\x12\x08konik.v1\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1bkonik/v1/bulk_control.proto\x1a\x17konik/v1/bulk_job.proto\x1a\x1dkonik/v1/bulk_migration.proto\x1a\x14konik/v1/calls.proto\x1a\x14konik/v1/enums.proto\x1a\x1dkonik/v1/external_event.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/incidents.proto\x1a\x16konik/v1/repairs.proto\x1a\x19konik/v1/requesters.proto\x1a\x18konik/v1/retention.proto\x1a\x1akonik/v1/run_actions.proto\x1a\x19konik/v1/standalone.proto\x1a\x19konik/v1/step_times.proto\x1a\x1ckonik/v1/task_requests.proto\x1a\x15konik/v1/values.proto\x1a\x17konik/v1/webhooks.proto\x1a\x15konik/v1/wf_run.proto\x1a\x16konik/v1/wf_spec.proto\x1a\x1dkonik/v1/workflow_event.proto\"Q\n\x13\x43ompleteTaskRequest\x12\'\n\x06report\x18\x01 \x01(\x0b\x32\x17.konik.v1.ReportTaskRun\x12\x11\n\tsignature\x18\x02 \x01(\x0c\"I\n\x11\x41\x62ortWfRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0e\n\x06reason\x18\x02 \x01(\t\"\\\n\x15TerminateWfRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0e\n\x06reason\x18\x02 \x01(\t\x12\r\n\x04kill\x18\xf6\x13 \x01(\x08\"I\n\x10\x46\x61ilWfRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\"R\n\x19RetryCompensationsRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x0f\n\x06reason\x18\xf4\x12 \x01(\t\"9\n\x11\x45raseWfRunRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\"2\n\x0fStartedBulkJobs\x12\x1f\n\x04jobs\x18\x01 \x03(\x0b\x32\x11.konik.v1.BulkJob\"\xbc\x01\n\x11PutRequestRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12;\n\x15\x65xternal_event_def_id\x18\x02 \x01(\x0b\x32\x1c.konik.v1.ExternalEventDefId\x12\x11\n\x04guid\x18\x03 \x01(\tH\x00\x88\x01\x01\x12(\n\x07\x63ontent\x18\x04 \x01(\x0b\x32\x17.konik.v1.VariableValueB\x07\n\x05_guid\"\xa5\x01\n\x15ListThreadRunsRequest\x12\x15\n\x08\x62ookmark\x18\x01 \x01(\x0cH\x00\x88\x01\x01\x12\x12\n\x05limit\x18\x02 \x01(\x05H\x01\x88\x01\x01\x12$\n\twf_run_id\x18\x03 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12$\n\x08statuses\x18\x04 \x03(\x0e\x32\x12.konik.v1.LHStatusB\x0b\n\t_bookmarkB\x08\n\x06_limit\"Y\n\rThreadRunList\x12$\n\x07results\x18\x01 \x03(\x0b\x32\x13.konik.v1.ThreadRun\x12\x15\n\x08\x62ookmark\x18\x02 \x01(\x0cH\x00\x88\x01\x01\x42\x0b\n\t_bookmark\"\x96\x01\n\x1a\x41waitWorkflowEventsRequest\x12$\n\twf_run_id\x18\x01 \x01(\x0b\x32\x11.konik.v1.WfRunId\x12\x32\n\x0c\x65vent_def_id\x18\x02 \x01(\x0b\x32\x1c.konik.v1.WorkflowEventDefId\x12\r\n\x05\x61\x66ter\x18\x03 \x01(\t\x12\x0f\n\x07no_wait\x18\x04 \x01(\x08\"\xa9\x01\n\x12WorkflowEventBatch\x12\x32\n\x07results\x18\x01 \x03(\x0b\x32!.konik.v1.WorkflowEventBatch.Item\x12\x0f\n\x07is_last\x18\x02 \x01(\x08\x12\x0e\n\x06missed\x18\x03 \x01(\x05\x1a>\n\x04Item\x12&\n\x05\x65vent\x18\x01 \x01(\x0b\x32\x17.konik.v1.WorkflowEvent\x12\x0e\n\x06\x63ursor\x18\x02 \x01(\t\"U\n\x11RenewLeaseRequest\x12(\n\x0btask_run_id\x18\x01 \x01(\x0b\x32\x13.konik.v1.TaskRunId\x12\x16\n\x0e\x61ttempt_number\x18\x02 \x01(\x05\"*\n\x12RenewLeaseResponse\x12\x14\n\x0cis_cancelled\x18\x01 \x01(\x08\x32\xc3\x15\n\x04Runs\x12\x43\n\nAbortWfRun\x12\x1b.konik.v1.AbortWfRunRequest\x1a\x16.google.protobuf.Empty\"\x00\x12K\n\x0eTerminateWfRun\x12\x1f.konik.v1.TerminateWfRunRequest\x1a\x16.google.protobuf.Empty\"\x00\x12\x41\n\tFailWfRun\x12\x1a.konik.v1.FailWfRunRequest\x1a\x16.google.protobuf.Empty\"\x00\x12S\n\x12RetryCompensations\x12#.konik.v1.RetryCompensationsRequest\x1a\x16.google.protobuf.Empty\"\x00\x12>\n\nEraseWfRun\x12\x1b.konik.v1.EraseWfRunRequest\x1a\x11.konik.v1.Erasure\"\x00\x12H\n\x0fResolveIncident\x12 .konik.v1.ResolveIncidentRequest\x1a\x11.konik.v1.BulkJob\"\x00\x12L\n\rControlWfRuns\x12\x1e.konik.v1.ControlWfRunsRequest\x1a\x19.konik.v1.StartedBulkJobs\"\x00\x12\x45\n\x0bRepairWfRun\x12\x1c.konik.v1.RepairWfRunRequest\x1a\x16.konik.v1.RepairResult\"\x00\x12\x44\n\x12GetVariablesAtStep\x12\x13.konik.v1.NodeRunId\x1a\x17.konik.v1.StepVariables\"\x00\x12\x44\n\rMigrateWfRuns\x12\x1e.konik.v1.MigrateWfRunsRequest\x1a\x11.konik.v1.BulkJob\"\x00\x12=\n\rPutSwitchRule\x12\x14.konik.v1.SwitchRule\x1a\x14.konik.v1.SwitchRule\"\x00\x12K\n\x11PutStandaloneTask\x12\".konik.v1.PutStandaloneTaskRequest\x1a\x10.konik.v1.WfSpec\"\x00\x12\x44\n\x0bPauseQueues\x12\x1c.konik.v1.PauseQueuesRequest\x1a\x15.konik.v1.QueuePauses\"\x00\x12\x39\n\rCancelBulkJob\x12\x13.konik.v1.BulkJobId\x1a\x11.konik.v1.BulkJob\"\x00\x12S\n\x10PreviewMigration\x12!.konik.v1.PreviewMigrationRequest\x1a\x1a.konik.v1.MigrationPreview\"\x00\x12L\n\x0eListThreadRuns\x12\x1f.konik.v1.ListThreadRunsRequest\x1a\x17.konik.v1.ThreadRunList\"\x00\x12@\n\nListVisits\x12\x1b.konik.v1.ListVisitsRequest\x1a\x13.konik.v1.VisitList\"\x00\x12L\n\x0eListRunActions\x12\x1f.konik.v1.ListRunActionsRequest\x1a\x17.konik.v1.RunActionList\"\x00\x12\x32\n\nAwaitWfRun\x12\x11.konik.v1.WfRunId\x1a\x0f.konik.v1.WfRun\"\x00\x12\x44\n\nPutRequest\x12\x1b.konik.v1.PutRequestRequest\x1a\x17.konik.v1.ExternalEvent\"\x00\x12\x41\n\nPutWebhook\x12\x1b.konik.v1.PutWebhookRequest\x1a\x14.konik.v1.WebhookDef\"\x00\x12I\n\rDeleteWebhook\x12\x1e.konik.v1.DeleteWebhookRequest\x1a\x16.google.protobuf.Empty\"\x00\x12N\n\x0e\x44\x65liverWebhook\x12\x1f.konik.v1.DeliverWebhookRequest\x1a\x19.konik.v1.WebhookDelivery\"\x00\x12>\n\nAwaitReply\x12\x19.konik.v1.ExternalEventId\x1a\x13.konik.v1.ThreadRun\"\x00\x12\x43\n\x0eListStartForms\x12\x16.google.protobuf.Empty\x1a\x17.konik.v1.StartFormList\"\x00\x12\x44\n\x0cGetStartForm\x12\x1d.konik.v1.GetStartFormRequest\x1a\x13.konik.v1.StartForm\"\x00\x12\x45\n\x0bStartOwnRun\x12\x1c.konik.v1.StartOwnRunRequest\x1a\x16.google.protobuf.Empty\"\x00\x12\x43\n\x0bListOwnRuns\x12\x1c.konik.v1.ListOwnRunsRequest\x1a\x14.konik.v1.OwnRunList\"\x00\x12\x32\n\tGetOwnRun\x12\x11.konik.v1.WfRunId\x1a\x10.konik.v1.OwnRun\"\x00\x12K\n\x0eSendOwnRequest\x12\x1f.konik.v1.SendOwnRequestRequest\x1a\x16.google.protobuf.Empty\"\x00\x12I\n\rAnswerOwnForm\x12\x1e.konik.v1.AnswerOwnFormRequest\x1a\x16.google.protobuf.Empty\"\x00\x12K\n\x0e\x43heckOwnUpload\x12\x1f.konik.v1.CheckOwnUploadRequest\x1a\x16.google.protobuf.Empty\"\x00\x12[\n\x13\x41waitWorkflowEvents\x12$.konik.v1.AwaitWorkflowEventsRequest\x1a\x1c.konik.v1.WorkflowEventBatch\"\x00\x12G\n\x0c\x43ompleteTask\x12\x1d.konik.v1.CompleteTaskRequest\x1a\x16.google.protobuf.Empty\"\x00\x12I\n\nRenewLease\x12\x1b.konik.v1.RenewLeaseRequest\x1a\x1c.konik.v1.RenewLeaseResponse\"\x00\x12G\n\x0cPutRetention\x12\x1d.konik.v1.PutRetentionRequest\x1a\x16.google.protobuf.Empty\"\x00\x12\x44\n\x0cGetRetention\x12\x1d.konik.v1.GetRetentionRequest\x1a\x13.konik.v1.Retention\"\x00\x12^\n\x14ListRetentionChanges\x12%.konik.v1.ListRetentionChangesRequest\x1a\x1d.konik.v1.RetentionChangeList\"\x00\x62\x06proto3')

@@ -23,10 +23,15 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
+google_dot_protobuf_dot_timestamp__pb2.DESCRIPTOR
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 from konik.api.pb import schedules_pb2 as konik_dot_v1_dot_schedules__pb2
+konik_dot_v1_dot_schedules__pb2.DESCRIPTOR
 from konik.api.pb import scheduled_wf_run_pb2 as konik_dot_v1_dot_scheduled__wf__run__pb2
+konik_dot_v1_dot_scheduled__wf__run__pb2.DESCRIPTOR
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
+konik_dot_v1_dot_values__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1fkonik/v1/schedule_control.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/schedules.proto\x1a\x1fkonik/v1/scheduled_wf_run.proto\x1a\x15konik/v1/values.proto\"\x95\x01\n\x17\x42\x61\x63kfillScheduleRequest\x12&\n\x02id\x18\x01 \x01(\x0b\x32\x1a.konik.v1.ScheduledWfRunId\x12)\n\x05start\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\'\n\x03\x65nd\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"g\n\x16RefreshTimeZoneRequest\x12&\n\x02id\x18\x01 \x01(\x0b\x32\x1a.konik.v1.ScheduledWfRunId\x12%\n\ttime_zone\x18\x02 \x01(\x0b\x32\x12.konik.v1.TimeZone\"\xd2\x02\n\x13\x45\x64itScheduleRequest\x12&\n\x02id\x18\x01 \x01(\x0b\x32\x1a.konik.v1.ScheduledWfRunId\x12\r\n\x05paths\x18\x02 \x03(\t\x12\x17\n\x0f\x63ron_expression\x18\x03 \x01(\t\x12\x18\n\x10interval_seconds\x18\x04 \x01(\x03\x12*\n\x07options\x18\x05 \x01(\x0b\x32\x19.konik.v1.ScheduleOptions\x12?\n\tvariables\x18\x06 \x03(\x0b\x32,.konik.v1.EditScheduleRequest.VariablesEntry\x12\x19\n\x11removed_variables\x18\x07 \x03(\t\x1aI\n\x0eVariablesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x32\x90\x04\n\tSchedules\x12\x46\n\rPauseSchedule\x12\x1a.konik.v1.ScheduledWfRunId\x1a\x17.konik.v1.ScheduleState\"\x00\x12G\n\x0eResumeSchedule\x12\x1a.konik.v1.ScheduledWfRunId\x1a\x17.konik.v1.ScheduleState\"\x00\x12\x41\n\x0fTriggerSchedule\x12\x1a.konik.v1.ScheduledWfRunId\x1a\x10.konik.v1.Firing\"\x00\x12P\n\x10\x42\x61\x63kfillSchedule\x12!.konik.v1.BackfillScheduleRequest\x1a\x17.konik.v1.ScheduleState\"\x00\x12G\n\x0e\x43\x61ncelBackfill\x12\x1a.konik.v1.ScheduledWfRunId\x1a\x17.konik.v1.ScheduleState\"\x00\x12I\n\x0fRefreshTimeZone\x12 .konik.v1.RefreshTimeZoneRequest\x1a\x12.konik.v1.TimeZone\"\x00\x12I\n\x0c\x45\x64itSchedule\x12\x1d.konik.v1.EditScheduleRequest\x1a\x18.konik.v1.ScheduledWfRun\"\x00\x62\x06proto3')

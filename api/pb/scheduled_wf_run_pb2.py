@@ -23,9 +23,13 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
+google_dot_protobuf_dot_timestamp__pb2.DESCRIPTOR
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 from konik.api.pb import schedules_pb2 as konik_dot_v1_dot_schedules__pb2
+konik_dot_v1_dot_schedules__pb2.DESCRIPTOR
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
+konik_dot_v1_dot_values__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1fkonik/v1/scheduled_wf_run.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/schedules.proto\x1a\x15konik/v1/values.proto\"\x90\x05\n\x0eScheduledWfRun\x12&\n\x02id\x18\x01 \x01(\x0b\x32\x1a.konik.v1.ScheduledWfRunId\x12&\n\nwf_spec_id\x18\x02 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12:\n\tvariables\x18\x03 \x03(\x0b\x32\'.konik.v1.ScheduledWfRun.VariablesEntry\x12\x30\n\x10parent_wf_run_id\x18\x04 \x01(\x0b\x32\x11.konik.v1.WfRunIdH\x00\x88\x01\x01\x12\x17\n\x0f\x63ron_expression\x18\x05 \x01(\t\x12.\n\ncreated_at\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12#\n\x1a\x65quivalent_cron_expression\x18\xe8\x07 \x01(\t\x12+\n\x07options\x18\xe9\x07 \x01(\x0b\x32\x19.konik.v1.ScheduleOptions\x12\'\n\x05state\x18\xea\x07 \x01(\x0b\x32\x17.konik.v1.ScheduleState\x12\x19\n\x10interval_seconds\x18\xc0\x0c \x01(\x03\x12\x17\n\x0etask_signature\x18\x8e\x0c \x01(\t\x12/\n\nnext_times\x18\x8c\x15 \x03(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x1a\n\x11\x63ounts_from_start\x18\xce\x18 \x01(\x08\x12\x1b\n\x12has_bounded_jitter\x18\xcf\x18 \x01(\x08\x1aI\n\x0eVariablesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue:\x02\x38\x01\x42\x13\n\x11_parent_wf_run_idb\x06proto3')

@@ -23,7 +23,9 @@ _sym_db = _symbol_database.Default()
 
 
 from konik.api.pb import expressions_pb2 as konik_dot_v1_dot_expressions__pb2
+konik_dot_v1_dot_expressions__pb2.DESCRIPTOR
 from konik.api.pb import wf_spec_pb2 as konik_dot_v1_dot_wf__spec__pb2
+konik_dot_v1_dot_wf__spec__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19konik/v1/standalone.proto\x12\x08konik.v1\x1a\x1akonik/v1/expressions.proto\x1a\x16konik/v1/wf_spec.proto\"\xbb\x02\n\x18PutStandaloneTaskRequest\x12 \n\x04task\x18\x01 \x01(\x0b\x32\x12.konik.v1.TaskNode\x12%\n\x06inputs\x18\x02 \x03(\x0b\x32\x15.konik.v1.VariableDef\x12\x13\n\x0b\x66ingerprint\x18\x03 \x01(\t\x12\x14\n\x0cis_of_caller\x18\x04 \x01(\x08\x12\x0e\n\x06module\x18\x14 \x01(\t\x12\x15\n\rlimits_digest\x18\x15 \x01(\t\x12\x10\n\x08is_named\x18\x16 \x01(\x08\x12\x1a\n\x11retention_seconds\x18\xc4\x0e \x01(\r\x12\x0e\n\x05types\x18\xac\x11 \x01(\t\x12+\n\nsearchable\x18\x8c\x15 \x03(\x0b\x32\x16.konik.v1.IndexedInput\x12\x19\n\x10has_default_name\x18\xd4\x16 \x01(\x08\"b\n\x0bTaskOptions\x12 \n\x04task\x18\x01 \x01(\x0b\x32\x12.konik.v1.TaskNode\x12\x0e\n\x06\x66ields\x18\x02 \x03(\t\x12\x0e\n\x06masked\x18\x03 \x03(\t\x12\x11\n\tdefaulted\x18\x14 \x03(\rb\x06proto3')

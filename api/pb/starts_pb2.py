@@ -23,6 +23,7 @@ _sym_db = _symbol_database.Default()
 
 
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/starts.proto\x12\x08konik.v1\x1a\x12konik/v1/ids.proto\"h\n\rRunWfsRequest\x12-\n\x06starts\x18\x01 \x03(\x0b\x32\x1d.konik.v1.RunWfsRequest.Start\x1a(\n\x05Start\x12\x0e\n\x06number\x18\x01 \x01(\x04\x12\x0f\n\x07request\x18\x02 \x01(\x0c\"\x90\x01\n\x0eRunWfsResponse\x12\x32\n\x08outcomes\x18\x01 \x03(\x0b\x32 .konik.v1.RunWfsResponse.Outcome\x1aJ\n\x07Outcome\x12\x0c\n\x04\x63ode\x18\x01 \x01(\x05\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\x10\n\x08retry_ms\x18\x03 \x01(\r\x12\x0e\n\x06wf_run\x18\x04 \x01(\x0c\"4\n\x12\x41waitWfRunsRequest\x12\x1e\n\x03ids\x18\x01 \x03(\x0b\x32\x11.konik.v1.WfRunId\"\xa7\x01\n\x13\x41waitWfRunsResponse\x12=\n\x08outcomes\x18\x01 \x03(\x0b\x32+.konik.v1.AwaitWfRunsResponse.OutcomesEntry\x1aQ\n\rOutcomesEntry\x12\x0b\n\x03key\x18\x01 \x01(\r\x12/\n\x05value\x18\x02 \x01(\x0b\x32 .konik.v1.RunWfsResponse.Outcome:\x02\x38\x01\x32\x97\x01\n\x06Starts\x12=\n\x06RunWfs\x12\x17.konik.v1.RunWfsRequest\x1a\x18.konik.v1.RunWfsResponse\"\x00\x12N\n\x0b\x41waitWfRuns\x12\x1c.konik.v1.AwaitWfRunsRequest\x1a\x1d.konik.v1.AwaitWfRunsResponse\"\x00\x30\x01\x62\x06proto3')

@@ -23,8 +23,11 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
+google_dot_protobuf_dot_timestamp__pb2.DESCRIPTOR
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
+konik_dot_v1_dot_values__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19konik/v1/struct_def.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xb7\x01\n\tStructDef\x12!\n\x02id\x18\x01 \x01(\x0b\x32\x15.konik.v1.StructDefId\x12\x18\n\x0b\x64\x65scription\x18\x02 \x01(\tH\x00\x88\x01\x01\x12.\n\ncreated_at\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12-\n\nstruct_def\x18\x04 \x01(\x0b\x32\x19.konik.v1.InlineStructDefB\x0e\n\x0c_descriptionb\x06proto3')

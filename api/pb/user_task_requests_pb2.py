@@ -23,7 +23,9 @@ _sym_db = _symbol_database.Default()
 
 
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 from konik.api.pb import user_task_pb2 as konik_dot_v1_dot_user__task__pb2
+konik_dot_v1_dot_user__task__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n!konik/v1/user_task_requests.proto\x12\x08konik.v1\x1a\x12konik/v1/ids.proto\x1a\x18konik/v1/user_task.proto\"+\n\x1bGetLatestUserTaskDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\"x\n\x15PutUserTaskDefRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\'\n\x06\x66ields\x18\x02 \x03(\x0b\x32\x17.konik.v1.UserTaskField\x12\x18\n\x0b\x64\x65scription\x18\x03 \x01(\tH\x00\x88\x01\x01\x42\x0e\n\x0c_description\"^\n\x18\x44\x65leteUserTaskDefRequest\x12#\n\x02id\x18\x01 \x01(\x0b\x32\x17.konik.v1.UserTaskDefId\x12\x13\n\x05\x66orce\x18\x9a\x08 \x01(\x08H\x00\x88\x01\x01\x42\x08\n\x06_forceb\x06proto3')

@@ -23,8 +23,11 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
+google_dot_protobuf_dot_timestamp__pb2.DESCRIPTOR
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
+konik_dot_v1_dot_values__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17konik/v1/variable.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xbc\x01\n\x08Variable\x12 \n\x02id\x18\x01 \x01(\x0b\x32\x14.konik.v1.VariableId\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12.\n\ncreated_at\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12&\n\nwf_spec_id\x18\x04 \x01(\x0b\x32\x12.konik.v1.WfSpecId\x12\x0e\n\x06masked\x18\x05 \x01(\x08\x62\x06proto3')

@@ -23,8 +23,11 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
+google_dot_protobuf_dot_timestamp__pb2.DESCRIPTOR
 from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
+konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 from konik.api.pb import values_pb2 as konik_dot_v1_dot_values__pb2
+konik_dot_v1_dot_values__pb2.DESCRIPTOR
 
 
 DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1dkonik/v1/workflow_event.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x12konik/v1/ids.proto\x1a\x15konik/v1/values.proto\"\xba\x01\n\rWorkflowEvent\x12%\n\x02id\x18\x01 \x01(\x0b\x32\x19.konik.v1.WorkflowEventId\x12(\n\x07\x63ontent\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12.\n\ncreated_at\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12(\n\x0bnode_run_id\x18\x04 \x01(\x0b\x32\x13.konik.v1.NodeRunId\"\x98\x01\n\x10WorkflowEventDef\x12(\n\x02id\x18\x01 \x01(\x0b\x32\x1c.konik.v1.WorkflowEventDefId\x12.\n\ncreated_at\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12*\n\x0c\x63ontent_type\x18\x03 \x01(\x0b\x32\x14.konik.v1.ReturnTypeb\x06proto3')

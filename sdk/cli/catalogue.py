@@ -6,6 +6,8 @@ from typing import Final
 
 import typer
 
+from konik.api.eager_imports import eager_imports
+
 Definition = typer.Typer | Callable[..., None]
 """A group of commands, or the function of one."""
 
@@ -80,5 +82,6 @@ def load(name: str) -> Definition | None:
     if (location := COMMANDS.get(name)) is None:
         return None
     module, attribute = location.split(":")
-    definition: Definition = getattr(import_module(f"konik.sdk.cli.commands.{module}"), attribute)
+    with eager_imports():  # Only the application's own imports follow `-X lazy_imports=all`.
+        definition: Definition = getattr(import_module(f"konik.sdk.cli.commands.{module}"), attribute)
     return definition

@@ -21,9 +21,8 @@ import grpc
 import grpc.aio
 from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import Message
-from google.rpc.error_details_pb2 import BadRequest, RetryInfo
-from google.rpc.status_pb2 import Status
 
+from konik.api.eager_imports import eager_imports
 from konik.api.pb import (
     changes_pb2,
     forms_pb2,
@@ -47,6 +46,10 @@ from konik.sdk.transport.pool import ChannelPool
 from konik.sdk.transport.shared_calls import Destination, SharedCalls, SharedStarts, SharedWaits
 from konik.sdk.transport.statuses import client_closed, denied_to
 lazy from konik.sdk.transport.tokens import Token
+
+with eager_imports():  # Generated modules import the files that they depend on only for the effect.
+    from google.rpc.error_details_pb2 import BadRequest, RetryInfo
+    from google.rpc.status_pb2 import Status
 
 SERVICE = "/littlehorse.LittleHorse/"
 OWN_PATHS = {

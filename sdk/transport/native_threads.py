@@ -177,7 +177,7 @@ class _GrpcThreading:
 
 
 # At import, because the process has one poller, which another library's channel may start.
-_CORE: Final[Any] = sys.modules.get("grpc._cython.cygrpc")
+_CORE: Final[Any] = getattr(getattr(grpc, "_cython", None), "cygrpc", None)
 if hasattr(_CORE, "threading"):
     _CORE.threading = _GrpcThreading()
 

@@ -205,7 +205,8 @@ def _fork_handlers_off_in_a_worker() -> Generator[None]:
     connections. A worker's tasks always fork during calls. Other programs keep the handlers, because a web server's
     children need them if another library has a channel. gRPC reads the variable once, and no subprocess inherits it.
     """
-    if _FORK_SUPPORT in os.environ or "konik.sdk.worker.worker" not in sys.modules:
+    has_worker = "konik.sdk.worker.worker" in sys.modules or "konik.sdk.Worker" in sys.lazy_modules
+    if _FORK_SUPPORT in os.environ or not has_worker:
         yield
         return
     os.environ[_FORK_SUPPORT] = "0"
