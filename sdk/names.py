@@ -4,6 +4,8 @@ import re
 import sys
 from collections.abc import Callable
 
+from konik.sdk.lazy_imports import imported
+
 PREFIX = "KONIK_PREFIX"
 
 TASK_PREFIX = "task:"
@@ -27,7 +29,7 @@ def prefixed(function: Callable[..., object], name: str) -> str:
     prefix = getattr(function, "__globals__", {}).get(PREFIX) if module not in sys.modules else None
     while module and prefix is None:
         prefix, module = getattr(sys.modules.get(module), "__dict__", {}).get(PREFIX), module.rpartition(".")[0]
-    return f"{prefix}-{name}" if prefix else name
+    return f"{prefix}-{name}" if (prefix := imported(prefix)) else name
 
 
 def is_a_name(text: str) -> bool:

@@ -11,6 +11,8 @@ from collections.abc import Callable
 from functools import lru_cache
 from types import CodeType, FunctionType
 
+from konik.sdk.lazy_imports import globals_of
+
 
 def names_in(code: CodeType) -> tuple[str, ...]:
     """Returns the globals and attributes that the code names, without those of its nested functions."""
@@ -42,9 +44,10 @@ def uses_only_constants(function: FunctionType, is_constant: Callable[[object], 
     if code.co_argcount or code.co_freevars or _nested(code):
         return False
     members = set[str]()
+    outside = globals_of(function, names_in(code))
     for instruction in dis.get_instructions(code):
         if instruction.opname == "LOAD_GLOBAL":
-            used = function.__globals__.get(instruction.argval, getattr(builtins, instruction.argval, None))
+            used = outside.get(instruction.argval, getattr(builtins, instruction.argval, None))
             if isinstance(used, enum.EnumType):
                 members.update(used.__members__)
             elif not is_constant(used):

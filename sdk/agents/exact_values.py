@@ -4,7 +4,6 @@ Reading imports no module, and calls no constructor of a user's class, so a chec
 """
 
 import dataclasses
-import sys
 from base64 import b64decode, b64encode
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable
@@ -22,6 +21,7 @@ from zoneinfo import ZoneInfo
 from pydantic import BaseModel
 
 from konik.sdk.errors import WorkerError
+from konik.sdk.lazy_imports import known_module
 
 Opened = type | tuple[type, ...]
 """The classes whose instances are stored with all their attributes, although they are no records or hide some."""
@@ -190,7 +190,7 @@ def _instance(kind: Any, attributes: dict[str, Any], given: list[str]) -> object
 
 def _class(path: str, fits: Callable[[Any], bool]) -> Any:
     module, _, name = path.partition(":")
-    found: Any = sys.modules.get(module)
+    found: Any = known_module(module)
     for part in name.split("."):
         found = getattr(found, part, None)
     if not isinstance(found, type):  # It is generic, or was defined in a function. The latest definition counts.

@@ -4,7 +4,8 @@ import importlib
 import importlib.util
 import os
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
@@ -16,6 +17,7 @@ from konik.sdk.cli.errors import UsageError
 from konik.sdk.language.primitives import Event
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.webhooks import Webhook
+from konik.sdk.lazy_imports import if_importable, imported, is_lazy
 from konik.sdk.registration import tasks as task_registration
 from konik.sdk.source_files import is_stub, users_line
 from konik.sdk.workflow_function import WorkflowFunction
@@ -31,20 +33,31 @@ class Loaded:
 
     def globals(self, kind: type[Any]) -> list[Any]:
         """Returns the modules' objects of a class, also imported ones."""
+        return self._objects(kind, _unless_lazy_module)
+
+    def _objects(self, kind: type[Any], read: Callable[[Any], Any] = lambda value: value) -> list[Any]:
+        values = (read(value) for module in self.modules for value in list(vars(module).values()))
         # `isinstance` would evaluate lazy objects, such as Django's.
-        return [each for module in self.modules for each in vars(module).values() if issubclass(type(each), kind)]
+        return [value for value in values if issubclass(type(value), kind)]
+
+    def _imported(self, value: object) -> object:
+        with _importing(self.location):
+            return imported(value)
 
     def named(self) -> object:
         """Returns the object that the argument names, or None."""
-        return next((vars(module)[self.name] for module in self.modules if self.name in vars(module)), None)
+        return next((value for value in self._named_objects() if value is not None), None)
+
+    def _named_objects(self) -> list[object]:
+        return [self._imported(vars(module).get(self.name)) for module in self.modules]
 
     def own(self, kind: type[Any]) -> list[Any]:
         """Returns the named workflow or task, or else those that the modules define."""
         if self.name:
-            found = [vars(module).get(self.name) for module in self.modules]
+            found = self._named_objects()
         else:
             names = {module.__name__ for module in self.modules}
-            found = [each for each in self.globals(kind) if each.function.__module__ in names]
+            found = [each for each in self._objects(kind) if each.function.__module__ in names]
         return list({id(each): each for each in found if isinstance(each, kind)}.values())
 
     def events_with_webhooks(self) -> list[Event[Any]]:
@@ -56,7 +69,15 @@ class Loaded:
         """Like `own`, but a module that defines nothing stands for what it imports."""
         if self.name and self.named() is None:
             raise UsageError(f"{self.location} has no {self.name}")
-        return self.own(kind) if self.name or self.own(WorkflowFunction) or self.own(Task) else self.globals(kind)
+        if self.name or self.own(WorkflowFunction) or self.own(Task):
+            return self.own(kind)
+        return self._objects(kind, self._imported)
+
+
+def _unless_lazy_module(value: object) -> object:
+    """`lazy import torch` stays lazy. Under `-X lazy_imports=all`, `import hooks` may be meant to declare a webhook."""
+    is_module = is_lazy(value) and "." not in repr(value)  # A proxy shows its path only there.
+    return value if is_module and sys.get_lazy_imports() != "all" else if_importable(value)
 
 
 def workflows_in(where: str) -> list[WorkflowFunction[..., object]]:
@@ -67,6 +88,8 @@ def workflows_in(where: str) -> list[WorkflowFunction[..., object]]:
 def deployed_in(loaded: Loaded) -> tuple[list[WorkflowFunction[..., object]], list[Task[Any]]]:
     """Like `workflows_in`, and also returns the tasks that have a body. Either list may be empty."""
     tasks = {each.name: each.declared for each in loaded.own(Task) if not task_registration.is_stub(each)}
+    for task in tasks.values():
+        task.definition()  # A mistake in a signature must stop the deploy before it changes anything.
     needs_workflow = loaded.own(WorkflowFunction) or not (tasks or loaded.events_with_webhooks())
     return _workflows(loaded) if needs_workflow else [], list(tasks.values())
 
@@ -129,14 +152,26 @@ def _folder_of(location: str) -> Path:
 
 
 def _import(location: str) -> ModuleType:
-    file = Path(location if location.lower().endswith(".py") else f"{location}.py").expanduser()
+    file = _file_of(location)
     if not file.is_file() and not all(part.isidentifier() or "-" in part for part in location.split(".")):
         raise UsageError(f"there is no file, folder or module {location}")
-    try:
+    with _importing(location):
         if file.is_file():
             return _import_file(Path(os.path.abspath(file)))
         sys.path.insert(0, "")
         return importlib.import_module(location)
+
+
+def _file_of(location: str) -> Path:
+    return Path(location if location.lower().endswith(".py") else f"{location}.py").expanduser()
+
+
+@contextmanager
+def _importing(location: str) -> Generator[None]:
+    """Turns an error of the application's code into a UsageError with its line."""
+    file = _file_of(location)
+    try:
+        yield
     except (Exception, SystemExit) as error:
         if isinstance(error, ModuleNotFoundError) and f"{location}.".startswith(f"{error.name}."):
             raise UsageError(f"there is no module {error.name!r} here") from error

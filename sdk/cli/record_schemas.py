@@ -16,6 +16,7 @@ from konik.sdk.cli.loader import Loaded, load
 from konik.sdk.compiler.translation.module import content_type
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
+from konik.sdk.lazy_imports import globals_of
 from konik.sdk.registration.job_types import ClassTable
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.values.notes import NoteReader
@@ -57,7 +58,7 @@ def records_in(where: str) -> Schema:
 
 def _contents(loaded: Loaded, tasks: Iterable[Task[Any]]) -> dict[str, Any]:
     """Returns the content types of the business errors that the file and the tasks' modules define or import."""
-    near = [each for task in tasks for each in getattr(task.function, "__globals__", {}).values()]
+    near = [each for task in tasks for each in globals_of(task.function).values()]
     found, names = dict[str, Any](), DistinctNames()
     for kind in dict.fromkeys(each for each in loaded.globals(type) + near if issubclass(type(each), type)):
         with suppress(NameError):  # No workflow can read such a content either.

@@ -15,6 +15,7 @@ from functools import partial
 from types import FunctionType, NoneType
 from typing import Any
 
+from konik.api.packages import import_modules_of
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
 from konik.api.pb.limits_pb2 import PutLimitRequest
 from konik.api.pb.metadata_requests_pb2 import PutWfSpecRequest
@@ -34,7 +35,7 @@ from konik.sdk.compiler.codegen.restart_digests import restart_digests
 from konik.sdk.compiler.constructs.asyncio import awaitables, failed_gathers, semaphores, task_scopes
 from konik.sdk.compiler.constructs.common import names
 from konik.sdk.compiler.constructs.common.functions import new_scope
-from konik.sdk.compiler.constructs.python import blocks, calls, imports, members, omitted, patterns
+from konik.sdk.compiler.constructs.python import members
 from konik.sdk.compiler.constructs.steps import arrivals, compensation, deadlines, restarts
 from konik.sdk.compiler.constructs.steps.concurrency import exit_step
 from konik.sdk.compiler.source import Source, body_of, parameter_at, parameters_of, source_of_workflow, source_texts
@@ -52,6 +53,7 @@ from konik.sdk.language.class_paths import STANDARD
 from konik.sdk.language.primitives import Callee, Event, Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import Validation
+from konik.sdk.lazy_imports import once_imported
 from konik.sdk.refusals import add_refusals
 from konik.sdk.registration.input_index import input_index
 from konik.sdk.resources.modules import EXCEPTIONS, LOCALS, MASKS, RESTARTS, with_language
@@ -62,8 +64,8 @@ from konik.sdk.values.typedefs import masks_whole_value, structs_in
 
 ENTRYPOINT = "entrypoint"
 
-_CONSTRUCTS = (blocks, calls, imports, omitted, patterns)
-"""Importing these registers all constructs with the translator."""
+# Each construct registers itself with the translator when its module runs.
+import_modules_of("konik.sdk.compiler.constructs")
 
 
 @dataclass(frozen=True)
@@ -120,7 +122,7 @@ def compiled(
 
     omissions = Omissions()
     try:
-        result = compile_with(omissions)
+        result = once_imported(partial(compile_with, omissions))
     except WorkflowSyntaxError as refusal:
         if not is_for_parent():
             add_refusals(refusal, further_refusals(refusal, omissions, partial(compile_with, omissions)))

@@ -9,6 +9,7 @@ import django
 from django.conf import settings
 
 from konik.sdk import versions
+from konik.sdk.lazy_imports import known_module
 
 if TYPE_CHECKING:
     from django_tasks import base
@@ -56,9 +57,9 @@ def framework_of(task: base.Task[..., Any]) -> Framework:
 
 
 def declared(path: str) -> base.Task[..., Any] | None:
-    """Returns the task with this dotted path. It imports nothing, because an import runs the module's code."""
+    """Returns the task with this dotted path. Its module must be one that the program imports."""
     module, _, name = path.rpartition(".")
-    found = getattr(sys.modules.get(module), "__dict__", {}).get(name)
+    found = getattr(known_module(module), "__dict__", {}).get(name)
     return found if _is_task(found) else None
 
 

@@ -14,6 +14,8 @@ from typing import Any, Final
 from uuid import UUID
 
 from konik.sdk import source_files
+from konik.sdk.lazy_imports import globals_of
+from konik.sdk.released_bytecode import all_names_in
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.narrowing import class_of, is_subclass
 from konik.sdk.values.records import is_record, record_of
@@ -64,7 +66,8 @@ class _Inputs:
 
     def __init__(self, task: Callable[..., Any] | None) -> None:
         function = task and inspect.unwrap(task)
-        variables: list[tuple[str, object]] = list(getattr(function, "__globals__", {}).items())
+        used = all_names_in(function.__code__) if inspect.isfunction(function) else ()
+        variables: list[tuple[str, object]] = list(globals_of(function, used).items())
         self._package = str(getattr(function, "__module__", "")).partition(".")[0]
         self._cells = set[int]()
         self._objects: dict[int, tuple[int, object]] = {}

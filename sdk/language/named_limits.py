@@ -1,13 +1,12 @@
 """Finds the limits that the body of a task may take, so that they are declared with the task."""
 
-import inspect
 from collections.abc import Iterator
 from contextlib import suppress
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
 from konik.sdk.language.limits import Limit, Permit, permits_of
-from konik.sdk.lazy_imports import globals_of
+from konik.sdk.lazy_imports import globals_of, static_attribute
 from konik.sdk.released_bytecode import all_names_in, has_with_statement
 from konik.sdk.source_files import is_library
 from konik.sdk.values.narrowing import class_of
@@ -58,7 +57,7 @@ def _attributes(value: Any, names: tuple[str, ...], own_package: str) -> Iterato
     kind = class_of(value)
     module = value.__name__ if kind is ModuleType else (value if issubclass(kind, type) else kind).__module__
     for name in ("__wrapped__", *(names if _is_own(module, own_package) else ())):
-        attribute: Any = inspect.getattr_static(value, name, None)
+        attribute = static_attribute(value, name)
         if type(attribute) in (staticmethod, classmethod):
             attribute = attribute.__func__
         if type(attribute) is FunctionType and kind is not ModuleType:

@@ -23,6 +23,7 @@ from konik.sdk.errors import AlreadyExists, NotFound, PermissionDenied
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.tasks import Task
 from konik.sdk.language.validation import Arrival, AutomaticValidation
+from konik.sdk.lazy_imports import globals_of
 from konik.sdk.logs import logger
 from konik.sdk.names import TASK_PREFIX
 from konik.sdk.registration import compatibility, unchanged
@@ -31,6 +32,7 @@ from konik.sdk.registration.contracts import called_signatures
 from konik.sdk.registration.descriptions import DetailedDescriber
 from konik.sdk.registration.signatures import Signature, comparable
 from konik.sdk.registration.specs import in_use, latest_version, live_runs, nodes_of, task_calls
+from konik.sdk.released_bytecode import all_names_in
 from konik.sdk.resources.definitions import task_def_differences
 from konik.sdk.resources.machine_version import is_konik, require_types
 from konik.sdk.resources.searches import every_page
@@ -335,7 +337,7 @@ def failures_near(task: Task[Any]) -> list[type]:
     """Returns the business errors that the task's module defines or imports, and those in its closure."""
     if not inspect.isfunction(function := inspect.unwrap(task.function)):
         return []
-    visible = list(function.__globals__.values())
+    visible = list(globals_of(function, all_names_in(function.__code__)).values())
     with suppress(ValueError):  # A variable of the closure may still be unassigned.
         visible += [cell.cell_contents for cell in function.__closure__ or ()]
     return [each for each in visible if type(each) is type and Failure in each.__mro__[1:]]

@@ -27,6 +27,7 @@ from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.primitives import Failure
 from konik.sdk.language.sealed_errors import opened
 from konik.sdk.language.stand_ins import StandIn
+from konik.sdk.lazy_imports import if_importable
 from konik.sdk.values.conversion import from_value
 from konik.sdk.values.settings import keyring
 lazy from konik.sdk.transport.interfaces import ApiClient
@@ -122,7 +123,7 @@ def _class_of(failure: RecordedFailure, namespace: Namespace) -> type[Exception]
             return exact.pop()
         imported = {each for each in _subclasses(Failure) if each.__name__ == name}
         unique = imported.pop() if len(imported) == 1 else None
-        for found in (namespace.get(name), vars(builtins).get(name), _OWN.get(name), unique):
+        for found in (if_importable(namespace.get(name)), vars(builtins).get(name), _OWN.get(name), unique):
             # The module may use the name for something else, or for another class that it has imported under it.
             if isinstance(found, type) and issubclass(found, Exception) and found.__name__ == name:
                 return None if found is Exception else found

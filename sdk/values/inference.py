@@ -4,12 +4,12 @@ A description is the name of a class, or a list of a form and the descriptions o
 nothing, and finds only the classes that the codec knows.
 """
 
-import sys
 from collections.abc import Sequence
 from enum import Enum
 from types import NoneType
 from typing import Any, Final
 
+from konik.sdk.lazy_imports import known_module
 from konik.sdk.values.codec.scalars import SCALARS
 from konik.sdk.values.narrowing import is_subclass
 from konik.sdk.values.records import is_record
@@ -68,7 +68,7 @@ def _class(name: str) -> type | None:
     if name in _SCALARS:
         return _SCALARS[name]
     module, _, path = name.partition(":")
-    found: Any = sys.modules.get(module)
+    found: Any = known_module(module)
     for part in path.split("."):
         found = getattr(found, "__dict__", {}).get(part)
     if isinstance(found, type) and (is_record(found) or is_subclass(found, Enum) or converter_of(found) is not None):

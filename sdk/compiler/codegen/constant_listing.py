@@ -6,7 +6,6 @@ for each of its parts. The value of a masked constant is `*****`.
 
 import ast
 import enum
-import inspect
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -27,6 +26,7 @@ from konik.sdk.compiler.source import Source, bindings_of, body_of, parameters_o
 from konik.sdk.compiler.translation.translator import Definitions
 from konik.sdk.compiler.types import hints_of
 from konik.sdk.language.working_days import Calendar
+from konik.sdk.lazy_imports import static_attribute
 from konik.sdk.registration.specs import nodes_of, programs_of, scalar_fields, task_calls
 from konik.sdk.values import schema
 from konik.sdk.values.records import is_record, record_of
@@ -90,12 +90,12 @@ def _value_of(node: ast.AST, outside: Mapping[str, object]) -> object:
     if isinstance(node, ast.Attribute):
         if issubclass(type(found), enum.Enum) and node.attr == "value":
             return found.value
-        value = _fields(found).get(node.attr, inspect.getattr_static(found, node.attr, _UNKNOWN))
-        # `getattr_static` returns a property or a method itself, and not the value that it would give.
+        value = _fields(found).get(node.attr, static_attribute(found, node.attr, _UNKNOWN))
+        # It returns a property or a method itself, and not the value that it would give.
         return _UNKNOWN if hasattr(type(value), "__get__") else value
     key = node.slice.value if isinstance(node.slice, ast.Constant) else _value_of(node.slice, outside)
     with suppress(LookupError, TypeError):
-        return found[key] if type(found) in (dict, MappingProxyType, list, tuple) else _UNKNOWN
+        return found[key] if type(found) in (dict, frozendict, MappingProxyType, list, tuple) else _UNKNOWN
     return _UNKNOWN
 
 
@@ -113,7 +113,7 @@ def _fields(value: object) -> dict[str, object]:
 def _parts(value: Any) -> list[object]:
     """The values directly inside a collection or a record, with the keys of a dict."""
     kind = type(cast(object, value))
-    if kind in (dict, MappingProxyType):
+    if kind in (dict, frozendict, MappingProxyType):
         return [*value, *value.values()]
     return list(value if kind in (list, tuple, set, frozenset) else _fields(value).values())
 
@@ -197,7 +197,7 @@ class _Listing:
         is_long = len(f"{name} = {text}") > _LINE_CHARACTERS_MAX
         if fields := _fields(value):
             parts = [(f"{name}.{field}", part) for field, part in fields.items()]
-        elif is_long and kind in (dict, MappingProxyType):
+        elif is_long and kind in (dict, frozendict, MappingProxyType):
             parts = [(f"{name}[{self._text(key)}]", part) for key, part in value.items()]
         elif is_long and kind in (list, tuple):
             parts = [(f"{name}[{index}]", part) for index, part in enumerate(value)]
@@ -217,7 +217,7 @@ class _Listing:
             return f"{kind.__name__}.{value.name}"
         if fields := _fields(value):
             return f"{kind.__name__}({', '.join(f'{name}={self._text(part)}' for name, part in fields.items())})"
-        if kind in (dict, MappingProxyType):
+        if kind in (dict, frozendict, MappingProxyType):
             return f"{{{', '.join(f'{self._text(key)}: {self._text(part)}' for key, part in value.items())}}}"
         if not (items := [self._text(each) for each in _parts(value)]):
             return repr(value)

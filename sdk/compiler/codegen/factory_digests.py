@@ -23,6 +23,7 @@ from types import FunctionType
 from typing import Any, cast
 
 from konik.sdk.compiler.translation.module import Module
+from konik.sdk.lazy_imports import if_importable
 from konik.sdk.resources.modules import FACTORIES, FACTORY_SYNTAX
 from konik.sdk.source_files import SourceLost, definitions_of
 from konik.sdk.values.narrowing import is_list
@@ -65,7 +66,8 @@ def _digested_parts(factory: object, read_code: Callable[[FunctionType], object]
             with suppress(OSError, ValueError):  # The function has no source file, or its closure has an empty cell.
                 yield read_code(part)
                 scope = inspect.getclosurevars(part)
-                used = [value for name, value in sorted(scope.globals.items()) if name.isupper() or callable(value)]
+                names = {name: if_importable(value) for name, value in scope.globals.items()}
+                used = [value for name, value in sorted(names.items()) if name.isupper() or callable(value)]
                 used += scope.nonlocals.values()
         parts.extend(value for value in used if not any(value is known for known in parts))
 

@@ -3,6 +3,7 @@
 import ast
 import inspect
 import sys
+from annotationlib import Format, call_annotate_function, get_annotations
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from decimal import Decimal
@@ -77,15 +78,19 @@ def _declared(owner: object, name: str) -> Annotation:
         return _annotation(vars(owner), name)
     for kind in (owner if isinstance(owner, type) else type(owner)).__mro__:
         with suppress(Exception):  # An annotation can be any expression.
-            if name in (written := inspect.get_annotations(kind)):
+            if name in (written := get_annotations(kind, format=Format.FORWARDREF)):
                 return _evaluated(written[name], vars(sys.modules.get(kind.__module__, sys)))
     return None
 
 
 def _annotation(namespace: dict[str, Any], name: str) -> Annotation:
-    """A module has a function that computes its annotations, unless it imports `annotations` from `__future__`."""
+    """A module has a function that computes its annotations, unless it imports `annotations` from `__future__`.
+
+    Another annotation that cannot be evaluated must not hide this one.
+    """
     with suppress(Exception):  # An annotation can be any expression.
-        written = namespace["__annotate__"](1) if namespace.get("__annotate__") else namespace["__annotations__"]
+        annotate = namespace.get("__annotate__")
+        written = call_annotate_function(annotate, Format.FORWARDREF) if annotate else namespace["__annotations__"]
         return _evaluated(written[name], namespace)
     return None
 

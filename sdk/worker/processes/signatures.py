@@ -8,6 +8,7 @@ from typing import Any
 
 from konik.sdk.errors import KonikError, WorkerError
 from konik.sdk.language.tasks import Task
+from konik.sdk.lazy_imports import globals_of
 from konik.sdk.registration import compatibility
 from konik.sdk.registration.signatures import Signature
 
@@ -39,6 +40,7 @@ def refusal(problems: dict[str, str]) -> str:
 def _problem(expected: str, task: Task[Any] | None) -> str:
     if task is None or task.is_async:
         return "it was removed" if task is None else "it has become `async def`"
+    globals_of(task.function)  # The worker's registration has imported these classes too.
     try:
         old, new = Signature.parse(expected), Signature.of(task)
     except KonikError as error:

@@ -35,6 +35,7 @@ from konik.sdk.compiler.types import (
 from konik.sdk.errors import WorkflowSyntaxError
 from konik.sdk.language.forms import Answer, CommentedAnswer
 from konik.sdk.language.primitives import Failure, NotInTime
+from konik.sdk.lazy_imports import imported
 from konik.sdk.released_bytecode import names_in
 from konik.sdk.source_files import Definition
 from konik.sdk.values import schema
@@ -48,8 +49,10 @@ def _(node: ast.Name, to: Translator) -> Operand:
         outside = to.context.scope.source.outside
         if node.id not in outside:
             raise to.refuse(node, f"name {node.id!r} is not defined. Define it, or import it")
-        secret_constants.check_name(node.id, outside[node.id], node, to)
-        return to.known(outside[node.id])
+        with to.inspecting(node, "Install the module, or use it in a @task"):
+            value = imported(outside[node.id])
+        secret_constants.check_name(node.id, value, node, to)
+        return to.known(value)
     if node.id in scope.expired:
         raise to.refuse(node, scope.expired[node.id])
     found = scope.names.get(node.id)

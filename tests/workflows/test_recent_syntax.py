@@ -1,0 +1,72 @@
+"""What Python 3.14 and 3.15 have added gives Python's result in a workflow, or is refused with its line."""
+
+import textwrap
+
+import pytest
+
+from konik.sdk import WorkflowSyntaxError
+from tests.workflows.python import both_outcomes, module_of
+
+PROGRAM = """
+from collections import Counter
+from datetime import datetime
+from konik.sdk import parallel, task, workflow
+
+RATES = frozendict(low=1, high=2)
+MISSING = sentinel("MISSING")
+
+@task
+def pair(number: int) -> list[int]:
+    return [number, number]
+
+def or_zero(number=MISSING):
+    return 0 if number is MISSING else number
+
+@workflow
+def flow(numbers: list[int], text: str):
+"""
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "try:\n    int(text)\nexcept KeyError, ValueError:\n    return 2",
+        "match numbers[0]:\n    case +1:\n        return 1",
+        "def first(items: Undefined) -> Undefined:\n    return items[0]\nreturn first(numbers)",
+        "return RATES['high'] + or_zero()",
+        "return {numbers[0]} ^ {2}, numbers[0] ^ 3",
+    ],
+)
+def test_it_gives_the_result_of_python(body):
+    found, expected = both_outcomes(PROGRAM + textwrap.indent(body, "    "), "([1, 2], 'a')")
+    assert found == expected
+
+
+@pytest.mark.parametrize(
+    ("value", "reason"),
+    [
+        ("[*pair(number) for number in parallel(numbers)]", "comprehension"),
+        ("{**{text: number} for number in numbers}", "comprehension"),
+        ("sum(*[number] for number in numbers)", "comprehension"),
+        ("t'{text}'", "t-string"),
+        ("RATES[text]", "frozendict"),
+        ("frozendict(a=text)", "frozendict"),
+        ("{text: 1}.get('b', MISSING)", "sentinel"),
+        ("list(map(max, numbers, numbers, strict=True))", "strict"),
+        ("f'{numbers[0] / 7:,.6_f}'", "fraction"),
+        ("format(numbers[0] / 7, '._f')", "fraction"),
+        ("Counter(numbers) ^ Counter(text)", "counters"),
+        ("bytes.fromhex(b'61')", "fromhex"),
+        ("datetime.strptime(text, '%m-%d')", "without a year"),
+    ],
+)
+def test_it_is_refused_with_its_line(value, reason):
+    with pytest.raises(WorkflowSyntaxError, match=reason) as refusal:
+        module_of(f"{PROGRAM}    return {value}").flow.compile()
+    assert refusal.value.lineno == PROGRAM.count("\n") + 1
+
+
+def test_the_source_of_a_version_lists_the_value_that_it_reads_from_a_frozendict():
+    request = module_of(f"{PROGRAM}    return RATES['high']").flow.compile()
+    (constants,) = (source.text for source in request.sources if source.name == "constants")
+    assert constants.startswith("RATES['high'] = 2  #")
