@@ -4,7 +4,7 @@ The callers share the machine with the servers. Requests are therefore encoded i
 """
 
 import asyncio
-from collections.abc import Coroutine, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping
 from typing import Any
 
 import grpc
@@ -41,6 +41,19 @@ def identity() -> dict[str, Any]:
     if callable(settings["token"]):
         raise SettingError(f"a benchmark fetches no tokens; set {TOKEN} to one that is valid for the whole run")
     return {"credentials": settings["credentials"], "token": settings["token"]}
+
+
+async def concurrently[T, R](call: Callable[[T], Awaitable[R]], items: Iterable[T], in_flight: int) -> list[R]:
+    """Makes a call for each item, that many at a time. Returns the results in the order in which they arrived."""
+    left = iter(items)
+    results: list[R] = []
+
+    async def caller() -> None:
+        for item in left:
+            results.append(await call(item))
+
+    await asyncio.gather(*(caller() for _ in range(in_flight)))
+    return results
 
 
 class RawClient:

@@ -11,6 +11,7 @@ from statistics import median
 from typing import Any
 
 from konik.bench.comparison.tables import Figures
+from konik.bench.load import concurrently
 from konik.bench.machine import cpu_stopwatch
 from konik.sdk.client.async_client import Client
 from konik.sdk.language.tasks import task
@@ -42,18 +43,7 @@ konik_job = task(name="bench-job")(job)
 
 def one_by_one(start: Callable[[str, float], Awaitable[Any]]) -> StartAll:
     """Shares the starts among concurrent callers, as a web application's requests do."""
-
-    async def start_all(items: list[Arguments]) -> list[Any]:
-        handles, left = [], iter(items)
-
-        async def call() -> None:
-            for item in left:
-                handles.append(await start(*item))
-
-        await asyncio.gather(*(call() for _ in range(min(CALLERS, len(items)))))
-        return handles
-
-    return start_all
+    return lambda items: concurrently(lambda item: start(*item), items, min(CALLERS, len(items)))
 
 
 async def measure(

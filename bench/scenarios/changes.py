@@ -5,7 +5,7 @@ select nothing of it. These variants take turns in each round.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager, nullcontext
 from dataclasses import dataclass
 from statistics import median
@@ -16,7 +16,7 @@ from rich.progress import Progress
 from konik.api.pb.enums_pb2 import COMPLETED
 from konik.bench import machine
 from konik.bench.cluster import Cluster
-from konik.bench.load import STEPS
+from konik.bench.load import STEPS, concurrently
 from konik.bench.report import Report
 from konik.bench.rounds import alternate
 from konik.bench.workloads import Order, order
@@ -93,12 +93,10 @@ async def cpu_ms_by_round(cluster: Cluster, settings: Settings, progress: Progre
 
 
 async def _run_all(client: Client, runs: int) -> None:
-    async def in_turn(numbers: Iterator[int]) -> None:
-        for number in numbers:
-            await (await client.start(watched, order(str(number), LINES))).result()
+    async def run(number: int) -> None:
+        await (await client.start(watched, order(str(number), LINES))).result()
 
-    numbers = iter(range(runs))
-    await asyncio.gather(*(in_turn(numbers) for _ in range(IN_FLIGHT)))
+    await concurrently(run, range(runs), IN_FLIGHT)
 
 
 @asynccontextmanager

@@ -15,6 +15,7 @@ from rich.progress import Progress
 
 from konik.bench import programs
 from konik.bench.cluster import started
+from konik.bench.load import concurrently
 from konik.bench.report import Report
 from konik.sdk.client.async_client import Client
 from konik.sdk.errors import KonikError
@@ -46,15 +47,14 @@ async def measure(base: Path, tls: bool, settings: Settings, progress: Progress)
 
 
 async def _prepare(client: Client, runs: int, progress: Progress) -> None:
-    bar, numbers = progress.add_task(f"starting {runs:,} runs", total=runs, now=""), iter(range(runs))
+    bar = progress.add_task(f"starting {runs:,} runs", total=runs, now="")
     await client.deploy(first := programs.subscription(0))
 
-    async def some() -> None:
-        for number in numbers:
-            await client.start(first.options(id=_id(number)), _id(number))
-            progress.advance(bar)
+    async def start(number: int) -> None:
+        await client.start(first.options(id=_id(number)), _id(number))
+        progress.advance(bar)
 
-    await asyncio.gather(*(some() for _ in range(IN_FLIGHT)))
+    await concurrently(start, range(runs), IN_FLIGHT)
 
 
 def _id(number: int) -> str:

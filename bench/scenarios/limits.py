@@ -6,9 +6,9 @@ waiters or keys. These variants take turns in each round.
 
 import asyncio
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
 from statistics import median
 from typing import Any
 
@@ -16,7 +16,7 @@ from rich.progress import Progress
 
 from konik.bench import machine
 from konik.bench.cluster import Cluster
-from konik.bench.load import STEPS
+from konik.bench.load import STEPS, concurrently
 from konik.bench.report import Report
 from konik.bench.rounds import alternate
 from konik.bench.workloads import Order, order
@@ -153,16 +153,15 @@ async def cpu_ms_by_round(
         flow, keys = variants[name]
         used_ms = machine.cpu_stopwatch(*pids)
         spread = (number * max(keys // runs, 1) % keys for number in range(runs))
-        await asyncio.gather(*(_run_in_turn(client, flow, spread) for _ in range(IN_FLIGHT)))
+        await concurrently(partial(_run, client, flow), spread, IN_FLIGHT)
         return used_ms() / (runs * STEPS)
 
     async with Worker(client, [step], concurrency=IN_FLIGHT):
         return await alternate("limits", variants, rounds, cpu_ms, progress)
 
 
-async def _run_in_turn(client: Client, flow: Flow, keys: Iterator[int]) -> None:
-    for key in keys:
-        await (await client.start(flow, order(str(key), LINES), key)).result()
+async def _run(client: Client, flow: Flow, key: int) -> None:
+    await (await client.start(flow, order(str(key), LINES), key)).result()
 
 
 async def _rate_reached(client: Client) -> float:

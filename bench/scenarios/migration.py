@@ -18,7 +18,7 @@ from rich.progress import Progress
 from konik.api.pb.security_pb2 import PutTenantRequest, Tenant
 from konik.bench import programs
 from konik.bench.cluster import Cluster, started
-from konik.bench.load import RawClient, define, identity
+from konik.bench.load import RawClient, concurrently, define, identity
 from konik.bench.machine import MemorySamples, cpu_s, memory_bytes
 from konik.bench.report import Report
 from konik.bench.scenarios.departure import WORKFLOW, Callers, ends_at_once
@@ -65,17 +65,16 @@ async def measure(base: Path, tls: bool, backup: Path | None, settings: Settings
 
 async def _prepare(client: Client, runs: int, progress: Progress) -> None:
     """Starts the runs, and returns when each has done its tasks and waits for its event."""
-    bar, numbers = progress.add_task("preparing", total=runs, now=""), iter(range(runs))
+    bar = progress.add_task("preparing", total=runs, now="")
     await client.deploy(programs.billing)
 
-    async def some() -> None:
-        for number in numbers:
-            run = await client.start(programs.billing.options(id=_id(number)), _id(number))
-            await run.event(programs.billed)
-            progress.advance(bar)
+    async def start(number: int) -> None:
+        run = await client.start(programs.billing.options(id=_id(number)), _id(number))
+        await run.event(programs.billed)
+        progress.advance(bar)
 
     async with Worker(client, [programs.double], concurrency=IN_FLIGHT):
-        await asyncio.gather(*(some() for _ in range(IN_FLIGHT)))
+        await concurrently(start, range(runs), IN_FLIGHT)
 
 
 def _id(number: int) -> str:

@@ -4,7 +4,6 @@ Ids, names and addresses are random, because repeated values would compress bett
 five lines, waits for the payment, charges it, ships and sends a mail.
 """
 
-import asyncio
 import random
 import time
 import uuid
@@ -13,6 +12,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 
+from konik.bench.load import concurrently
 from konik.sdk import Client, Event, Worker, task, undo, workflow
 
 LINES = 5
@@ -129,15 +129,10 @@ async def shop(client: Client) -> AsyncIterator[Place]:
 
 async def place_orders(place: Place, count: int, in_flight: int = IN_FLIGHT) -> dict[str, float]:
     """Places random orders. Returns the seconds that each took by its run's id, in the order in which they finished."""
-    numbers = iter(range(count))
-    seconds: dict[str, float] = {}
 
-    async def place_in_turn() -> None:
-        for _ in numbers:
-            order = random_order()
-            started = time.monotonic()
-            await place(order)
-            seconds[run_id(order)] = time.monotonic() - started
+    async def timed(order: Order) -> tuple[str, float]:
+        started = time.monotonic()
+        await place(order)
+        return run_id(order), time.monotonic() - started
 
-    await asyncio.gather(*(place_in_turn() for _ in range(in_flight)))
-    return seconds
+    return dict(await concurrently(timed, (random_order() for _ in range(count)), in_flight))

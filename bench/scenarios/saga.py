@@ -5,11 +5,9 @@ releases the reservations again.
 """
 
 import asyncio
-import itertools
 import secrets
 import sys
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import timedelta
 
@@ -17,7 +15,7 @@ from rich.progress import Progress, TaskID
 
 from konik.bench import machine
 from konik.bench.cluster import Cluster, child_process, own_packages_only
-from konik.bench.load import identity
+from konik.bench.load import concurrently, identity
 from konik.bench.report import Report, percentiles_ms
 from konik.bench.workloads import Line, Order, order
 from konik.sdk import workflow
@@ -97,23 +95,21 @@ class _Customers:
 
     async def buy(self, runs: int, in_flight: int) -> None:
         self.tasks, self.run_s = 0, []
-        numbers = itertools.islice(itertools.count(1), runs)
-        await asyncio.gather(*(self._buy_in_turn(numbers) for _ in range(in_flight)))
+        await concurrently(self._buy_one, range(1, runs + 1), in_flight)
 
-    async def _buy_in_turn(self, numbers: Iterator[int]) -> None:
-        for number in numbers:
-            started, id, is_covered = time.monotonic(), secrets.token_hex(8), number % DECLINED_EVERY != 0
-            run = await self._client.start(saga, order(id, LINES))
-            await self._client.send(paid, id, Payment("visa", is_covered))
-            try:
-                is_shipped = (await run.result(RUN_MAX_S)).startswith(id)
-            except RunFailed:
-                is_shipped = False
-            if is_shipped != is_covered:
-                raise KonikError(f"run {run.id} of {saga.name} has ended wrongly")
-            self.tasks += LINES + 1 + (1 if is_covered else LINES)
-            self.run_s.append(time.monotonic() - started)
-            self._progress.advance(self._bar)
+    async def _buy_one(self, number: int) -> None:
+        started, id, is_covered = time.monotonic(), secrets.token_hex(8), number % DECLINED_EVERY != 0
+        run = await self._client.start(saga, order(id, LINES))
+        await self._client.send(paid, id, Payment("visa", is_covered))
+        try:
+            is_shipped = (await run.result(RUN_MAX_S)).startswith(id)
+        except RunFailed:
+            is_shipped = False
+        if is_shipped != is_covered:
+            raise KonikError(f"run {run.id} of {saga.name} has ended wrongly")
+        self.tasks += LINES + 1 + (1 if is_covered else LINES)
+        self.run_s.append(time.monotonic() - started)
+        self._progress.advance(self._bar)
 
 
 async def measure(cluster: Cluster, settings: Settings, progress: Progress) -> Report:

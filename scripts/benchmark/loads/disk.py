@@ -6,7 +6,7 @@ import random
 import resource
 import shutil
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import UTC
@@ -18,7 +18,7 @@ from konik.api.pb.queries_pb2 import SearchWfRunRequest, WfRunIdList
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.bench import machine, workloads
 from konik.bench.comparison.tables import Figures
-from konik.bench.load import STEPS
+from konik.bench.load import STEPS, concurrently
 from konik.bench.report import percentiles_ms
 from konik.bench.scenarios import orders
 from konik.bench.state import load
@@ -74,10 +74,6 @@ async def measured(
     figures["file"] = 512 * nodes.state(name).stat().st_blocks / runs
 
 
-async def concurrently(call: Callable[[], Awaitable[object]], count: int) -> None:
-    await orders.place_orders(lambda _: call(), count)
-
-
 async def sagas(directory: Path, count: int) -> Figures:
     figures = dict[str, float]()
     async with measured(directory, figures, count, orders.TASKS) as client, orders.shop(client) as place:
@@ -86,7 +82,7 @@ async def sagas(directory: Path, count: int) -> Figures:
 
 
 async def ten_tasks(directory: Path, count: int) -> Figures:
-    async def run() -> None:
+    async def run(_: int) -> None:
         placed = workloads.orders.options(id=orders.run_id(orders.random_order()))
         await (await client.start(placed, load.token(), load.random_order())).result()
 
@@ -94,17 +90,17 @@ async def ten_tasks(directory: Path, count: int) -> Figures:
     async with measured(directory, figures, count, STEPS) as client:
         await workloads.orders.register(client)
         async with Worker(client, [workloads.next_order], concurrency=orders.IN_FLIGHT):
-            await concurrently(run, count)
+            await concurrently(run, range(count), orders.IN_FLIGHT)
     return figures
 
 
 async def jobs(directory: Path, count: int) -> Figures:
-    async def run() -> None:
+    async def run(_: int) -> None:
         await (await client.start(load.mail, f"{load.token()}@example.org", f"Order {load.token()}")).result()
 
     figures = dict[str, float]()
     async with measured(directory, figures, count) as client, Worker(client, [load.mail], concurrency=orders.IN_FLIGHT):
-        await concurrently(run, count)
+        await concurrently(run, range(count), orders.IN_FLIGHT)
     return figures
 
 
@@ -123,7 +119,7 @@ async def approval(order: workloads.Order) -> bool:
 
 
 async def approvals(directory: Path, count: int) -> Figures:
-    async def run() -> None:
+    async def run(_: int) -> None:
         started = await client.start(approval, load.random_order())
         await client.answer(started, Review(True, f"Checked against {load.token()}"), "clerk")
         await started.result()
@@ -132,7 +128,7 @@ async def approvals(directory: Path, count: int) -> Figures:
     async with measured(directory, figures, count) as client:
         await approval.register(client)
         async with Worker(client, [load.mail], concurrency=orders.IN_FLIGHT):
-            await concurrently(run, count)
+            await concurrently(run, range(count), orders.IN_FLIGHT)
     return figures
 
 

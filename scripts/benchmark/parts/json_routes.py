@@ -15,6 +15,7 @@ from aiohttp import ClientSession
 
 from konik.bench.cluster import Cluster, started
 from konik.bench.comparison.tables import MS, Figures, Metric, rows_of
+from konik.bench.load import concurrently
 from konik.bench.machine import cpu_stopwatch
 from konik.sdk import Worker, task, workflow
 from scripts.benchmark.session import Session
@@ -76,14 +77,13 @@ async def start(
     """
 
     async def call(way: Way) -> None:
-        for _ in range(count):
-            async with http.post(way.path, json=way.body, headers=way.headers()) as response:
-                text = await response.text()
-                assert response.ok, text
+        async with http.post(way.path, json=way.body, headers=way.headers()) as response:
+            text = await response.text()
+            assert response.ok, text
 
     async def sample(way: Way) -> Figures:
         used_ms = cpu_stopwatch(*await cluster.pids())
-        await asyncio.gather(*(call(way) for _ in range(callers)))
+        await concurrently(call, [way] * callers * count, callers)
         await cluster.whole()
         return {"cpu_ms": used_ms() / (callers * count)}
 
@@ -130,18 +130,16 @@ async def worker(session: Session, rounds: int = 3, count: int = 1000) -> None:
 
     async def sample(is_json: bool) -> Figures:
         job = declared if is_json else served
-        left = iter(range(count))
 
-        async def call() -> None:
-            for _ in left:
-                await (await cluster.client.start(job, "a")).result()
+        async def call(text: str) -> None:
+            await (await cluster.client.start(job, text)).result()
 
         async with started(3, session.directory) as cluster:
             first = await cluster.client.start(job, "a")
             async with json_worker(cluster) if is_json else Worker(cluster.client, [served], concurrency=CONCURRENCY):
                 await first.result()
                 used_ms = cpu_stopwatch(*await cluster.pids())
-                await asyncio.gather(*(call() for _ in range(CONCURRENCY)))
+                await concurrently(call, ["a"] * count, CONCURRENCY)
                 return {"cpu_ms": used_ms() / count}
 
     samples = await session.alternate({"JSON": True, "Konik's worker": False}, rounds, sample)
