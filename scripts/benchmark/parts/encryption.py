@@ -87,9 +87,11 @@ async def single_backup(node: int, file: Path, command: Command) -> Figures:
     cluster_ms = cpu_stopwatch(psutil.Process(node).ppid(), with_children=True)
     all_ms = cpu_stopwatch(os.getpid(), with_children=True)
     own_ms = cpu_stopwatch(os.getpid())
-    await output_of(*command, file, "--force")
+    await output_of(*command, file)
     command_ms = all_ms() - own_ms() - cluster_ms()
-    return {"both_ms": command_ms + node_ms(), "command_ms": command_ms}
+    figures = {"both_ms": command_ms + node_ms(), "command_ms": command_ms}
+    file.unlink()
+    return figures
 
 
 async def encryption(session: Session, rounds: int = 5, count: int = 50_000) -> None:
