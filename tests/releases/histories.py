@@ -49,7 +49,9 @@ SAMPLED = (
             "restart retraceable_history side_by_side stopping waiting cut_batches delayed_starts intervals locks "
             "task_permits earlier_tokens events_without_content expired_events logs optional_locks partial_pauses "
             "read_batches restored_keys retention_rules unset_fields answers final_failures form_masks form_options "
-            "near_limits reflection run_history calendar_schedules cases ported_code"
+            "near_limits reflection run_history calendar_schedules cases ported_code bulk_control deleted_children "
+            "drafts echoed_masks edited_schedules find_words handler_updates history_of_events kept_times people "
+            "refused_events reminder_times rolled_schedules shown_values vote_history votes working_days"
         ).split()
     ),
     "tests/workflows/branches",
@@ -58,6 +60,16 @@ SAMPLED = (
         f"tests/workflows/schemas/test_{name}.py"
         for name in ("checks", "declared_results", "unread_outputs", "unread_keys", "verdicts")
     ),
+    *(f"tests/workflows/schemas/test_{name}.py" for name in ("entrances", "validation_steps")),
+    "tests/workflows/erasure",
+    *(f"tests/workflows/guests/test_{name}.py" for name in ("asking", "reassigning")),
+    *(f"tests/workflows/webhooks/test_{name}.py" for name in ("access", "deliveries")),
+    *(
+        f"tests/engine/partitions/test_{name}.py"
+        for name in ("erasure", "event_keys", "guests", "webhooks", "working_days")
+    ),
+    "tests/requesters/test_own_runs.py",
+    "tests/engine/test_schedule_edits.py",
     "tests/workflows/standalone",
     "tests/workflows/switches",
     *(f"tests/engine/python/test_{name}.py" for name in ("cancellation", "groups", "pauses", "rescue", "retention")),
@@ -71,11 +83,13 @@ SAMPLED = (
     "tests/migrations/test_cases.py",
     "tests/explorer/test_repair_scripts.py",
 )
-"""The tests of the Python engine, of its repairs, and of queues and forms."""
+"""The tests of the Python engine, of its repairs, and of queues, forms, webhooks, erasure and schedules."""
 SAMPLED_STEPS_MAX = 200
+SAMPLED_STRIDE = 6
+"""The sample has the first case of each test function, and every sixth one after it."""
 
 
-def of_release(commit, tests=TESTS, steps_max=2_000):
+def of_release(commit, tests=TESTS, steps_max=2_000, stride=1):
     """Yields the histories of a release's tests, and records them first if the cache lacks them."""
     old, plugin, program = release(commit), RECORDING / "entries.py", RECORDING / "replay.py"
 
@@ -84,14 +98,16 @@ def of_release(commit, tests=TESTS, steps_max=2_000):
         command = [old.python, "-m", "pytest", "-q", "-p", plugin.stem, "-p", "no:cacheprovider", *paths]
         command += ["-m", "not fuzz"] if commit in SINCE_0_6 else []  # Most of their in-memory tests are marked slow.
         environment = os.environ | {"KONIK_HISTORIES": str(file), "PYTHONPATH": str(RECORDING)}
+        environment["KONIK_CASE_STRIDE"] = str(stride)
         # A test that fails still gives valid input: the outcomes come from a replay.
         assert subprocess.run(command, cwd=old.source, env=environment).returncode in (0, 1)
 
     def add_outcomes(file):
-        inputs = _cached(f"{commit}-inputs", tests, [plugin], record)
+        inputs = _cached(f"{commit}-inputs-{stride}", tests, [plugin], record)
         subprocess.run([old.python, "-P", program, inputs, file, str(steps_max)], check=True)
 
-    with gzip.open(_cached(f"{commit}-outcomes-{steps_max}", tests, [plugin, program], add_outcomes)) as file:
+    outcomes = _cached(f"{commit}-outcomes-{stride}-{steps_max}", tests, [plugin, program], add_outcomes)
+    with gzip.open(outcomes) as file:
         yield from replay.read(file)
 
 
@@ -116,7 +132,7 @@ def _sample_file(commit):
 
 
 def _write_sample(commit):
-    packed = b"".join(map(msgpack.packb, of_release(commit, SAMPLED, SAMPLED_STEPS_MAX)))
+    packed = b"".join(map(msgpack.packb, of_release(commit, SAMPLED, SAMPLED_STEPS_MAX, SAMPLED_STRIDE)))
     _sample_file(commit).write_bytes(lzma.compress(packed))
 
 

@@ -29,6 +29,7 @@ NAMES = {
     "82b460df": "0.5.0",
     "397dbd54": "0.6.0",
     "7cc9a3f1": "0.7.0",
+    "8cdd77f4": "0.8.0",
 }
 """The commits that were released, oldest first, with their names in the manual."""
 RELEASES = tuple(NAMES)
@@ -38,6 +39,7 @@ RELEASE_0_3, *SINCE_0_4 = SINCE_0_3
 RELEASE_0_4, *SINCE_0_5 = SINCE_0_4
 RELEASE_0_5, *SINCE_0_6 = SINCE_0_5
 RELEASE_0_6, *SINCE_0_7 = SINCE_0_6
+RELEASE_0_7, *SINCE_0_8 = SINCE_0_7
 LAST_RELEASE = RELEASES[-1]
 
 

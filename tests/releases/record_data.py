@@ -36,7 +36,17 @@ from tests.processes.server_processes import Cluster
 from tests.releases import finishing, nodes
 from tests.releases.api import SECONDS_MAX, Api
 from tests.releases.applications import jobs, launcher
-from tests.releases.history import FORMAT_0, LAST_RELEASE, ROOT, SINCE_0_2, SINCE_0_3, SINCE_0_5, SINCE_0_6, release
+from tests.releases.history import (
+    FORMAT_0,
+    LAST_RELEASE,
+    ROOT,
+    SINCE_0_2,
+    SINCE_0_3,
+    SINCE_0_5,
+    SINCE_0_6,
+    SINCE_0_8,
+    release,
+)
 from tests.releases.recording import questions, scenario, waiting
 
 HERE = Path(__file__).parent
@@ -65,6 +75,8 @@ class Recorder:
             if self._has_applications:
                 self._start_applications(cluster)
             self._fill(cluster)
+            if self._has_applications:
+                self._archive("files.tar.xz", self._scratch / "files", "*")
             self._archive("data.tar.xz", cluster.nodes[0].data, "data.mdb")
             self._drop_answers_that_change(cluster, "directory", finishing.RECORDED)
             self._finish(cluster, "directory")
@@ -84,9 +96,8 @@ class Recorder:
 
     def _start_applications(self, cluster):
         with self._serving(cluster, finishing.PREPARED, "--bootstrap") as api:
-            names = launcher.recorded(self._old.commit)
+            names = [name for name in launcher.recorded(self._old.commit) if name != "tail"]
             launcher.run("start", api.address, self._scratch / "files", names, self._old.python)
-        self._archive("files.tar.xz", self._scratch / "files", "*")
 
     def _fill(self, cluster):
         (node,), has_functions = cluster.nodes, self._old.commit != FORMAT_0
@@ -108,6 +119,8 @@ class Recorder:
             if self._is_partitioned:
                 waiting.before_freeze(api)
             self._ask(api, "directory")
+            if self._old.commit in SINCE_0_8:
+                launcher.run("start", api.address, self._scratch / "files", ["tail"], self._old.python)
             if self._has_applications:
                 self._begin_jobs(node)
             if self._is_partitioned:
@@ -191,9 +204,10 @@ class Recorder:
             self._expected[source]["outcomes"] = finishing.finish(api)
 
     def _cluster(self, name, **settings):
+        settings |= {"size": 1, "has_public": self._old.commit in SINCE_0_8}
         if self._is_partitioned:
-            return PartitionedCluster(self._scratch / name, size=1, partitions=1, **settings)
-        return Cluster(self._scratch / name, size=1, **settings)
+            return launcher.provide_secrets(PartitionedCluster(self._scratch / name, partitions=1, **settings))
+        return launcher.provide_secrets(Cluster(self._scratch / name, **settings))
 
     @contextmanager
     def _serving(self, cluster, wall, *flags):

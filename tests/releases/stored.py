@@ -26,6 +26,7 @@ from konik.statemachine.version import KNOWN
 from tests.polling import eventually
 from tests.processes.server_processes import Cluster
 from tests.releases.api import METHODS, SECONDS_MAX, Api
+from tests.releases.applications import launcher
 from tests.releases.history import FORMAT_0, FORMAT_1, release
 from tests.releases.recording.questions import stored_part
 
@@ -60,7 +61,7 @@ def unpack_backup(commit, directory):
 def single_node(directory, **settings):
     """Returns the configuration of the node that made the recordings, with free ports and quick elections."""
     quick = {"min_election_timeout_s": 0.05, "max_election_timeout_s": 0.1, "heartbeat_s": 0.01}
-    return load(Cluster(directory, size=1, **quick, **settings).nodes[0].configuration)
+    return load(launcher.provide_secrets(Cluster(directory, size=1, **quick, **settings)).nodes[0].configuration)
 
 
 @contextmanager

@@ -14,7 +14,7 @@ from importlib import import_module
 
 from konik.api.pb.security_pb2 import PutTenantRequest, Tenant
 from konik.sdk import Client, configure_values
-from tests.releases.applications.support import Headers
+from tests.releases.applications.support import TENANT, Headers
 
 SECONDS_MAX = 200
 
@@ -30,6 +30,7 @@ async def main(stage, address, directory, *names):
         if stage == "start":
             async with Client(address) as client:
                 await client.call("PutTenant", PutTenantRequest(id=name), Tenant)
+        TENANT.set(name)
         application = import_module(f"{__package__}.{name}")
         async with Client(address, tenant=name, interceptors=[Headers(stage)]) as client, asyncio.timeout(SECONDS_MAX):
             await getattr(application, stage)(client)

@@ -2,12 +2,16 @@
 
 import asyncio
 from contextlib import contextmanager
+from contextvars import ContextVar
 from datetime import timedelta
 from pathlib import Path
 
 from konik.sdk import Event, Interceptor, task_context
 
 HOUR, WEEK = timedelta(hours=1), timedelta(days=7)
+WEBHOOK_SECRET = "the secret of the recordings"
+TENANT = ContextVar("tenant")
+"""The tenant of the application that is running."""
 
 go = Event("go", str, queue=10, expires=WEEK)
 

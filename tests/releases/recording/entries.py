@@ -1,10 +1,11 @@
 """A pytest plugin that records the input of every state machine while a release runs its own tests.
 
 It runs under that release's interpreter, and appends the histories to the file that KONIK_HISTORIES names.
-`replay.py` describes their form.
+`replay.py` describes their form. With KONIK_CASE_STRIDE=N, it runs only every Nth case of each test function.
 """
 
 import os
+from itertools import groupby
 
 import msgpack
 import pytest
@@ -84,6 +85,13 @@ def pytest_sessionstart():
             _histories.append(History(machine, view, limits))
 
     Machine.__init__ = recording
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(items):
+    stride = int(os.environ.get("KONIK_CASE_STRIDE", "1"))
+    functions = groupby(items, lambda item: item.nodeid.partition("[")[0])
+    items[:] = [item for _, cases in functions for item in list(cases)[::stride]]
 
 
 @pytest.hookimpl(wrapper=True)

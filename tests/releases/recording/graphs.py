@@ -11,31 +11,38 @@ TEN_MINUTES = 600
 
 
 @task
-def reserve(what: str) -> str: ...
+def reserve(what: str) -> str:
+    return what
 
 
 @task
-def ship(what: str) -> str: ...
+def ship(what: str) -> str:
+    return what
 
 
 @task
-def flaky(what: str) -> str: ...
+def flaky(what: str) -> str:
+    return what
 
 
 @task
-def slow(what: str) -> str: ...
+def slow(what: str) -> str:
+    return what
 
 
 @task
-def refuse(what: str) -> str: ...
+def refuse(what: str) -> str:
+    return what
 
 
 @task
-def crash(what: str) -> str: ...
+def crash(what: str) -> str:
+    return what
 
 
 @task
-def awaited(what: str) -> str: ...
+def awaited(what: str) -> str:
+    return what
 
 
 def order(wf):

@@ -241,11 +241,13 @@ def quoting(revised):
     if revised:
 
         @task
-        def quote(what: str, currency: str = "EUR") -> str: ...
+        def quote(what: str, currency: str = "EUR") -> str:
+            return what
     else:
 
         @task
-        def quote(what: str) -> str: ...
+        def quote(what: str) -> str:
+            return what
 
     @workflow
     def quoting(key: str) -> str:
