@@ -67,7 +67,7 @@ IMPORTS_A_TEST := \btests(\.\w+)*\.test_|\bimport (.*, )?test_|^ +test_\w+( as \
 lint: setup ## ruff: lint and format, and no import of a test module
 	$(V)/ruff check .
 	$(V)/ruff format --check .
-	@if grep -rnE --include='*.py' --exclude-dir=releases '$(IMPORTS_A_TEST)' tests scripts bench; then \
+	@if grep -rnE --include='*.py' '$(IMPORTS_A_TEST)' tests scripts bench; then \
 		echo "These lines import a test module. Move what they need into a support module."; exit 1; fi
 
 types: setup ## mypy, strict

@@ -8,7 +8,7 @@ from tests.processes.server_processes import Cluster
 from tests.releases import finishing, nodes, stored
 from tests.releases.applications import launcher
 from tests.releases.history import LAST_RELEASE, SINCE_0_3, release
-from tests.releases.test_data import SOURCES, cluster_id, prepare
+from tests.releases.sources import SOURCES, cluster_id, prepare
 
 pytestmark = pytest.mark.slow
 

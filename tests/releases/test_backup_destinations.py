@@ -17,8 +17,8 @@ from tests.polling import eventually
 from tests.processes.commands import done
 from tests.processes.server_processes import SERVER, Cluster
 from tests.releases.api import Api
+from tests.releases.clusters import SECONDS_MAX, WORKFLOW, deploy, old_cluster, start
 from tests.releases.history import RELEASE_0_5, release
-from tests.releases.test_upgrade import SECONDS_MAX, WORKFLOW, deploy, old_cluster, start
 
 pytestmark = pytest.mark.slow
 

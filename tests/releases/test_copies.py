@@ -6,8 +6,8 @@ import pytest
 
 from konik.cluster.recovery.base import unpack_state
 from tests.processes.server_processes import SERVER
+from tests.releases.clusters import KONIK, SECONDS_MAX, deploy, old_cluster, start
 from tests.releases.history import LAST_RELEASE, release
-from tests.releases.test_upgrade import KONIK, SECONDS_MAX, deploy, old_cluster, start
 
 
 @pytest.mark.slow

@@ -1,53 +1,30 @@
 """Data that a release stored opens, gives that release's answers, and its waiting runs finish as they did there."""
 
-from contextlib import closing
 from itertools import product
 
 import pytest
 
 from konik.cluster.config import load
-from konik.cluster.recovery.restore import restore_data_directory
 from konik.sdk import SyncClient
 from konik.sdk.admin.continuous_backup.catalogue import Catalogue
 from konik.sdk.admin.encryption import PrivateKeys
-from konik.server.cli.restores import restore_node, verify_backups
+from konik.server.cli.restores import verify_backups
 from tests.processes.partitioned import PartitionedCluster
 from tests.releases import finishing, nodes, stored
-from tests.releases.api import Api
 from tests.releases.applications import launcher
-from tests.releases.history import FORMAT_0, LAST_RELEASE, RELEASE_0_2, RELEASES, SINCE_0_2, SINCE_0_3, SINCE_0_5
+from tests.releases.history import FORMAT_0, LAST_RELEASE, RELEASES, SINCE_0_2, SINCE_0_3, SINCE_0_5
 from tests.releases.record_data import PARTITIONED
 from tests.releases.recording import waiting
+from tests.releases.sources import (
+    CONTINUOUS,
+    SOURCES,
+    assert_same_answers,
+    cluster_id,
+    corrected,
+    prepare,
+    time_of_answers,
+)
 from tests.samples import fuzzed
-
-SOURCES = ("directory", "backup")
-CONTINUOUS = [name for name in (*RELEASES, *PARTITIONED) if name.partition("/")[0] in SINCE_0_5]
-"""The recordings that also have the source "continuous"."""
-
-
-def prepare(config, name, source):
-    if source == "directory":
-        stored.unpack_directory(name, config.data_dir)
-    elif source == "backup":
-        restore_data_directory(config, stored.unpack_backup(name, config.data_dir.parent))
-    else:
-        stored.unpack_directory(name, files := config.data_dir.with_name("continuous"), "continuous.tar.xz")
-        restore_node(config, str(files / "destination"), None, paused=False, key_files=list(files.glob("key")))
-
-
-def time_of_answers(source):
-    return finishing.FOLLOWED if source == "continuous" else finishing.RECORDED
-
-
-def cluster_id(source):
-    return "tests" if source == "directory" else "restored"
-
-
-def assert_same_answers(api, commit, expected):
-    stored.assert_same_answers(api, commit, expected["answers"])
-    if commit in SINCE_0_3:
-        with closing(Api(api.address, "features")) as tenant:
-            stored.assert_same_answers(tenant, commit, expected["features"])
 
 
 def assert_inbox_has_the_open_forms(api, commit):
@@ -57,21 +34,6 @@ def assert_inbox_has_the_open_forms(api, commit):
         assert sorted(each.id for each in listed) == sorted(each.id for each in client.forms())
         assert all(client.form(each.id).schema["properties"] for each in listed)
         assert all(each.workflow and each.answered >= each.created for each in client.answers(limit=1_000).forms)
-
-
-def corrected(commit, outcomes):
-    """Returns the recorded outcomes with the corrections that the changelog lists. Both arise after the upgrade."""
-    if commit != RELEASE_0_2:
-        return outcomes
-    heap, incident = outcomes["a-heap"], outcomes["a-incident"]
-    failed, succeeded = ["TASK_FAILED", None], ["TASK_SUCCESS", {"str": "bill(a-incident)"}]
-    # A task that gets a masked input no longer shows it in its result.
-    assert heap["tasks"] == {"0-3": ["weigh", ["TASK_SUCCESS", {"str": "weigh(1234)"}]]}
-    heap = heap | {"tasks": {"0-3": ["weigh", ["TASK_SUCCESS", {"str": "*****"}]]}}
-    # A rescue adds an attempt to the failed TaskRun, so the call keeps its idempotency key.
-    assert incident["tasks"] == {"0-1": ["bill", failed], "0-2": ["bill", succeeded]}
-    incident = incident | {"tasks": {"0-1": ["bill", failed, succeeded]}}
-    return outcomes | {"a-heap": heap, "a-incident": incident}
 
 
 @pytest.mark.slow

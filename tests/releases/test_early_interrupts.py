@@ -7,11 +7,11 @@ import subprocess
 
 import pytest
 
+from tests.releases.differences import assert_same_bytes
 from tests.releases.histories import RECORDING
 from tests.releases.history import release
 from tests.releases.recording import replay
 from tests.releases.recording.early_interrupts import assigned, looked_up, seen_key
-from tests.releases.test_mixed_replicas import assert_same_bytes
 
 
 @pytest.mark.parametrize(("event", "rival"), [(assigned, "task"), (assigned, "wait"), (looked_up, "task")])

@@ -29,10 +29,10 @@ from tests.processes.callers import GO, assert_states_agree
 from tests.processes.partitioned import children_of, wait_for_exit
 from tests.releases import finishing
 from tests.releases.api import Api
+from tests.releases.clusters import SECONDS_MAX, WORKFLOW, assert_no_errors, deploy, old_cluster, start, versions
 from tests.releases.history import FORMAT_1, RELEASES, SINCE_0_2, release
 from tests.releases.record_data import PROGRAMS
 from tests.releases.recording.waiting import run_ids
-from tests.releases.test_upgrade import SECONDS_MAX, WORKFLOW, assert_no_errors, deploy, old_cluster, start, versions
 from tests.samples import fuzzed
 
 CHECKPOINT_COMMANDS = 100

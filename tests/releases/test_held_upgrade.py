@@ -15,8 +15,7 @@ from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER, Cluster
 from tests.releases import finishing, stored
 from tests.releases.api import Api
-from tests.releases.history import LAST_RELEASE, release
-from tests.releases.test_upgrade import (
+from tests.releases.clusters import (
     SECONDS_MAX,
     WORKFLOW,
     assert_no_errors,
@@ -26,6 +25,7 @@ from tests.releases.test_upgrade import (
     start,
     versions,
 )
+from tests.releases.history import LAST_RELEASE, release
 from tests.samples import fuzzed
 
 

@@ -11,8 +11,8 @@ from konik.sdk.resources.modules import LANGUAGE, language_of
 from tests.polling import eventually
 from tests.processes.callers import assert_states_agree
 from tests.processes.server_processes import SERVER
+from tests.releases.clusters import SECONDS_MAX, WORKFLOW, assert_no_errors, deploy, old_cluster, start
 from tests.releases.history import release
-from tests.releases.test_upgrade import SECONDS_MAX, WORKFLOW, assert_no_errors, deploy, old_cluster, start
 
 RELEASE = "7cc9a3f1"
 

@@ -7,17 +7,15 @@ import json
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
 from tests.releases import finishing, stored
 from tests.releases.api import SECONDS_MAX
 from tests.releases.cases import newest
+from tests.releases.histories import RECORDING
 from tests.releases.history import SINCE_0_2
-from tests.releases.test_data import corrected
-
-RECORDING = Path(__file__).with_name("recording")
+from tests.releases.sources import corrected
 
 STAYING = {"a-pruned": "dropped old steps"}
 """The runs that stay, each with a part of its reason."""

@@ -12,7 +12,7 @@ from tests.polling import eventually
 from tests.processes.server_processes import Cluster
 from tests.releases import stored
 from tests.releases.history import FORMAT_0, LAST_RELEASE, RELEASES, release
-from tests.releases.test_data import assert_same_answers, cluster_id, prepare, time_of_answers
+from tests.releases.sources import assert_same_answers, cluster_id, prepare, time_of_answers
 from tests.samples import fuzzed
 
 

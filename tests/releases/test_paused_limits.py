@@ -9,10 +9,10 @@ from konik.statemachine.version import KNOWN
 from tests.polling import eventually
 from tests.processes.commands import konik_in_process as konik
 from tests.processes.server_processes import SERVER
+from tests.releases.clusters import SECONDS_MAX, assert_no_errors, old_cluster, start, versions
 from tests.releases.history import release
 from tests.releases.recording import paused_limits
 from tests.releases.recording.paused_limits import CANARIES, regions, roll_out
-from tests.releases.test_upgrade import SECONDS_MAX, assert_no_errors, old_cluster, start, versions
 from tests.samples import fuzzed
 
 

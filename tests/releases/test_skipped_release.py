@@ -13,8 +13,8 @@ from tests.processes.fork_server import run_konik
 from tests.processes.health import until_problems
 from tests.processes.server_processes import SERVER
 from tests.releases.api import Api
+from tests.releases.clusters import SECONDS_MAX, WORKFLOW, deploy, old_cluster, start, versions
 from tests.releases.history import RELEASE_0_6, RELEASES
-from tests.releases.test_upgrade import SECONDS_MAX, WORKFLOW, deploy, old_cluster, start, versions
 from tests.samples import fuzzed
 
 WAYS = "Either stop all nodes and start them with the new release, or first upgrade all nodes to 0.7.0"

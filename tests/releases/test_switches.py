@@ -13,12 +13,12 @@ from tests.processes.server_processes import SERVER
 from tests.releases import finishing, stored
 from tests.releases.api import SECONDS_MAX, Api
 from tests.releases.cases import newest
+from tests.releases.clusters import assert_no_errors, old_cluster, start, versions
+from tests.releases.histories import RECORDING
 from tests.releases.history import RELEASE_0_4, SINCE_0_2, release
 from tests.releases.recording import subscriptions
 from tests.releases.recording.subscriptions import KEYS, RENEWED, costing, renewed
-from tests.releases.test_data import corrected
-from tests.releases.test_migration import RECORDING
-from tests.releases.test_upgrade import assert_no_errors, old_cluster, start, versions
+from tests.releases.sources import corrected
 from tests.samples import fuzzed
 
 EDITS = {

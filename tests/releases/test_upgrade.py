@@ -3,66 +3,35 @@
 The tests export the releases from git history. `test_full_stop.py` upgrades every release from format 1 on.
 """
 
-import json
 import subprocess
-import sys
-from contextlib import closing, contextmanager
-from functools import partial
+from contextlib import closing
 
 import pytest
 
 from konik.statemachine.version import KNOWN
 from tests.polling import eventually
-from tests.processes.callers import GO, Callers, assert_states_agree, waits_for_go
-from tests.processes.partitioned import PartitionedCluster
+from tests.processes.callers import GO, Callers, assert_states_agree
 from tests.processes.published_client import PublishedClient
 from tests.processes.server_processes import SERVER, Cluster
 from tests.releases import finishing, stored
 from tests.releases.api import Api
+from tests.releases.clusters import (
+    KONIK,
+    SECONDS_MAX,
+    WORKFLOW,
+    assert_no_errors,
+    deploy,
+    old_cluster,
+    sagas,
+    start,
+    versions,
+)
 from tests.releases.history import FORMAT_0, LAST_RELEASE, release
 from tests.releases.record_data import PROGRAMS
 from tests.releases.recording import questions, scenario
 from tests.samples import fuzzed
 
-WORKFLOW = "waits-for-go"
-KONIK = (sys.executable, "-m", "konik.sdk.cli")
 QUICK_RUNS = 10
-SECONDS_MAX = 120
-"""A deadline that holds on a busy machine too."""
-
-
-def old_cluster(commit, directory, partitions=1, **settings):
-    kind = Cluster if partitions == 1 else partial(PartitionedCluster, partitions=partitions)
-    return kind(directory, command=lambda node: (str(release(commit).konik), "server"), log_format="json", **settings)
-
-
-def start(cluster, *flags):
-    for node in cluster.nodes:
-        node.start(*flags)
-    cluster.whole(SECONDS_MAX)
-
-
-def deploy(cluster):
-    with PublishedClient(cluster.addresses[0]) as client:
-        client.deploy(WORKFLOW, waits_for_go)
-
-
-def versions(cluster):
-    """Returns the active machine versions of the running nodes' replicas."""
-
-    def look():
-        found = cluster.replicas().values()
-        return found if found and all(len(replicas) == len(cluster.running) for replicas in found) else None
-
-    found = eventually(look, "all replicas answer")
-    return {status.machine_version for replicas in found for status in replicas.values()}
-
-
-def assert_no_errors(cluster):
-    for node in cluster.nodes:
-        lines = [json.loads(line) for line in node.log.read_text().splitlines() if line.startswith("{")]
-        assert lines and [line for line in lines if line["level"] in ("error", "critical")] == []
-        assert not node.logged("is not compared") and not node.logged("the states of nodes differ")
 
 
 @pytest.mark.slow
@@ -74,26 +43,6 @@ def test_konik_server_migrates_a_single_node_of_format_0(tmp_path):
         with closing(Api(node.client)) as api:
             assert api.call("GetWfRun", id="b-completed")["status"] == "COMPLETED"
         assert node.logged("migrated the data directory from format 0")
-
-
-@contextmanager
-def sagas(cluster, is_light=False):
-    """Runs a client and a worker of the release. Yields a function that waits for more finished runs."""
-    finished, errors = cluster.directory / "finished", cluster.directory / "errors"
-    command = [release().python, PROGRAMS / "load.py", ",".join(cluster.addresses), str(int(is_light))]
-
-    def wait_for_more():
-        goal = finished.read_text().count("\n") + (4 if is_light else 20)
-        eventually(lambda: finished.read_text().count("\n") >= goal, "more sagas", SECONDS_MAX, errors.read_text)
-
-    with finished.open("w") as out, errors.open("w") as err:
-        program = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=out, stderr=err)
-        try:
-            yield wait_for_more
-            program.communicate(timeout=SECONDS_MAX)
-        finally:
-            program.kill()
-    assert program.returncode == 0, errors.read_text()
 
 
 @pytest.mark.slow
@@ -192,7 +141,7 @@ def test_a_new_node_does_not_form_a_cluster_with_nodes_of_format_0(tmp_path):
         with Callers([node.client for node in old], WORKFLOW, event=GO) as callers:
             eventually(lambda: all(node.figures.mark_index for node in old), "a state checksum", SECONDS_MAX)
         assert callers.failures == []
-        eventually(lambda: new.logged("runs a release before 0.7.0"), "the new node refuses a peer", SECONDS_MAX)
+        eventually(lambda: new.logged("runs a release before 0.8.0"), "the new node refuses a peer", SECONDS_MAX)
         assert (new.figures.leader, new.figures.commit_index) == ("", 0)
 
 
