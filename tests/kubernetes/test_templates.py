@@ -250,8 +250,7 @@ def test_the_values_of_the_last_release_are_enough(tmp_path):
     shutil.copy(released / "values.yaml", chart)
     for file in (released / "ci").iterdir():
         values = yaml.safe_load(file.read_text())
-        dropped = render(chart=released, **values).keys() - render(chart=chart, **values).keys()
-        assert all(name.endswith("-administrator") for _, name in dropped), "only the setting replaces its hook"
+        assert render(chart=released, **values).keys() <= render(chart=chart, **values).keys()
 
 
 @pytest.mark.parametrize(

@@ -2,8 +2,8 @@
 
     python -m tests.releases.history cbccb435    # prints the directory that contains `python` and `konik`
 
-The environment shares the third-party packages of the interpreter that creates it, so nothing is downloaded. 0.6.0 does
-not run on Python 3.15, so it gets the interpreter and the packages of LittleHorse's client.
+The environment shares the third-party packages of the interpreter that creates it, so nothing is downloaded. A release
+therefore runs on today's Python and libraries here. Only its recordings come from those that it was released with.
 """
 
 import hashlib
@@ -70,15 +70,16 @@ class Release:
 
 def release(commit: str = LAST_RELEASE) -> Release:
     """Returns the environment of `commit`, and creates it on first use. Concurrent calls are safe."""
-    base = ROOT / ".venv" / "littlehorse" if commit == RELEASE_0_6 else Path(sys.prefix)
-    packages = str(_site(base))
+    packages = str(_site(Path(sys.prefix)))
     found = Release(commit, CACHE / f"{commit}-{hashlib.sha256(packages.encode()).hexdigest()[:8]}")
     if not found.directory.exists():
         CACHE.mkdir(parents=True, exist_ok=True)
         staging = Path(tempfile.mkdtemp(dir=CACHE))
         try:
             _export(commit, staging / "source")
-            _install(staging, found, base)
+            if commit == RELEASE_0_6:
+                _read_docstrings_as_attributes(staging / "source")
+            _install(staging, found)
             try:
                 staging.rename(found.directory)
             except OSError:
@@ -104,12 +105,21 @@ def _export(commit: str, target: Path) -> None:
         files.extractall(target, filter="data")
 
 
-def _install(staging: Path, final: Release, base: Path) -> None:
+def _read_docstrings_as_attributes(source: Path) -> None:
+    """Gives the SDK of 0.6.0 one line of 0.7.0, without which it cannot describe a dataclass on Python 3.15.
+
+    The generated docstring of a dataclass is a descriptor there. No code of a node changes.
+    """
+    file = source / "sdk" / "values" / "notes.py"
+    file.write_text(file.read_text().replace('vars(kind).get("__doc__")', "kind.__doc__"))
+
+
+def _install(staging: Path, final: Release) -> None:
     """Creates a virtual environment in `staging` that works once it has been renamed to `final.directory`."""
-    subprocess.run([base / "bin" / "python", "-m", "venv", "--without-pip", staging], check=True)
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", staging], check=True)
     site = _site(staging)
     # Python does not process the .pth files of a directory that is added this way. That hides the editable install.
-    (site / "shared.pth").write_text(f"{_site(base)}\n")
+    (site / "shared.pth").write_text(f"{_site(Path(sys.prefix))}\n")
 
     settings = tomllib.loads((staging / "source" / "pyproject.toml").read_text())
     (site / "konik").mkdir()

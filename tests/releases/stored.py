@@ -154,8 +154,13 @@ def assert_same_answers(api, commit, answers):
         if method == "GetLimitKey" and "rate" not in answer["settings"]:
             for each in (found, answer):  # The review after a restore renews this time, which only a rate uses.
                 each["key"].pop("spent_at_ms", None)
+        if method == "ListSubscriptions" and found.get("founding") != answer.get("founding"):
+            # The release has answered before the restore, and this cluster must be its successor.
+            succession = found["founding"].get("predecessor"), found["restores"]
+            assert succession == (answer["founding"]["id"], answer["restores"] + 1), succession
+            found |= {"founding": answer["founding"], "restores": answer["restores"]}
         if method == "GetTaskWorkerGroup" and "NOT_FOUND" not in (found, answer):
             for group in (found, answer):
-                for worker in group["task_workers"].values():
+                for worker in group.get("task_workers", {}).values():
                     worker["hosts"] = len(worker["hosts"])
         assert found == answer, f"{method} {request}\nrecorded: {answer}\nnow:      {found}"

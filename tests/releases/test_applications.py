@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 
 def cases():
     """`test_data.py` finishes all applications of the last release, on two partitions."""
-    yield pytest.param(LAST_RELEASE, "directory", ["features", "queues", "claims", "settlements"], False, id="quick")
+    yield pytest.param(LAST_RELEASE, "directory", ["tail"], False, id="quick")
     for commit in SINCE_0_3:
         for source in SOURCES:
             names = launcher.recorded(commit, source)
@@ -26,7 +26,7 @@ def cases():
 
 @pytest.mark.parametrize(("commit", "source", "names", "has_old_sdk"), list(cases()))
 def test_recorded_applications_finish_with_the_right_results(commit, source, names, has_old_sdk, tmp_path):
-    config = stored.single_node(tmp_path, cluster_id=cluster_id(source))
+    config = stored.single_node(tmp_path, cluster_id=cluster_id(source), has_public=True)
     prepare(config, commit, source)
     python = release(commit).python if has_old_sdk else sys.executable
     with stored.serving(config, finishing.LATER) as api:
@@ -37,7 +37,7 @@ def test_recorded_applications_finish_with_the_right_results(commit, source, nam
 def test_the_last_release_finishes_what_todays_sdk_has_started(tmp_path):
     """Workers are upgraded one at a time too, so old ones must read the envelopes, checkpoints and rows of new ones."""
     names = [name for name in launcher.recorded(LAST_RELEASE, "backup") if name != "assistants"]
-    with Cluster(tmp_path, size=1) as cluster:
+    with launcher.provide_secrets(Cluster(tmp_path, size=1, has_public=True)) as cluster:
         with nodes.serving(cluster, finishing.EPOCH, "--bootstrap") as api:
             launcher.run("start", api.address, tmp_path / "files", names)
         with nodes.serving(cluster, finishing.LATER) as api:

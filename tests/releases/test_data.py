@@ -1,10 +1,16 @@
 """Data that a release stored opens, gives that release's answers, and its waiting runs finish as they did there."""
 
+from contextlib import closing
 from itertools import product
 
+import lmdb
+import msgpack
 import pytest
 
 from konik.cluster.config import load
+from konik.cluster.data_directory import LOG_DIRECTORY, STATE_DIRECTORY
+from konik.cluster.recovery.base import unpack_state
+from konik.cluster.store.image import MAP_BYTES, Image
 from konik.sdk import SyncClient
 from konik.sdk.admin.continuous_backup.catalogue import Catalogue
 from konik.sdk.admin.encryption import PrivateKeys
@@ -12,7 +18,7 @@ from konik.server.cli.restores import verify_backups
 from tests.processes.partitioned import PartitionedCluster
 from tests.releases import finishing, nodes, stored
 from tests.releases.applications import launcher
-from tests.releases.history import FORMAT_0, LAST_RELEASE, RELEASES, SINCE_0_2, SINCE_0_3, SINCE_0_5
+from tests.releases.history import FORMAT_0, LAST_RELEASE, RELEASES, SINCE_0_2, SINCE_0_3, SINCE_0_5, SINCE_0_8
 from tests.releases.record_data import PARTITIONED
 from tests.releases.recording import waiting
 from tests.releases.sources import (
@@ -72,7 +78,8 @@ def test_stored_data_gives_the_same_answers_and_its_runs_finish(commit, source, 
 )
 def test_so_does_the_data_of_two_partitions(name, source, tmp_path):
     commit, expected = name.partition("/")[0], stored.expected(name, source)
-    with PartitionedCluster(tmp_path, size=1, partitions=1, cluster_id=cluster_id(source)) as cluster:
+    with PartitionedCluster(tmp_path, size=1, partitions=1, cluster_id=cluster_id(source), has_public=True) as cluster:
+        launcher.provide_secrets(cluster)
         prepare(load(cluster.nodes[0].configuration), name, source)
         with nodes.serving(cluster, time_of_answers(source)) as api:
             assert len(cluster.leaders()) == 2
@@ -93,6 +100,18 @@ def test_a_continuous_backup_of_two_partitions_replays_to_the_checksums_of_its_r
     (verified,) = verify_backups(str(tmp_path / "destination"), None, PrivateKeys(list(tmp_path.glob("key"))))
     catalogue = Catalogue.of(file.name for file in tmp_path.glob("destination/*"))
     assert verified.time_ms == catalogue.end_ms > catalogue.bases[-1]
+
+
+@pytest.mark.parametrize("commit", SINCE_0_8)
+def test_no_checkpoint_covers_the_log_entries_of_the_last_application(commit, tmp_path):
+    """The checkpoint is that of the backup, and `applications/tail.py` began after it."""
+    stored.unpack_directory(commit, data := tmp_path / "data")
+    with closing(Image(data / STATE_DIRECTORY, MAP_BYTES)) as image:
+        assert image.checkpoint().index == unpack_state(stored.unpack_backup(commit, tmp_path), 0, tmp_path).index
+    with lmdb.open(str(data / LOG_DIRECTORY), readonly=True) as log, log.begin() as records:
+        logged = b"".join(record for _, record in records.cursor())
+    for method in ("RunWf", "DeliverWebhook", "SaveGuestForm", "EraseWfRun"):
+        assert msgpack.packb(method) + msgpack.packb("tail") in logged, method
 
 
 @pytest.mark.parametrize(

@@ -1,102 +1,139 @@
-"""The programs in the user docs of 0.7.0 run on this checkout, except those that an upgrade step changes.
+"""The programs in the user docs of 0.8.0 run on this checkout, except those that an upgrade step changes.
 
-That release's own tests of its docs drive them. They run in a copy of the release, with this checkout's test helpers.
+That release's own tests of its docs drive them, in a copy of the release. A driver is skipped while this checkout has
+the same tests and the same programs, because its own run of them shows the same.
 """
 
+import ast
+import re
 import shutil
 import subprocess
 import sys
+from typing import NamedTuple
 from xml.etree import ElementTree
 
 import pytest
 
 from tests.releases.history import ROOT, release
 
-RELEASE = "7cc9a3f1"
+RELEASE = "8cdd77f4"
 
-COMMANDS_EXIST = "test_there_is_every_make_target_and_konik_command_that_a_document_names"
-CHANGED = {
-    ("processes/test_readme.py", f"{COMMANDS_EXIST}[{page}]"): "[removed names]"
-    for page in (
-        "deploy/README.md",
-        "docs/operations/runbooks.md",
-        "docs/reference/actions.md",
-        "docs/reference/upgrades.md",
-    )
-}
-CHANGED["workflows/test_document.py", "test_the_program_on_a_page_passes_its_tests[choosing]"] = "add `reveal(…)`"
-CHANGED |= dict.fromkeys(
-    [
-        ("workflows/test_document.py", "test_the_program_on_a_page_passes_its_tests[workflows]"),
-        ("workflows/test_document.py", "test_the_program_on_a_page_passes_its_tests[saga]"),
-        ("workflows/test_examples.py", "test_their_tests_pass[orders]"),
-    ],
-    "`retries=False`",
-)
-CHANGED[
-    "integrations/agents/test_chat_example.py", "test_stop_ends_one_answer_and_the_history_outlasts_the_runs_entries"
-] = "`on_gap=…`"
-"""The tests that must fail, by their driver and name. Each has words of its upgrade step in the changelog."""
+CHANGED = {}
+"""The tests that must fail, by their file and name. Each has words of its upgrade step in the changelog."""
 
-DRIVERS = {
-    "workflows/test_document.py": "program_on_a_page",
-    "workflows/test_examples.py": "",
-    "workflows/test_gallery.py": "",
-    "processes/test_readme.py": "readme_s_sample or command_that_a_document_names",
-    "processes/test_tutorial.py": "",
-    "processes/test_sdk.py": "the_example",
-    "processes/test_workflow_functions.py": "the_example",
-    "processes/test_claims_example.py": "",
-    "processes/test_json_routes.py": "commands_of_the_guide",
-    "processes/test_java_guide.py": "",
-    "processes/test_generated_clients.py": "",
-    "processes/test_services_example.py": "every_order_is_right and SIGKILL",
-    "integrations/test_deploy_order.py": "",
-    "integrations/test_django_project.py": "guides_commands",
-    "integrations/agents/test_chat_example.py": "stop_ends_one_answer",
-}
-"""Files in the release's tests/, each with pytest's `-k` for the tests that run documented programs."""
+
+class Driver(NamedTuple):
+    file: str
+    """A file in the release's tests/."""
+    keywords: str
+    """pytest's `-k` for the tests that run documented programs."""
+    programs: str
+    """Patterns for the pages and files that have those programs, separated by spaces."""
+
+
+DRIVERS = [
+    Driver("workflows/test_document.py", "program_on_a_page", "docs/choosing.md docs/workflows.md docs/guides/*.md"),
+    Driver("workflows/test_examples.py", "", "examples/claims/** examples/orders/**"),
+    Driver("workflows/test_gallery.py", "", "examples/workflows/** tests/workflows/gallery.py"),
+    Driver("processes/test_readme.py", "readme_s_sample or command_that_a_document_names", "**/*.md"),
+    Driver("processes/test_tutorial.py", "", "docs/tutorial.md"),
+    Driver("processes/test_sdk.py", "the_example", "examples/quickstart/**"),
+    Driver("processes/test_workflow_functions.py", "the_example", "examples/orders/**"),
+    Driver("processes/test_claims_example.py", "", "examples/claims/**"),
+    Driver("processes/test_json_routes.py", "commands_of_the_guide", "docs/guides/http.md"),
+    Driver("processes/test_webhooks.py", "", "docs/guides/webhooks.md"),
+    Driver("processes/test_java_guide.py", "", "docs/guides/other-languages.md examples/services/**"),
+    Driver("processes/test_generated_clients.py", "", "docs/guides/http.md examples/services/**"),
+    Driver("processes/test_services_example.py", "every_order_is_right and SIGKILL", "examples/services/**"),
+    Driver("integrations/test_deploy_order.py", "", "docs/guides/changing-code.md"),
+    Driver("integrations/test_django_project.py", "guides_commands", "docs/guides/django.md"),
+    Driver("integrations/agents/test_chat_example.py", "stop_ends_one_answer", "examples/chat/**"),
+]
 
 OTHER_LANGUAGES = ("test_java_guide.py", "test_generated_clients.py", "test_services_example.py")
-RENAMED = {
-    "cli.commands import dev": "cli.dev import dev",
-    "konik.api.cli": "konik.server.cli",
-    "konik run ": "konik start ",
-}
-"""What the drivers themselves use, with its present name. The docs stay as they are."""
+CODE = re.compile(rb"```.*?```|`[^`]+`", re.DOTALL)
+
+
+def program_in(file):
+    """Returns the content of a file, or None if it is missing. Of a page, only the code counts."""
+    if not file.is_file():
+        return None
+    return CODE.findall(file.read_bytes()) if file.suffix == ".md" else file.read_bytes()
+
+
+def functions_that_test(file):
+    """Returns the syntax trees of a module's tests. They stay the same if the module's imports change."""
+    nodes = ast.parse(program_in(file) or "").body
+    return {ast.dump(node) for node in nodes if getattr(node, "name", "").startswith("test_")}
+
+
+def is_repeated(driver, source, checkout):
+    """Returns whether the checkout has the driver's tests and programs as the release's source has them."""
+    files = [file for pattern in driver.programs.split() for file in source.glob(pattern) if file.is_file()]
+    files = [file.relative_to(source) for file in files if "__pycache__" not in file.parts]
+    old, new = (functions_that_test(root / "tests" / driver.file) for root in (source, checkout))
+    assert files and old, f"the release does not have {driver}"
+    return old <= new and all(program_in(source / file) == program_in(checkout / file) for file in files)
 
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
-    source = release(RELEASE).source
-    copy = shutil.copytree(source, tmp_path_factory.mktemp("release"), dirs_exist_ok=True)
+    left_out = shutil.ignore_patterns("*.xz", "__pycache__")
+    copy = shutil.copytree(release(RELEASE).source, tmp_path_factory.mktemp("release") / "source", ignore=left_out)
     shutil.rmtree(copy / "konik")
-    shutil.rmtree(copy / "tests")
-    shutil.copytree(ROOT / "tests", copy / "tests", ignore=shutil.ignore_patterns("*.xz", "__pycache__"))
-    for file in [*DRIVERS, "workflows/gallery.py"]:
-        text = (source / "tests" / file).read_text()
-        for old, new in RENAMED.items():
-            text = text.replace(old, new)
-        (copy / "tests" / file).write_text(text)
     return copy
 
 
+def case(driver):
+    marks = [pytest.mark.fuzz] * driver.file.endswith(OTHER_LANGUAGES)
+    return pytest.param(driver, id=driver.file, marks=marks)
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "driver", [pytest.param(file, marks=[pytest.mark.fuzz] * file.endswith(OTHER_LANGUAGES)) for file in DRIVERS]
-)
+@pytest.mark.parametrize("driver", [case(driver) for driver in DRIVERS])
 def test_only_an_upgrade_step_breaks_a_documented_program(driver, folder, tmp_path):
+    changed = {name for file, name in CHANGED if file == driver.file}
+    if not changed and is_repeated(driver, release(RELEASE).source, ROOT):
+        pytest.skip(f"tests/{driver.file} runs the same programs")
     report = tmp_path / "report.xml"
-    marks = "" if driver.endswith(OTHER_LANGUAGES) else "not fuzz"  # The release also leaves some of these to `fuzz`.
-    command = [sys.executable, "-m", "pytest", f"tests/{driver}", "-k", DRIVERS[driver], "-m", marks, "--tb=short"]
+    marks = "" if driver.file.endswith(OTHER_LANGUAGES) else "not fuzz"  # The release leaves some of these to `fuzz`.
+    command = [sys.executable, "-m", "pytest", f"tests/{driver.file}", "-k", driver.keywords, "-m", marks, "--tb=short"]
     done = subprocess.run([*command, f"--junit-xml={report}"], cwd=folder, capture_output=True, text=True)
     assert done.returncode in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED), done.stdout + done.stderr
     # A case has a child element if it has failed or was skipped.
     failed = {case.get("name") for case in ElementTree.parse(report).iter("testcase") if len(case)}
-    assert failed == {name for file, name in CHANGED if file == driver}, done.stdout
+    assert failed == changed, done.stdout
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "is_same"),
+    [
+        ("page.md", "Other words, and `konik start`.\n```python\nrun()\n```\n", True),
+        ("page.md", "Words, and `konik start`.\n```python\nrun(1)\n```\n", False),
+        ("page.md", "Words, and `konik run`.\n```python\nrun()\n```\n", False),
+        ("example/shop.py", "sell(1)", False),
+        ("example/shop.py", None, False),
+        ("tests/test_page.py", "import os\ndef test_page(): run()\ndef test_more(): pass", True),
+        ("tests/test_page.py", "def test_page(): pass", False),
+        ("tests/test_page.py", None, False),
+    ],
+)
+def test_a_driver_runs_again_once_its_programs_or_its_tests_differ(file, text, is_same, tmp_path):
+    released = {
+        "page.md": "Words, and `konik start`.\n```python\nrun()\n```\n",
+        "example/shop.py": "sell()",
+        "tests/test_page.py": "def test_page(): run()",
+    }
+    for root, files in (("old", released), ("new", released | {file: text})):
+        for name, content in files.items():
+            if content is not None:
+                (tmp_path / root / name).parent.mkdir(parents=True, exist_ok=True)
+                (tmp_path / root / name).write_text(content)
+    assert is_repeated(Driver("test_page.py", "", "page.md example/**"), tmp_path / "old", tmp_path / "new") == is_same
 
 
 def test_the_changelog_has_the_upgrade_step_of_each_changed_program():
     top_section = (ROOT / "CHANGELOG.md").read_text().split("\n## ")[1]
     steps = " ".join(top_section.split("\n### Upgrade steps\n")[1].split("\n### ")[0].split())
-    assert [test for test, words in CHANGED.items() if test[0] not in DRIVERS or not words or words not in steps] == []
+    files = {driver.file for driver in DRIVERS}
+    assert [test for test, words in CHANGED.items() if test[0] not in files or not words or words not in steps] == []

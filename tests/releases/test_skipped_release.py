@@ -14,10 +14,10 @@ from tests.processes.health import until_problems
 from tests.processes.server_processes import SERVER
 from tests.releases.api import Api
 from tests.releases.clusters import SECONDS_MAX, WORKFLOW, deploy, old_cluster, start, versions
-from tests.releases.history import RELEASE_0_6, RELEASES
+from tests.releases.history import RELEASE_0_7, RELEASES
 from tests.samples import fuzzed
 
-WAYS = "Either stop all nodes and start them with the new release, or first upgrade all nodes to 0.7.0"
+WAYS = "Either stop all nodes and start them with the new release, or first upgrade all nodes to 0.8.0"
 
 
 def readiness(http):
@@ -29,16 +29,16 @@ def readiness(http):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("partitions", [1, *fuzzed(2)])
-def test_nodes_of_0_6_are_refused_with_the_ways_to_upgrade_and_lose_nothing(partitions, tmp_path):
-    version = RELEASES.index(RELEASE_0_6)
-    with old_cluster(RELEASE_0_6, tmp_path, partitions) as cluster:
+def test_nodes_of_0_7_are_refused_with_the_ways_to_upgrade_and_lose_nothing(partitions, tmp_path):
+    version = RELEASES.index(RELEASE_0_7)
+    with old_cluster(RELEASE_0_7, tmp_path, partitions) as cluster:
         start(cluster, "--bootstrap")
         deploy(cluster)
         first, upgraded, third = cluster.nodes  # It dials one of the others, and the other one dials it.
         upgraded.terminate()
         upgraded.start(command=SERVER)
         for old in (first, third):
-            message = f"{old.name} runs a release before 0.7.0"
+            message = f"{old.name} runs a release before 0.8.0"
             eventually(lambda text=message: upgraded.logged_since_start(text), "the refusal is logged", SECONDS_MAX)
         lines = [json.loads(line) for line in upgraded.log.read_text().splitlines() if WAYS in line]
         assert {(line["level"], line["peer"]) for line in lines} == {("warning", "node-1"), ("warning", "node-3")}
