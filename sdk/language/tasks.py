@@ -5,6 +5,7 @@ import dataclasses
 import functools
 import inspect
 import math
+import re
 import typing
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -28,6 +29,7 @@ from konik.sdk.language.class_paths import class_path
 from konik.sdk.language.limits import Limits, Permit, checked_queue, permits_of, terms_of
 from konik.sdk.language.retries import CLASS_LISTS, ExceptionClasses, InvalidOption, Retries, RetryPolicy, is_within
 from konik.sdk.language.task_context import TaskContext
+from konik.sdk.lazy_imports import is_lazy
 from konik.sdk.names import TASK_PREFIX, is_a_name, prefixed
 from konik.sdk.options import takes_options
 from konik.sdk.values import rules
@@ -214,11 +216,14 @@ class Task(Generic[Function]):  # noqa: UP046
         """The arguments of each call of `options` since then. A standalone start takes the others from its worker."""
         _DEFINED[id(self)] = self
         self.is_async = inspect.iscoroutinefunction(self.function)
+        self._early_hints = _early_hints(self.function)
 
     @functools.cached_property
     def _signature(self) -> _Signature:
         """The first use reads the annotations, so that they may name a class that is defined after the task."""
-        return _checked_signature(self.function) if self.plain is self else self.plain._signature
+        if self.plain is not self:
+            return self.plain._signature
+        return _checked_signature(self.function, self._early_hints or _hints(self.function))
 
     @property
     def parameters(self) -> list[Parameter]:
@@ -462,14 +467,28 @@ def _checked(function: Any, name: str | None) -> Any:
     return function
 
 
-def _checked_signature(function: Callable[..., Any]) -> _Signature:
-    hints = _hints(function)
+def _checked_signature(function: Callable[..., Any], hints: dict[str, Any]) -> _Signature:
     signature = _Signature(function.__name__, _parameters(function, hints), hints.get("return", object))
     code = getattr(inspect.unwrap(function), "__code__", None)
     with suppress(UnresolvedAnnotation):  # A local call needs no readable fields. `definition` checks again.
         signature.added_to(PutTaskDefRequest())
         signature.warn_of_problems(*((code.co_filename, code.co_firstlineno) if code else (function.__name__, 1)))
     return signature
+
+
+def _early_hints(function: Callable[..., Any]) -> dict[str, Any] | None:
+    """Evaluates annotations at once if they name a variable, because a loop may give it another class."""
+    with suppress(Exception):  # The first use tries again, and reports it.
+        inner = inspect.unwrap(function)
+        scope = inspect.getclosurevars(inner.__annotate__)
+        quoted = {*re.findall(r"\w+", str(inner.__annotate__.__code__.co_consts))} - {*inner.__code__.co_varnames}
+        values = {name: inner.__globals__[name] for name in quoted & inner.__globals__.keys()}
+        values |= {**scope.globals, **scope.nonlocals}
+        if any(map(is_lazy, values.values())):
+            return None
+        if any(getattr(value, "__name__", None) != name for name, value in values.items()):
+            return _hints(function)
+    return None
 
 
 def _hints(function: Callable[..., Any]) -> dict[str, Any]:

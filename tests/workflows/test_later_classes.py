@@ -244,3 +244,18 @@ def test_a_deploy_finds_a_mistake_before_it_connects(tmp_path, monkeypatch):
     (file := tmp_path / "mistaken_job.py").write_text(f"{IMPORTS}\n@task\ndef load() -> Absent:\n    pass")
     with pytest.raises(TaskSignatureError, match="an annotation of load"):
         loader.deployed_in(loader.load(str(file)))
+
+
+@pytest.mark.parametrize("future", ["", "from __future__ import annotations"])
+@pytest.mark.parametrize("annotation", ["kind", "'kind'", "list[kind]"])
+def test_each_task_of_a_loop_keeps_the_class_of_its_round(annotation, future):
+    module = module_of(f"""{future}{IMPORTS}
+tasks = []
+for kind in (int, str):
+    @task(name=f"echo-{{kind.__name__}}")
+    def echo(value: {annotation}) -> None:
+        pass
+    tasks.append(echo)
+""")
+    expected = [eval(annotation.strip("'"), {"kind": kind}) for kind in (int, str)]
+    assert [each.parameters[0].annotation for each in module.tasks] == expected
