@@ -9,12 +9,14 @@ import os
 import re
 import textwrap
 import typing
+from annotationlib import Format, call_evaluate_function, get_annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
+from google.protobuf.internal.enum_type_wrapper import EnumTypeWrapper
 from pydantic import BaseModel
 from pydantic_core import PydanticUndefined
 from typer.main import get_command
@@ -258,8 +260,10 @@ def _arguments(of: Any) -> str:
     """As one would write them, without the types of what is not for users."""
     overloads = typing.get_overloads(of) if inspect.isfunction(of) else []
     signature = spelled_out(inspect.signature(overloads[-1] if overloads else of))
-    kept = [_named(each) for name, each in signature.parameters.items() if name != "self"]
+    written = get_annotations(of, format=Format.STRING)
+    kept = [_named(each, written.get(name)) for name, each in signature.parameters.items() if name != "self"]
     text = str(signature.replace(parameters=kept))
+    text = re.sub(r"(?<=[\[ ])\+(?=[A-Z])|\bsqlalchemy\.[a-z_.]+\.(?=\w*Engine)", "", text)
     text = re.sub(r"\b(?:konik\.[\w.]+|collections\.abc|typing|datetime|types)\.|~", "", text).replace("'", "")
     text = re.sub(r"<(?:function <lambda>|[^<>]*) at 0x[0-9a-f]+>", "...", text)
     return text.removesuffix(" -> None") if inspect.isclass(of) else text
@@ -270,14 +274,24 @@ class _Environment:
         return "os.environ"
 
 
-def _named(parameter: inspect.Parameter) -> inspect.Parameter:
+def _named(parameter: inspect.Parameter, written: str | None) -> inspect.Parameter:
     """Without what shows more of itself than its name: enums of the API their address, the environment all it has."""
     if parameter.default is os.environ:
         parameter = parameter.replace(default=_Environment())
     if len(str(parameter)) > PARAMETER_CHARACTERS_MAX:  # A framework's alias, written out.
         parameter = parameter.replace(annotation=parameter.empty)
-    enum = getattr(parameter.annotation, "DESCRIPTOR", None)
-    return parameter if enum is None else parameter.replace(annotation=enum.name)
+    return parameter.replace(annotation=_shown(parameter.annotation, written))
+
+
+def _shown(annotation: Any, written: str | None) -> Any:
+    """Returns the name of an enum of the API, and the definition of an alias, whose name is internal."""
+    if isinstance(alias := typing.get_origin(annotation) or annotation, typing.TypeAliasType):
+        return call_evaluate_function(alias.evaluate_value, Format.STRING)
+    if EnumTypeWrapper in typing.get_args(annotation):  # protobuf forgets the enum in a union.
+        return written
+    if isinstance(annotation, EnumTypeWrapper):
+        return annotation.DESCRIPTOR.name
+    return annotation
 
 
 def _markdown(found: Any) -> str:
