@@ -12,11 +12,12 @@ from konik.bench.comparison.tables import COUNT, MIB, MS, ROUGH_MS, SECONDS, Fig
 from konik.sdk.errors import SettingError
 from scripts.benchmark.session import Session
 from scripts.benchmark.versions import in_new_process, versions
+from tests.releases.history import RELEASE_0_7
 lazy from scripts.benchmark.loads import disk as loads
 lazy from scripts.benchmark.loads.clones import Originals
 
-WITHOUT_BLOCKS = "7cc9a3f1"
-"""Release 0.7.0. The targets below 1 are what compression must gain, so they do not apply to a later release."""
+WITHOUT_BLOCKS = RELEASE_0_7
+"""The targets below 1 are what compression must gain, so they do not apply to a later release."""
 ORDERS_MIN = 1_000
 STATE = Path("node-1", "state.lmdb")
 
