@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from konik.testing import Cluster
-from tests.releases.history import LAST_RELEASE, RELEASE_0_5
+from tests.releases.history import RELEASE_0_5, RELEASE_0_7
 from tests.releases.live_runs import left_by, upgraded
 from tests.workflows.branches.library import flow_of, source_of
 from tests.workflows.python import module_of
@@ -64,7 +64,7 @@ def before_upgrade(cluster):
 """
 
 
-@pytest.mark.parametrize("commit", [RELEASE_0_5, LAST_RELEASE])
+@pytest.mark.parametrize("commit", [RELEASE_0_5, RELEASE_0_7])
 @pytest.mark.parametrize(
     "shape", [x if x in ("try", "list") else pytest.param(x, marks=pytest.mark.fuzz) for x in SHAPES]
 )
