@@ -51,19 +51,22 @@ DRIVERS = [
 ]
 
 OTHER_LANGUAGES = ("test_java_guide.py", "test_generated_clients.py", "test_services_example.py")
-CODE = re.compile(rb"```.*?```|`[^`]+`", re.DOTALL)
+CODE = re.compile(rb"```.*?```|`konik [^`]+`", re.DOTALL)
 
 
 def program_in(file):
-    """Returns the content of a file, or None if it is missing. Of a page, only the code counts."""
+    """Returns a page's code blocks and commands, a module's syntax tree or another file's bytes. None if missing."""
     if not file.is_file():
         return None
-    return CODE.findall(file.read_bytes()) if file.suffix == ".md" else file.read_bytes()
+    content = file.read_bytes()
+    if file.suffix == ".py":
+        return ast.dump(ast.parse(content))
+    return CODE.findall(content) if file.suffix == ".md" else content
 
 
 def functions_that_test(file):
     """Returns the syntax trees of a module's tests. They stay the same if the module's imports change."""
-    nodes = ast.parse(program_in(file) or "").body
+    nodes = ast.parse(file.read_bytes()).body if file.exists() else []
     return {ast.dump(node) for node in nodes if getattr(node, "name", "").startswith("test_")}
 
 
@@ -111,6 +114,7 @@ def test_only_an_upgrade_step_breaks_a_documented_program(driver, folder, tmp_pa
         ("page.md", "Other words, and `konik start`.\n```python\nrun()\n```\n", True),
         ("page.md", "Words, and `konik start`.\n```python\nrun(1)\n```\n", False),
         ("page.md", "Words, and `konik run`.\n```python\nrun()\n```\n", False),
+        ("example/shop.py", "(sell())  # A comment.", True),
         ("example/shop.py", "sell(1)", False),
         ("example/shop.py", None, False),
         ("tests/test_page.py", "import os\ndef test_page(): run()\ndef test_more(): pass", True),
