@@ -1,12 +1,14 @@
 """The runner of `make benchmark`: its parts and options, rounds, ratios, targets and tables."""
 
 import json
+import os
 import re
 import shlex
 from contextlib import asynccontextmanager, nullcontext
 from dataclasses import asdict
 from io import StringIO
 from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from rich.console import Console
@@ -288,3 +290,22 @@ def test_a_larger_state_may_take_more_time_but_not_more_memory():
     assert list(state.against_smallest(smallest, 1000, rows(1))) == []
     larger = state.against_smallest(smallest, 10_000, rows(10))
     assert [(row.at_most, row.is_missed) for row in larger] == [(12, False), (1.2, True)]
+
+
+@pytest.mark.asyncio
+async def test_littlehorse_is_warmed_up_once_and_konik_gets_a_new_cluster_in_each_round(session, monkeypatch):
+    load = AsyncMock(return_value=[Window(3, 500)])
+    new_cluster = Mock(return_value=nullcontext("Konik"))
+    monkeypatch.setattr(sizes, "new_cluster", new_cluster)
+    for name, stub in {
+        "register": AsyncMock(),
+        "under_load": load,
+        "window": AsyncMock(return_value=Window(3, 500)),
+    }.items():
+        monkeypatch.setattr(sizes.sampling, name, stub)
+    littlehorse = {"littlehorse": "127.0.0.1:1", "pids": str(os.getpid())}
+    await PARTS["warm-up"](session, **littlehorse)
+    await PARTS["large-values"](session, rounds=2, **littlehorse)
+    assert (load.await_count, new_cluster.call_count) == (1, 2)
+    await PARTS["warm-up"](session, **littlehorse)
+    assert load.await_count == 2
