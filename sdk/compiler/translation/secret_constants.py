@@ -26,8 +26,7 @@ def check_name(name: str, value: object, node: ast.AST, to: Translator) -> None:
     if callable(value) or isinstance(value, ModuleType) or is_blank(value) or to.masking.is_revealing:
         return
     own = to.context.scope.source.function.__globals__
-    modules = [vars(each) for each in list(sys.modules.values()) if type(each) is ModuleType]
-    for namespace in (own, *modules):
+    for namespace in (own, *to.annotated_modules):
         if namespace.get(name) is value and is_masked_whole(_annotation(namespace, name)):
             _require_blank(value, node, to)
 

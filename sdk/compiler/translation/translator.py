@@ -8,13 +8,15 @@ first result in a temporary, and gives an expression over the results.
 """
 
 import ast
+import sys
 from collections import Counter
 from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from functools import partial, singledispatch
+from functools import cached_property, partial, singledispatch
 from inspect import Parameter
 from itertools import count
+from types import ModuleType
 from typing import Any, NamedTuple, TypeGuard, assert_never, cast
 
 from google.protobuf.internal.containers import RepeatedCompositeFieldContainer
@@ -246,6 +248,12 @@ class Translator:
     """The workflow's."""
     steps: int = 0
     numbers: count[int] = field(default_factory=lambda: count(1))
+
+    @cached_property
+    def annotated_modules(self) -> list[dict[str, Any]]:
+        """The globals of each imported module that annotates one. A compilation that imports more is repeated."""
+        namespaces = [module.__dict__ for module in list(sys.modules.values()) if type(module) is ModuleType]
+        return [names for names in namespaces if names.get("__annotate__") or names.get("__annotations__")]
 
     @contextmanager
     def within(self, **changes: Any) -> Generator[None]:
