@@ -9,6 +9,7 @@ from functools import cache
 from importlib.machinery import PathFinder
 from importlib.util import module_from_spec
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 import typer.testing
@@ -70,7 +71,10 @@ def pytest_collection():
     """Keeps the collected tests and their modules, which live until the end, out of every garbage collection."""
     gc.disable()
     try:
-        return (yield)
+        # Hypothesis would parse every module of the checkout for constants. A test with a fixed seed uses only those
+        # of its own imports, and any other test reads them when it starts.
+        with patch("hypothesis.internal.conjecture.providers._get_local_constants"):
+            return (yield)
     finally:
         gc.collect()
         gc.freeze()

@@ -1,5 +1,6 @@
 """Divides the cases of a test between `make test`, `make test-all` and `make fuzz`."""
 
+import re
 from collections import defaultdict
 from random import Random
 
@@ -8,6 +9,9 @@ import pytest
 from tests.fuzzing import FIRST_SEED
 
 ParameterSet = type(pytest.param())
+
+QUICK = "not slow and not fuzz"
+ALL_SLOW = re.compile(r"^pytestmark = (\[[^\]]*)?pytest\.mark\.slow\b", re.MULTILINE)
 
 
 def sample(cases, every):
@@ -27,6 +31,12 @@ def batches(first, end, size=20):
     """Cuts a range of seeds into cases. `make test-all` runs the first, and `make fuzz` the others with fresh seeds."""
     fresh = [range(start, start + size) for start in range(FIRST_SEED + first + size, FIRST_SEED + end, size)]
     return [pytest.param(range(first, first + size), marks=pytest.mark.slow), *fuzzed(*fresh)]
+
+
+def pytest_ignore_collect(collection_path, config):
+    """A run of the quick tests imports no module that has only slow ones."""
+    is_candidate = config.option.markexpr == QUICK and collection_path.match("test_*.py")
+    return True if is_candidate and ALL_SLOW.search(collection_path.read_text()) else None
 
 
 @pytest.hookimpl(tryfirst=True)
