@@ -84,11 +84,11 @@ def cpu_s(*pids: int, with_children: bool = False) -> float:
         seconds += time.clock_gettime(clock.value)
         if with_children:
             process = psutil.Process(pid)
-            times = process.cpu_times()
-            seconds += times.children_user + times.children_system
-            for child in process.children():
+            for member in (process, *process.children(recursive=True)):
                 with suppress(OSError, psutil.Error):  # A child can exit at any time.
-                    seconds += cpu_s(child.pid, with_children=True)
+                    times = member.cpu_times()
+                    seconds += times.children_user + times.children_system
+                    seconds += 0 if member is process else cpu_s(member.pid)
     return seconds
 
 
