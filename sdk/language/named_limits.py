@@ -5,6 +5,7 @@ from contextlib import suppress
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
+from konik.sdk.language import validation
 from konik.sdk.language.limits import Limit, Permit, permits_of
 from konik.sdk.lazy_imports import globals_of, static_attribute
 from konik.sdk.released_bytecode import all_names_in, has_with_statement
@@ -17,10 +18,13 @@ def named_limits(function: object) -> list[Limit]:
 
     Code can name a limit for another purpose, so one of those functions must have a `with` statement.
     """
+    module = getattr(function, "__module__", "")
+    if module == validation.__name__:  # It takes no limit, and the search would visit much of the SDK.
+        return []
     found, has_block = list[Limit](), False
     pending: list[tuple[Any, tuple[str, ...]]] = [(function, ())]
     seen = set[tuple[int, tuple[str, ...]]]()
-    own_package = _package(getattr(function, "__module__", ""))
+    own_package = _package(module)
     for value, names in pending:
         kind = class_of(value)  # `isinstance` would evaluate a lazy proxy.
         if (identity := (id(value), () if kind is FunctionType else names)) in seen:
