@@ -4,7 +4,6 @@ import subprocess
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-import pytest
 from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto, FileDescriptorSet
 
 from tests.protoc import PROTOC
@@ -29,9 +28,10 @@ def generated_in(folder: Path) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in folder.iterdir() if "_pb2" in path.name and path.is_file()}
 
 
-@pytest.mark.parametrize("name", sorted(path.relative_to(PROTO).as_posix() for path in PROTO.rglob("*.proto")))
-def test_every_file_message_enum_service_and_rpc_has_a_comment(name: str, tmp_path: Path) -> None:
-    assert without_comment(parsed(PROTO, name, tmp_path)) == []
+def test_every_file_message_enum_service_and_rpc_has_a_comment(tmp_path: Path) -> None:
+    files = parsed(PROTO, tmp_path)
+    assert files
+    assert [(file.name, name) for file in files for name in without_comment(file)] == []
 
 
 def test_a_missing_comment_is_noticed_wherever_it_is_missing(tmp_path: Path) -> None:
@@ -48,15 +48,17 @@ def test_a_missing_comment_is_noticed_wherever_it_is_missing(tmp_path: Path) -> 
         service Service { rpc Call(Outer) returns (Outer) {} }
         """
     )
-    missing = without_comment(parsed(tmp_path, "bare.proto", tmp_path))
+    (file,) = parsed(tmp_path, tmp_path)
+    missing = without_comment(file)
     assert missing == ["bare.proto", "Told.Nested", "Told.Choice", "Outer", "Top", "Service", "Service.Call"]
 
 
-def parsed(folder: Path, name: str, scratch: Path) -> FileDescriptorProto:
-    """The file's descriptor with its comments, which the generated code leaves out."""
+def parsed(folder: Path, scratch: Path) -> Sequence[FileDescriptorProto]:
+    """The descriptor of each file below the folder, with the comments that the generated code leaves out."""
+    names = sorted(path.relative_to(folder).as_posix() for path in folder.rglob("*.proto"))
     out = scratch / "descriptors"
-    subprocess.run([*PROTOC, f"-I{folder}", "--include_source_info", f"--descriptor_set_out={out}", name], check=True)
-    return FileDescriptorSet.FromString(out.read_bytes()).file[0]
+    subprocess.run([*PROTOC, f"-I{folder}", "--include_source_info", f"--descriptor_set_out={out}", *names], check=True)
+    return FileDescriptorSet.FromString(out.read_bytes()).file
 
 
 def without_comment(file: FileDescriptorProto) -> list[str]:
