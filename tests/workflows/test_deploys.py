@@ -1,6 +1,7 @@
 """Code changes while runs are in flight: deploys, restarts of old processes, rollbacks and deletions."""
 
 from datetime import timedelta
+from functools import cache
 
 import pytest
 
@@ -28,9 +29,11 @@ from tests.workflows.shop import NEW, OLD, edited, release
 STRUCTS = ("@dataclass", "@struct\n@dataclass"), ("Event, task", "Event, struct, task")
 
 
-@pytest.fixture
-def load(tmp_path):
-    return lambda text, *pairs: release(edited(text, *pairs), tmp_path)
+@pytest.fixture(scope="module")
+def load(tmp_path_factory):
+    """Imports an edited text. Tests share the module of each text, so that its workflows are compiled once."""
+    folder = tmp_path_factory.mktemp("releases")
+    return cache(lambda text, *pairs: release(edited(text, *pairs), folder))
 
 
 @pytest.fixture

@@ -1,6 +1,7 @@
 """Law 11: a form that a migration opens again keeps the times that it had from when it was first asked."""
 
 from datetime import timedelta
+from functools import cache
 
 import pytest
 
@@ -19,6 +20,7 @@ def nudge(day: int) -> None:
     pass
 
 
+@cache
 def asking(title="Asess", days=7, show="claim 7", second=5):
     @workflow(name="settle")
     def settle() -> None:
@@ -37,6 +39,7 @@ def asking(title="Asess", days=7, show="claim 7", second=5):
     return settle
 
 
+@cache
 def voting(title="Asess", days=7):
     @workflow(name="settle")
     def settle() -> None:

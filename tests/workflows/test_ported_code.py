@@ -211,7 +211,7 @@ def test_a_deploy_refuses_exactly_those_operations_that_the_run_cannot_do(value,
         flow = module_of(source).flow
         is_possible = Cluster(flow).start(flow, [], {}).status == "COMPLETED"
     with nullcontext() if is_possible else pytest.raises(WorkflowSyntaxError):
-        Cluster(module_of(source).flow)
+        module_of(source).flow.compile()
 
 
 class Reading(BaseModel):

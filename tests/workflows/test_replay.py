@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import cache
 from typing import Annotated, Any
 
 import pytest
@@ -69,6 +70,7 @@ class _Asked:
         return self._engine.get("GetWfRun", id, WfRun)
 
 
+@cache
 def recorded(amount: float | None = 12.5, approved: bool = True) -> Recording:
     """A sale of ink, which costs 12.5, after a day."""
     cluster = Cluster(sell, retries=False)

@@ -57,6 +57,8 @@ def test_a_first_block_does_not_pay_a_strict_rate_twice():
 
 
 tokens = Limit("tokens", rate=Rate(4, per=2 * MINUTE))
+patient_work = work.options(timeout=HOUR)
+"""A waiting attempt sends a heartbeat for each timeout that passes, so long waits are cheaper with this task."""
 
 
 @workflow
@@ -90,7 +92,7 @@ def test_calls_that_have_waited_inside_a_rate_keep_to_it(of_call, blocks):
 
     office = Office(declares, body)
     office.api.set_limit(lock, concurrent=0)
-    runs = [office.start(work.options(limit=of_call), name) for name in "abcdefghij"]
+    runs = [office.start(patient_work.options(limit=of_call), name) for name in "abcdefghij"]
     office.skip(10 * MINUTE)
     office.api.set_limit(lock, concurrent=10)
     office.check_empty()

@@ -1,5 +1,7 @@
 """A vote has one history, whichever seat its reader has."""
 
+from functools import cache
+
 import pytest
 
 from konik.api.pb.forms_pb2 import Form, GetFormRequest
@@ -11,6 +13,7 @@ from tests.durations import DAY
 from tests.workflows.board_votes import Vote, board, opened, tell
 
 
+@cache
 def electing(title="Elect", **assignee):
     escalations = [reassign(DAY, **assignee)]
 

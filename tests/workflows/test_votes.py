@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import cache
 from uuid import uuid4
 
 import pytest
@@ -315,6 +316,7 @@ def test_a_lead_filters_by_assignee():
 # Escalations
 
 
+@cache
 def escalated(user=None, group=None, exclude=()):
     @workflow(name="escalated")
     def flow() -> int:

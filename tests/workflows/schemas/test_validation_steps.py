@@ -1,6 +1,7 @@
 """What happens to a run while its value waits for the worker that validates it."""
 
 from datetime import timedelta
+from functools import cache
 
 import pytest
 
@@ -28,6 +29,11 @@ LOOSE = Event("moved", dict)
 
 @task
 def release() -> None: ...
+
+
+@cache
+def flow_of(body, **options):
+    return workflow(name="flow", **options)(body)
 
 
 def by_input(period: Period) -> int:
@@ -60,7 +66,7 @@ def by_interrupt() -> int:
 @pytest.fixture(params=[by_input, by_event, by_answer, by_interrupt])
 def waiting(request):
     body = request.param
-    cluster = Cluster(flow := workflow(name="flow")(body))
+    cluster = Cluster(flow := flow_of(body))
     (step,) = (each.name for each in flow.tasks if "validate" in each.name)
     cluster.pause_queue(step)
     run = start(cluster, flow, **({"period": GOOD} if body is by_input else {}))
@@ -95,7 +101,7 @@ def test_an_abort_ends_the_step_and_compensates(waiting):
 
 def test_a_migration_keeps_the_value(waiting):
     cluster, run, step, body = waiting
-    cluster.deploy(workflow(name="flow", debug_logs=True, keep_steps=500)(body), migrate=True)
+    cluster.deploy(flow_of(body, debug_logs=True, keep_steps=500), migrate=True)
     cluster.resume_queue(step)
     assert run.result == 3
 
@@ -154,10 +160,10 @@ STEP = "flow-validate-event-moved"
 
 def racing(body, content):
     """The event is the first to arrive. Every rival arrives before a worker has validated it."""
-    cluster = Cluster(workflow(name="flow")(body), quote)
+    cluster = Cluster(flow_of(body), quote)
     cluster.pause_queue(STEP)
     cluster.pause_queue("quote")
-    run = cluster.start(workflow(name="flow")(body))
+    run = cluster.start(flow_of(body))
     cluster.send(LOOSE, "k", content)
     if body in (against_an_event, against_an_outer_race):
         cluster.send(closed, "k", 0)
@@ -191,7 +197,7 @@ def test_a_race_keeps_its_order_through(change, content, result):
         cluster.resume_queue(STEP)
         cluster.resume(run)
     else:
-        cluster.deploy(workflow(name="flow", keep_steps=500)(against_an_event), migrate=True)
+        cluster.deploy(flow_of(against_an_event, keep_steps=500), migrate=True)
         cluster.resume_queue(STEP)
     assert run.result == result
 
