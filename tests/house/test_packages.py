@@ -1,5 +1,6 @@
 """What is shipped is what is in the tree."""
 
+import re
 import subprocess
 import sys
 import tomllib
@@ -51,11 +52,10 @@ def test_importing_the_contract_runs_nothing_else() -> None:
 
 
 def test_no_module_is_imported_under_its_bare_name() -> None:
+    bare_import = re.compile(rf"^(?:import|from) (?:{'|'.join(ROOMS)}).*", re.MULTILINE)
     for room in ROOMS:
         for file in (ROOT / room).rglob("*.py"):
-            for line in file.read_text().splitlines():
-                for bare in ROOMS:
-                    assert not line.startswith((f"import {bare}", f"from {bare}")), f"{file}: {line}"
+            assert bare_import.findall(file.read_text()) == [], file
 
 
 def test_the_plugin_for_pytest_costs_nobody_anything_who_does_not_use_it() -> None:

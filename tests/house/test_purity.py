@@ -2,6 +2,7 @@
 names that neither may call."""
 
 import ast
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -29,6 +30,9 @@ CLOCKS = {"now", "utcnow", "today"}
 IMPURE_BUILTINS = {"open", "print", "input", "hash", "id"}
 """`hash` differs from process to process, and so does `id`."""
 
+SUSPECT = re.compile(rf"\b({'|'.join(CLOCKS | IMPURE_BUILTINS)})[\s)]*\(")
+"""Only a module with such text is parsed, because parsing all of them takes seconds."""
+
 
 def imports(tree: ast.AST) -> Iterator[str]:
     for node in ast.walk(tree):
@@ -53,13 +57,17 @@ def test_the_protocol_imports_itself_and_plain_data_only(path: Path) -> None:
     assert {name for name in found if not any(name == it or name.startswith(f"{it}.") for it in allowed)} == set()
 
 
-@pytest.mark.parametrize("path", PURE, ids=lambda path: str(path.relative_to(ROOT)))
-def test_nothing_pure_asks_the_clock_or_the_process(path: Path) -> None:
-    found = set(calls(ast.parse(path.read_text())))
-    assert found & (IMPURE_BUILTINS | {f".{name}" for name in CLOCKS}) == set()
+def impure_calls(source: str) -> set[str]:
+    found = set(calls(ast.parse(source))) if SUSPECT.search(source) else set()
+    return found & (IMPURE_BUILTINS | {f".{name}" for name in CLOCKS})
+
+
+def test_nothing_pure_asks_the_clock_or_the_process() -> None:
+    assert PURE
+    assert {path: found for path in PURE if (found := impure_calls(path.read_text()))} == {}
 
 
 def test_the_test_itself_sees_what_it_looks_for() -> None:
-    tree = ast.parse("import os.path\nfrom time import sleep\ndatetime.now()\nhash('a')")
-    assert set(imports(tree)) == {"os.path", "time"}
-    assert {".now", "hash"} <= set(calls(tree))
+    assert set(imports(ast.parse("import os.path\nfrom time import sleep"))) == {"os.path", "time"}
+    assert impure_calls("datetime.now()") == {".now"}
+    assert impure_calls("hash('a')") == {"hash"}

@@ -37,10 +37,18 @@ GATE = re.compile(r"(not )?version\.[A-Z_]+\.is_(active|in)\([\w.]+\)")
 GATED = {name: text for name, text in SOURCES.items() if name.startswith("statemachine/") and GATE.search(text)}
 
 
+def statements(block):
+    """Yields the nested statements. It enters no expression, because these are most of a syntax tree."""
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for statement in getattr(block, field, ()):
+            yield statement
+            yield from statements(statement)
+
+
 def misplaced(text):
     """Yields the lines at which earlier behaviour stands in the main path."""
     lines, legacy_line = text.splitlines(), text.partition(LEGACY)[0].count("\n") + 1
-    for node in ast.walk(ast.parse(text)):
+    for node in statements(ast.parse(text)):
         if isinstance(node, ast.FunctionDef) and node.name.startswith("_legacy_") and node.lineno < legacy_line:
             yield node.lineno
         if isinstance(node, ast.If) and (gate := GATE.fullmatch(ast.unparse(node.test))):

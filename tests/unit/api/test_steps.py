@@ -3,6 +3,7 @@
 import ast
 import dataclasses
 import importlib.util
+import re
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,10 @@ from konik.sdk.registration import workflows
 from konik.statemachine.plan import annotations
 
 ROOT = Path(__file__).parents[3]
+
+KIND = rf"""(Kind\.\w+|["']({"|".join(filter(None, TRAITS))})["'])"""
+TWO_KINDS = re.compile(rf"{KIND},(\s|#.*)*{KIND}")
+"""Only a module with such text is parsed, because parsing all of them takes seconds."""
 
 
 def import_without(module, start, end="\n"):
@@ -79,6 +84,8 @@ def lists_of_kinds(source):
         )
         return is_member or (isinstance(node, ast.Constant) and node.value != "" and node.value in TRAITS)
 
+    if not TWO_KINDS.search(source):
+        return []
     displays = (node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Tuple | ast.List | ast.Set))
     return [node.lineno for node in displays if len(node.elts) > 1 and all(map(is_kind, node.elts))]
 
