@@ -6,9 +6,10 @@ message about a wrong setting must say what to do.
 
 import re
 import tomllib
+from contextvars import ContextVar
 from hashlib import blake2b
 from pathlib import Path
-from typing import Annotated, Any, ClassVar, Literal, override
+from typing import Annotated, Any, Literal, override
 from urllib.parse import urlsplit
 
 from pydantic import (
@@ -253,6 +254,10 @@ class PublicConfig(_Settings):
         return ListenerConfig(listen=self.listen, protocol="http", certificate=self.certificate, key=self.key)
 
 
+_from_file = ContextVar[dict[str, Any]]("from_file")
+"""The settings of the file that `load` is reading. Pydantic gives no arguments to a model's sources."""
+
+
 class Config(BaseSettings):
     """All settings of one node."""
 
@@ -425,8 +430,6 @@ class Config(BaseSettings):
         "auto", description="`auto` is text on a terminal, journal under systemd, and otherwise json"
     )
 
-    _from_file: ClassVar[dict[str, Any]] = {}
-
     @classmethod
     @override
     def settings_customise_sources(
@@ -437,7 +440,7 @@ class Config(BaseSettings):
         dotenv_settings: PydanticBaseSettingsSource,
         file_secret_settings: PydanticBaseSettingsSource,
     ) -> tuple[PydanticBaseSettingsSource, ...]:
-        return init_settings, env_settings, InitSettingsSource(settings_cls, cls._from_file)
+        return init_settings, env_settings, InitSettingsSource(settings_cls, _from_file.get({}))
 
     @field_validator("administrator")
     @classmethod
@@ -587,15 +590,13 @@ def load(file: Path | None = None, **flags: Any) -> Config:
     from_file = {} if file is None else _read(file)
     if removed := list(removed_settings(from_file)):
         raise ConfigurationError("\n".join(removed))
-    namespace = {"_from_file": from_file, "__module__": __name__, "__doc__": Config.__doc__}
-    source = type("Config", (Config,), namespace)
     try:
-        config: Config = source(**{name: value for name, value in flags.items() if value is not None})
+        with _from_file.set(from_file):
+            return Config(**{name: value for name, value in flags.items() if value is not None})
     except ValidationError as error:
         raise ConfigurationError("\n".join(explained(error, Config))) from error
     except SettingsError as error:
         raise ConfigurationError(f"a KONIK_* variable cannot be read: {error}; write tables as JSON") from error
-    return config
 
 
 def _read(file: Path) -> dict[str, Any]:
