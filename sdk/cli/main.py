@@ -8,9 +8,10 @@ import io
 import os
 import platform
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
-from importlib.metadata import entry_points, version
+from functools import cache
+from importlib.metadata import EntryPoint, entry_points, version
 from typing import Annotated, Any, override
 
 import typer
@@ -56,7 +57,7 @@ class Commands(TyperGroup):
 
     @override
     def list_commands(self, ctx: Any) -> list[str]:
-        return [*COMMANDS, "version", *sorted(found.name for found in entry_points(group=GROUP))]
+        return [*COMMANDS, "version", *sorted(other_commands())]
 
     @override
     def format_commands(self, ctx: Any, formatter: Any) -> None:
@@ -98,9 +99,15 @@ def _summarised(command: Any) -> Any:
     return command
 
 
+@cache
+def other_commands() -> Mapping[str, EntryPoint]:
+    """Returns the commands of other packages. The search reads a file of every installed package."""
+    return {found.name: found for found in entry_points(group=GROUP)}
+
+
 def _of_other_package(name: str) -> Any:
     """Loads the command of an entry point, or returns None if there is none of this name."""
-    if (found := next(iter(entry_points(group=GROUP, name=name)), None)) is None:
+    if (found := other_commands().get(name)) is None:
         return None
     try:
         target: Definition = found.load()

@@ -219,15 +219,12 @@ class Found:
 
 
 def installed(*found: Found) -> Any:
-    def entry_points(group: str, name: str | None = None) -> list[Found]:
-        return [one for one in found if name in (None, one.name)]
-
-    return entry_points
+    return lambda: {point.name: point for point in found}
 
 
 @pytest.mark.asyncio
 async def test_a_command_of_another_room_is_loaded_only_when_it_is_used(run: Any, monkeypatch: Any) -> None:
-    monkeypatch.setattr(main, "entry_points", installed(Found("broken", RuntimeError("loaded"))))
+    monkeypatch.setattr(main, "other_commands", installed(Found("broken", RuntimeError("loaded"))))
     result = await run("version")
     assert result.exit_code == 0
 
@@ -238,14 +235,14 @@ async def test_a_function_of_another_room_becomes_a_command(run: Any, monkeypatc
         """Runs a cluster."""
         print("nodes", nodes)
 
-    monkeypatch.setattr(main, "entry_points", installed(Found("dev", dev)))
+    monkeypatch.setattr(main, "other_commands", installed(Found("dev", dev)))
     assert (await run("dev", "--nodes", "3")).stdout == "nodes 3\n"
     assert "Runs a cluster." in (await run("dev", "--help")).stdout
 
 
 @pytest.mark.asyncio
 async def test_a_command_whose_room_is_missing_says_so(run: Any, monkeypatch: Any) -> None:
-    monkeypatch.setattr(main, "entry_points", installed(Found("dev", ImportError("no such room"))))
+    monkeypatch.setattr(main, "other_commands", installed(Found("dev", ImportError("no such room"))))
     result = await run("dev", "--nodes", "3")
     assert result.exit_code == 1
     assert "no such room" in result.output

@@ -1,5 +1,6 @@
 """`konik check` finds what would stop a node, and the node accepts the TLS files that the check accepts."""
 
+from functools import cache
 from itertools import product
 from types import SimpleNamespace
 
@@ -30,6 +31,9 @@ ROOT = Certificate("root", is_authority=True)
 INTERMEDIATE = Certificate("intermediate", by=ROOT, is_authority=True)
 PEM, DER, PKCS8 = serialization.Encoding.PEM, serialization.Encoding.DER, serialization.PrivateFormat.PKCS8
 
+installed_version = cache(check.version)
+"""Searching the installed packages would take most of each check's time."""
+
 
 def mounts(monkeypatch, *table):
     found = [SimpleNamespace(mountpoint=str(point), fstype=kind) for point, kind in (("/", "ext4"), *table)]
@@ -40,6 +44,7 @@ def mounts(monkeypatch, *table):
 def configure(tmp_path, monkeypatch):
     """Returns a function that builds a node's configuration. The peer port and a listener get the same certificate."""
     monkeypatch.setattr(check, "SYNCS", 1)
+    monkeypatch.setattr(check, "version", installed_version)
     mounts(monkeypatch)
     resolve_only_loopback(monkeypatch)
     peer, client = free_ports(2)
