@@ -11,26 +11,33 @@ Code: TypeAlias = Node | Literal | Sequence["Code"] | Mapping[str, "Code"]
 
 def children(code: Code) -> list[Node]:
     """Returns the nodes directly below a node, or the outermost nodes in a collection."""
+    return _outermost(code.parts() if isinstance(code, Node) else [code])[::-1]
+
+
+def _outermost(parts: Sequence[object]) -> list[Node]:
+    """Returns the outermost nodes among the parts, the last first."""
     found: list[Node] = []
-    pending: list[object] = list(code.parts()) if isinstance(code, Node) else [code]
+    pending = list(parts)
     while pending:
         part = pending.pop()
+        if part is None or type(part) is str:  # These are common, and would need all the other checks.
+            continue
         if isinstance(part, Node):
             found.append(part)
         elif isinstance(part, (list, tuple)):
             pending += part
         elif isinstance(part, dict):
             pending += part.values()
-    return found[::-1]
+    return found
 
 
 def walk(code: Code, descend: Callable[[Node], bool] | None = None) -> Iterator[Node]:
     """Yields every node of the code, each before its children. It skips the children of those that fail `descend`."""
-    pending = children([code])[::-1]
+    pending = _outermost([code])
     while pending:
         yield (node := pending.pop())
-        if descend is None or descend(node):
-            pending += reversed(children(node))
+        if (descend is None or descend(node)) and (parts := node.parts()):
+            pending += _outermost(parts)
 
 
 def walk_values(code: Code) -> Iterator[object]:

@@ -201,6 +201,13 @@ class Masking:
     def changed(self, mutations: Iterable[Flow]) -> dict[Variable, bool]:
         """The variables whose objects these mutations may change, each with whether that reaches inner objects."""
         changed, holders = dict[Variable, bool](), set[Variable]()
+        mutables = dict[int, list[Variable]]()
+
+        def mutable_in(value: walker.Code) -> list[Variable]:
+            """Each round of the loop below asks for the same values."""
+            if id(value) not in mutables:
+                mutables[id(value)] = _mutable_in(value)
+            return mutables[id(value)]
 
         def mark(variables: Iterable[Variable], is_deep: bool) -> None:
             for each in variables:
@@ -213,13 +220,13 @@ class Masking:
         while size != (size := len(changed) + sum(changed.values()) + len(holders)):
             for variable, value, *_ in self.assignments:
                 if variable in changed:  # The object may be a part of what it was assigned from.
-                    mark(_mutable_in(value), True)
+                    mark(mutable_in(value), True)
             for variable, value, *_ in chain(self.assignments, self.mutations) if holders else ():
-                if not is_immutable(variable.type) and not holders.isdisjoint(_mutable_in(value)):
+                if not is_immutable(variable.type) and not holders.isdisjoint(mutable_in(value)):
                     holders.add(variable)
             for variable, value, *_ in self.mutations:
                 if variable in holders:  # The changed inner object may be one that was stored here.
-                    mark(_mutable_in(value), True)
+                    mark(mutable_in(value), True)
         return changed
 
     # Flows that are read from the IR
