@@ -58,8 +58,10 @@ def known_module(name: str) -> ModuleType | None:
 def once_imported[T](compute: Callable[[], T]) -> T:
     """Repeats a computation that has imported a module, which may have added a subclass to a class that it had read."""
     while True:
-        before = set(sys.modules)
+        before = list(sys.modules)
         result = compute()
-        packages = {name.partition(".")[0] for name in set(sys.modules) - before}
+        if (after := list(sys.modules)) == before:  # Lists are several times faster to build than sets.
+            return result
+        packages = {name.partition(".")[0] for name in set(after).difference(before)}
         if packages <= {"konik", *sys.stdlib_module_names}:
             return result

@@ -117,7 +117,7 @@ def is_stub_body(definition: Definition) -> bool:
     """Whether the body is only a docstring, `...` or `raise NotImplementedError`."""
     return not isinstance(definition, ast.Lambda) and all(
         (isinstance(each, ast.Expr) and isinstance(each.value, ast.Constant))
-        or re.match(r"raise NotImplementedError\b", ast.unparse(each))
+        or (isinstance(each, ast.Raise) and re.match(r"raise NotImplementedError\b", ast.unparse(each)))
         for each in definition.body
     )
 
