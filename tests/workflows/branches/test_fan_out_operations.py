@@ -2,6 +2,7 @@
 
 import textwrap
 from datetime import timedelta
+from functools import cache
 
 import pytest
 
@@ -26,8 +27,13 @@ FORMS = {
 BOOK = "async def book(n):\n  undo(double, n)\n  return await fetch(paid.wait(n))\n"
 
 
+@cache
+def fanning_out(form, book, **options):
+    return workflow(**options)(flow_of(f"{book}{FORMS[form]}\nreturn found").function)
+
+
 def started(form, book=BOOK, **options):
-    flow = workflow(**options)(flow_of(f"{book}{FORMS[form]}\nreturn found").function)
+    flow = fanning_out(form, book, **options)
     cluster = Cluster(flow, retries=False)
     return cluster, cluster.start(flow), flow.function.__globals__
 

@@ -72,9 +72,14 @@ EDITS = {
 }
 
 
-@pytest.fixture
-def program(tmp_path):
-    return release(PROGRAM, tmp_path)
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    return tmp_path_factory.mktemp("releases")
+
+
+@pytest.fixture(scope="module")
+def program(folder):
+    return release(PROGRAM, folder)
 
 
 def deploy(cluster, program):
@@ -123,12 +128,15 @@ def history(steps, caplog):
 
 
 def assert_like_the_commands(steps, caplog, monkeypatch):
+    """Returns the history."""
+
     async def always_changed(*_):
         return None
 
     skipping = history(steps, caplog)
     monkeypatch.setattr(unchanged, "response", always_changed)
     assert skipping == history(steps, caplog)
+    return skipping
 
 
 def test_an_unchanged_deploy_and_a_restart_write_no_log_entry(program):
@@ -141,8 +149,8 @@ def test_an_unchanged_deploy_and_a_restart_write_no_log_entry(program):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("edit", EDITS)
-def test_deploys_restarts_and_a_rollback_give_what_their_commands_give(edit, program, tmp_path, caplog, monkeypatch):
-    new = release(edited(PROGRAM, EDITS[edit]), tmp_path)
+def test_deploys_restarts_and_a_rollback_give_what_their_commands_give(edit, program, folder, caplog, monkeypatch):
+    new = release(edited(PROGRAM, EDITS[edit]), folder)
     steps = [(deploy, program), (restart, program), (deploy, new), (restart, program), (restart, new), (deploy, new)]
     steps += [(roll_back, None), (restart, new), (deploy, new), (deploy, program), (restart, new)]
     assert_like_the_commands(steps, caplog, monkeypatch)
@@ -153,8 +161,7 @@ def test_deploys_restarts_and_a_rollback_give_what_their_commands_give(edit, pro
 @pytest.mark.parametrize("resource", ["WORKFLOW", "TASK", "STRUCT", "USER_TASK", "EXTERNAL_EVENT"])
 def test_an_unchanged_definition_still_needs_its_permission(action, resource, program, caplog, monkeypatch):
     steps = [(deploy, program), (restart, program), (may_not_write(f"ACL_{resource}"), None), (action, program)]
-    assert "PermissionDenied" in history(steps, caplog)[-1][0]
-    assert_like_the_commands(steps, caplog, monkeypatch)
+    assert "PermissionDenied" in assert_like_the_commands(steps, caplog, monkeypatch)[-1][0]
 
 
 @pytest.mark.parametrize("action", [deploy, restart])
