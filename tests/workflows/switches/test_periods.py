@@ -144,7 +144,9 @@ def test_the_check_names_the_child_that_the_caller_cannot_read():
         cluster.engine.call("PutSwitchRule", SwitchRule(wf_spec_id={"name": "billing", "revision": 1}))
 
 
-def test_more_than_100_changed_children_need_two_deploys():
+def test_too_many_changed_children_need_two_deploys(monkeypatch):
+    monkeypatch.setattr("konik.sdk.resources.switches.CHANGED_CHILDREN_MAX", 6)
+
     def tree(numbers):
         if not numbers:
             return repriced
@@ -156,10 +158,10 @@ def test_more_than_100_changed_children_need_two_deploys():
 
         return once(both, f"child-{numbers[0]}")
 
-    cluster, new = started(loop(in_arrears)), loop(tree(range(101)))
-    with pytest.raises(DeployError, match=r"changed child workflows.*101.*limit is 100.*Deploy some"):
+    cluster, new = started(loop(in_arrears)), loop(tree(range(7)))
+    with pytest.raises(DeployError, match=r"changed child workflows.*has 7.*limit is 6.*Deploy some"):
         cluster.deploy(new, from_now_on=True)
-    cluster.deploy(tree(range(101)[1::2]))
+    cluster.deploy(tree(range(7)[1::2]))
     assert cluster.deploy(new, from_now_on=True, dry_run=True).groups
 
 
