@@ -6,7 +6,6 @@ instead, and so does the library's use of pickle.
 """
 
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Any, NoReturn
 
 import pysyncobj
@@ -18,7 +17,7 @@ import pysyncobj.version
 
 PYSYNCOBJ_VERSION = "0.3.17"
 
-PRIVATE: Mapping[str, str] = MappingProxyType(
+PRIVATE: Mapping[str, str] = frozendict(
     {
         "raftLog": "replaced by Konik's journal; getStatus shows its length",
         "otherNodes": "shown by getStatus",
@@ -34,7 +33,7 @@ PRIVATE: Mapping[str, str] = MappingProxyType(
 """Private attributes of SyncObj that `SyncObjAdapter` reads or sets, without their prefix, and why."""
 
 
-DISABLED: Mapping[str, str] = MappingProxyType(
+DISABLED: Mapping[str, str] = frozendict(
     {
         "_applyCommand": "propose through the driver",
         "_checkCommandsToApply": "propose through the driver",

@@ -36,8 +36,6 @@ lazy from konik.sdk.transport.interfaces import ApiClient, MetadataClient
 # Type parameters cannot declare a variance, and these classes' attributes would make them invariant.
 P = ParamSpec("P")
 R = TypeVar("R", covariant=True)
-
-
 """Covariant, because pyright infers a subclass of Coroutine for an async function, which overloads must match."""
 
 STEPS_KEPT_MIN = 10

@@ -42,7 +42,6 @@ from konik.sdk.ids import wants_random_run_ids, wf_run_id
 from konik.sdk.language.attempts import run_blocking
 from konik.sdk.language.forms import form_name
 from konik.sdk.language.interceptors import Interceptor, checked_interceptors
-from konik.sdk.language.tasks import RepeatedTask, TaskStart
 from konik.sdk.options import takes_options
 from konik.sdk.registration.tasks import is_stub
 from konik.sdk.registration.workflows import register_served, register_workflows
@@ -261,42 +260,18 @@ class Cluster:
 
     @overload
     def start[**P, R](
-        self, workflow: Repeated[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Schedule[R]: ...
-    @overload
-    def start[**P, R](self, workflow: Repeated[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Schedule[R]: ...
-    @overload
-    def start[**P, R](
-        self,
-        workflow: WorkflowFunction[P, Coroutine[Any, Any, R]] | WithOptions[P, Coroutine[Any, Any, R]],
-        /,
-        *args: P.args,
-        **kwargs: P.kwargs,
-    ) -> Run[R]: ...
-    @overload
-    def start[**P, R](
-        self, workflow: WorkflowFunction[P, R] | WithOptions[P, R], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Run[R]: ...
-    @overload
-    def start[**P, R](
-        self, task: RepeatedTask[Callable[P, Coroutine[Any, Any, R]]], /, *args: P.args, **kwargs: P.kwargs
+        self, workflow: async_client.Repeating[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Schedule[R]: ...
     @overload
     def start[**P, R](
-        self, task: RepeatedTask[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
+        self, workflow: async_client.Repeating[P, R], /, *args: P.args, **kwargs: P.kwargs
     ) -> Schedule[R]: ...
     @overload
     def start[**P, R](
-        self,
-        task: Task[Callable[P, Coroutine[Any, Any, R]]] | TaskStart[Callable[P, Coroutine[Any, Any, R]]],
-        /,
-        *args: P.args,
-        **kwargs: P.kwargs,
+        self, workflow: async_client.Startable[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Run[R]: ...
     @overload
-    def start[**P, R](
-        self, task: Task[Callable[P, R]] | TaskStart[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Run[R]: ...
+    def start[**P, R](self, workflow: async_client.Startable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Run[R]: ...
     def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> Run[Any] | Schedule[Any]:
         """Starts a run, and advances it until it finishes or waits. With `buy.every(…)`, it creates a schedule."""
         self._prepare(workflow)
@@ -311,11 +286,11 @@ class Cluster:
 
     @overload
     def start_many[R](
-        self, workflow: async_client.Startable[Coroutine[Any, Any, R]], items: Iterable[tuple[Any, ...]], /
+        self, workflow: async_client.Startable[..., Coroutine[Any, Any, R]], items: Iterable[tuple[Any, ...]], /
     ) -> list[Run[R]]: ...
     @overload
     def start_many[R](
-        self, workflow: async_client.Startable[R], items: Iterable[tuple[Any, ...]], /
+        self, workflow: async_client.Startable[..., R], items: Iterable[tuple[Any, ...]], /
     ) -> list[Run[R]]: ...
     def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> list[Run[Any]]:
         """Starts one run for each tuple of arguments, like `Client.start_many`, and advances them."""

@@ -2,7 +2,6 @@
 
 import logging
 from collections.abc import Callable, Coroutine, Mapping
-from types import MappingProxyType
 from typing import Any, override
 
 from google.protobuf.message import Message
@@ -39,7 +38,6 @@ from konik.testing.client import EngineClient
 from konik.testing.engine import Engine
 
 PAGE = 1_000
-EMPTY: Mapping[str, str] = MappingProxyType({})
 
 _run_command = Blocking(target=lambda self: self._run, runner=lambda self: self._do)
 _run_query = Blocking(target=lambda self: self._run, runner=lambda self: run_blocking)
@@ -70,7 +68,7 @@ class Run[R]:
         engine: Engine,
         id: WfRunId,
         returns: Any = object,
-        places: Mapping[str, str] = EMPTY,
+        places: Mapping[str, str] = frozendict(),
         workflow: TypedWorkflow | None = None,
         *,
         work: Callable[[], object] | None = None,

@@ -11,7 +11,6 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
-from types import MappingProxyType
 from typing import Final
 
 from google.protobuf.empty_pb2 import Empty
@@ -143,7 +142,7 @@ def _retries(tasks: int, failures: int) -> Case:
     return Case(workflow, attempts=tasks * (failures + 1), runs=tasks, failures=failures)
 
 
-CASES: Final[Mapping[Name, Case]] = MappingProxyType(
+CASES: Final[Mapping[Name, Case]] = frozendict(
     {
         Name.THREADS: _threads(64),
         Name.APPROVAL: _approval(),

@@ -6,7 +6,6 @@ a type that the input names.
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from types import MappingProxyType
 from typing import Any
 
 import msgpack
@@ -166,7 +165,7 @@ def hello(raw: Any) -> Hello:
     return Hello(*record(*_HELLO)(raw[: len(_HELLO)] if type(raw) is tuple else raw))
 
 
-FIELDS: Mapping[type[Any], tuple[Field, ...]] = MappingProxyType(
+FIELDS: Mapping[type[Any], tuple[Field, ...]] = frozendict(
     {
         RequestVote: (number, flag, number, number),
         VoteAnswer: (number, flag, flag),
@@ -187,7 +186,7 @@ FIELDS: Mapping[type[Any], tuple[Field, ...]] = MappingProxyType(
 )
 """The fields, in order, of each kind of frame that is a type of its own."""
 
-NUMBERS: Mapping[type[Any], int] = MappingProxyType(
+NUMBERS: Mapping[type[Any], int] = frozendict(
     {kind: place for place, kind in enumerate(KINDS)}
     | {Hello: 100, SnapshotOffer: 101, SnapshotChunk: 102, SnapshotAck: 103, SnapshotResult: 104}
     | {SnapshotWithdrawn: 105, LinkHello: 106}
@@ -200,7 +199,7 @@ assert FIELDS.keys() == NUMBERS.keys() and all(len(FIELDS[kind]) == len(kind._fi
 class Wire:
     """Encodes and decodes frames: those of `FIELDS`, and plain tuples that begin with one of its tags."""
 
-    def __init__(self, peer_frames: Mapping[str, tuple[Field, ...]] = MappingProxyType({})) -> None:
+    def __init__(self, peer_frames: Mapping[str, tuple[Field, ...]] = frozendict()) -> None:
         """`peer_frames` has the tags of plain tuples, each with the fields that follow it."""
         self._kinds: dict[object, tuple[Callable[[list[Any]], Any], tuple[Field, ...]]] = {
             NUMBERS[kind]: (kind._make, fields) for kind, fields in FIELDS.items()

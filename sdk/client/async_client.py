@@ -4,7 +4,7 @@ import random
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import UTC, date, datetime, timedelta
 from functools import cached_property
-from typing import Any, Literal, TypeAlias, TypeVar, Unpack, overload, override
+from typing import Any, Literal, ParamSpec, TypeAlias, TypeVar, Unpack, overload, override
 from uuid import UUID
 
 import grpc
@@ -60,7 +60,6 @@ from konik.sdk.language.interceptors import Interceptor, checked_interceptors
 from konik.sdk.language.limits import Limit, Rate
 from konik.sdk.language.primitives import Event
 from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
-from konik.sdk.logs import logger
 from konik.sdk.options import takes_options
 from konik.sdk.resources import deletions, jobs, limits, migrations, owners, repetitions
 from konik.sdk.resources.definitions import missing_masks, task_def_differences, workflow_event_def_differences
@@ -81,12 +80,11 @@ from konik.sdk.values.conversion import to_value
 from konik.sdk.workflow_function import WorkflowFunction
 lazy from konik.sdk.transport.tokens import Token
 
-log = logger(__name__)
-
-
+P = ParamSpec("P")
 R = TypeVar("R")
 Runnable: TypeAlias = WorkflowFunction[..., R] | Task[Callable[..., R]]
-Startable: TypeAlias = Runnable[R] | WithOptions[..., R] | TaskStart[Callable[..., R]]
+Startable: TypeAlias = WorkflowFunction[P, R] | Task[Callable[P, R]] | WithOptions[P, R] | TaskStart[Callable[P, R]]
+Repeating: TypeAlias = Repeated[P, R] | RepeatedTask[Callable[P, R]]
 
 
 class Client(Connection):
@@ -389,42 +387,16 @@ class Client(Connection):
 
     @overload
     async def start[**P, R](
-        self, workflow: Repeated[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
+        self, workflow: Repeating[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Schedule[R]: ...
     @overload
-    async def start[**P, R](self, workflow: Repeated[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Schedule[R]: ...
+    async def start[**P, R](self, workflow: Repeating[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Schedule[R]: ...
     @overload
     async def start[**P, R](
-        self,
-        workflow: WorkflowFunction[P, Coroutine[Any, Any, R]] | WithOptions[P, Coroutine[Any, Any, R]],
-        /,
-        *args: P.args,
-        **kwargs: P.kwargs,
+        self, workflow: Startable[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Run[R]: ...
     @overload
-    async def start[**P, R](
-        self, workflow: WorkflowFunction[P, R] | WithOptions[P, R], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Run[R]: ...
-    @overload
-    async def start[**P, R](
-        self, task: RepeatedTask[Callable[P, Coroutine[Any, Any, R]]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Schedule[R]: ...
-    @overload
-    async def start[**P, R](
-        self, task: RepeatedTask[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Schedule[R]: ...
-    @overload
-    async def start[**P, R](
-        self,
-        task: Task[Callable[P, Coroutine[Any, Any, R]]] | TaskStart[Callable[P, Coroutine[Any, Any, R]]],
-        /,
-        *args: P.args,
-        **kwargs: P.kwargs,
-    ) -> Run[R]: ...
-    @overload
-    async def start[**P, R](
-        self, task: Task[Callable[P, R]] | TaskStart[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Run[R]: ...
+    async def start[**P, R](self, workflow: Startable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Run[R]: ...
     async def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> Run[Any] | Schedule[Any]:
         """Starts a run of a workflow or a task with these arguments, and returns without waiting for it.
 
@@ -441,12 +413,12 @@ class Client(Connection):
     @overload
     async def start_many[R](
         self,
-        workflow: Startable[Coroutine[Any, Any, R]],
+        workflow: Startable[..., Coroutine[Any, Any, R]],
         items: Iterable[tuple[Any, ...]],
         /,
     ) -> list[Run[R]]: ...
     @overload
-    async def start_many[R](self, workflow: Startable[R], items: Iterable[tuple[Any, ...]], /) -> list[Run[R]]: ...
+    async def start_many[R](self, workflow: Startable[..., R], items: Iterable[tuple[Any, ...]], /) -> list[Run[R]]: ...
     async def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> list[Run[Any]]:
         """Starts one run for each tuple of arguments, in few requests, and returns the handles in the same order.
 

@@ -1,15 +1,14 @@
 """A blocking client for programs without an event loop. It runs a `Client` in a background thread."""
 
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator
+from collections.abc import AsyncIterator, Coroutine, Iterable, Iterator
 from contextlib import suppress
 from datetime import timedelta
-from types import TracebackType
 from typing import Any, Literal, Self, Unpack, cast, overload
 from uuid import UUID
 
 from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.sdk.arguments import NO_CONTENT, require_event
-from konik.sdk.client.async_client import Client, Runnable, Startable
+from konik.sdk.client.async_client import Client, Repeating, Runnable, Startable
 from konik.sdk.client.blocking import Blocking, parameters_of
 from konik.sdk.client.changes import SyncChange
 from konik.sdk.client.loop_thread import LoopThread
@@ -17,15 +16,13 @@ from konik.sdk.client.open_forms import OpenForm
 from konik.sdk.client.start_batches import start_many
 from konik.sdk.language.primitives import Event, Request, WorkflowEvent
 from konik.sdk.language.streams import Stream
-from konik.sdk.language.tasks import RepeatedTask, Task, TaskStart
 from konik.sdk.options import takes_options
 from konik.sdk.resources import migrations
 from konik.sdk.resources.long_polls import OnGap, Published
 from konik.sdk.resources.migration_reports import MigrationReport
 from konik.sdk.resources.runs import Run
-from konik.sdk.resources.schedules import Repeated, Schedule, ScheduleStatus
+from konik.sdk.resources.schedules import Schedule, ScheduleStatus
 from konik.sdk.resources.searches import RunFilters
-from konik.sdk.resources.starts import WithOptions
 from konik.sdk.resources.stream_readers import OnReset, SyncStreamReader
 from konik.sdk.workflow_function import WorkflowFunction
 
@@ -47,9 +44,7 @@ class SyncClient:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.close()
 
     def close(self) -> None:
@@ -150,42 +145,16 @@ class SyncClient:
 
     @overload
     def start[**P, R](
-        self, workflow: Repeated[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
+        self, workflow: Repeating[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
     ) -> SyncSchedule[R]: ...
     @overload
-    def start[**P, R](self, workflow: Repeated[P, R], /, *args: P.args, **kwargs: P.kwargs) -> SyncSchedule[R]: ...
+    def start[**P, R](self, workflow: Repeating[P, R], /, *args: P.args, **kwargs: P.kwargs) -> SyncSchedule[R]: ...
     @overload
     def start[**P, R](
-        self,
-        workflow: WorkflowFunction[P, Coroutine[Any, Any, R]] | WithOptions[P, Coroutine[Any, Any, R]],
-        /,
-        *args: P.args,
-        **kwargs: P.kwargs,
+        self, workflow: Startable[P, Coroutine[Any, Any, R]], /, *args: P.args, **kwargs: P.kwargs
     ) -> SyncRun[R]: ...
     @overload
-    def start[**P, R](
-        self, workflow: WorkflowFunction[P, R] | WithOptions[P, R], /, *args: P.args, **kwargs: P.kwargs
-    ) -> SyncRun[R]: ...
-    @overload
-    def start[**P, R](
-        self, task: RepeatedTask[Callable[P, Coroutine[Any, Any, R]]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> SyncSchedule[R]: ...
-    @overload
-    def start[**P, R](
-        self, task: RepeatedTask[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> SyncSchedule[R]: ...
-    @overload
-    def start[**P, R](
-        self,
-        task: Task[Callable[P, Coroutine[Any, Any, R]]] | TaskStart[Callable[P, Coroutine[Any, Any, R]]],
-        /,
-        *args: P.args,
-        **kwargs: P.kwargs,
-    ) -> SyncRun[R]: ...
-    @overload
-    def start[**P, R](
-        self, task: Task[Callable[P, R]] | TaskStart[Callable[P, R]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> SyncRun[R]: ...
+    def start[**P, R](self, workflow: Startable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> SyncRun[R]: ...
     def start(self, workflow: Any, /, *args: Any, **kwargs: Any) -> SyncRun[Any] | SyncSchedule[Any]:
         """Starts a run of a workflow or a task with these arguments, and returns without waiting for it.
 
@@ -198,12 +167,12 @@ class SyncClient:
     @overload
     def start_many[R](
         self,
-        workflow: Startable[Coroutine[Any, Any, R]],
+        workflow: Startable[..., Coroutine[Any, Any, R]],
         items: Iterable[tuple[Any, ...]],
         /,
     ) -> list[SyncRun[R]]: ...
     @overload
-    def start_many[R](self, workflow: Startable[R], items: Iterable[tuple[Any, ...]], /) -> list[SyncRun[R]]: ...
+    def start_many[R](self, workflow: Startable[..., R], items: Iterable[tuple[Any, ...]], /) -> list[SyncRun[R]]: ...
     def start_many(self, workflow: Any, items: Iterable[tuple[Any, ...]], /) -> list[SyncRun[Any]]:
         """Starts one run for each tuple of arguments, in few requests, like `Client.start_many`."""
         # The items are read in this thread, because a generator may use its database connection.

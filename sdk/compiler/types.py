@@ -44,7 +44,7 @@ def unwrapped(annotation: Annotation) -> Annotation:
     arguments: tuple[object, ...] = typing.get_args(annotation)
     if origin is Annotated:
         return None if marking_in(arguments[1:]) else unwrapped(arguments[0])
-    if origin in (Union, types.UnionType):
+    if origin is Union:
         members = [each for each in arguments if each is not types.NoneType]
         return unwrapped(members[0]) if len(members) == 1 else None
     return common(map(type, arguments)) if origin is Literal else annotation

@@ -45,13 +45,9 @@ from konik.sdk.values.schema import (
 )
 from konik.sdk.values.typedefs import task_type
 
-if typing.TYPE_CHECKING:
-    pass
-
 # Type parameters cannot declare a variance, and these classes' attributes would make them invariant.
 Function = TypeVar("Function", covariant=True)
-
-# Covariant and unbounded, so that a list of different tasks is a list of tasks to type checkers.
+"""Covariant and unbounded, so that a list of different tasks is a list of tasks to type checkers."""
 
 _TIMEOUT_MAX = timedelta(seconds=2**31 - 1)
 

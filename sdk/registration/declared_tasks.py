@@ -14,7 +14,6 @@ from konik.api.pb.wf_spec_pb2 import WfSpec
 from konik.api.programs.notes import DeclaredTask, Notes
 from konik.api.programs.tree import Json
 from konik.sdk.language.tasks import Task
-from konik.sdk.logs import logger
 from konik.sdk.registration import compatibility, specs
 from konik.sdk.registration.contracts import called_signatures
 from konik.sdk.registration.descriptions import DetailedDescriber
@@ -22,8 +21,6 @@ from konik.sdk.registration.signatures import Signature
 from konik.sdk.registration.tasks import is_stub, stored_revision
 from konik.sdk.transport.interfaces import ApiClient
 from konik.sdk.values.notes import NoteReader
-
-log = logger(__name__)
 
 
 def described(task: Task[Any], result: Json, reader: NoteReader) -> DeclaredTask:

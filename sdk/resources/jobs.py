@@ -13,7 +13,7 @@ from konik.api.pb.incidents_pb2 import ResolveIncidentRequest
 from konik.sdk.errors import NotFound, WorkflowError
 from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.resources.searches import every_page
-lazy from konik.sdk.transport.interfaces import ApiClient, SearchClient
+lazy from konik.sdk.transport.interfaces import ApiClient
 
 _POLL_S: Final = 0.2
 _ENDED_LISTED_MAX: Final = 20
@@ -44,7 +44,7 @@ class BulkJob:
     caller_reason: str = ""
 
 
-async def list_jobs(client: SearchClient) -> list[BulkJob]:
+async def list_jobs(client: ApiClient) -> list[BulkJob]:
     """The running jobs are searched first, so that one which ends meanwhile is not missed."""
     request = pb.SearchBulkJobRequest(status=pb.BULK_JOB_RUNNING)
     ids: list[BulkJobId] = await every_page(client, "SearchBulkJob", request, pb.BulkJobIdList)

@@ -29,7 +29,7 @@ from konik.sdk.resources.machine_version import require_konik
 from konik.sdk.values.codec.times import require_aware
 from konik.sdk.values.conversion import to_value
 from konik.sdk.values.records import is_record, record_of
-lazy from konik.sdk.transport.interfaces import Caller, SearchClient
+lazy from konik.sdk.transport.interfaces import Caller
 
 _INT_BITS: Final = 64
 _PAGE_IDS: Final = 1_000
@@ -187,7 +187,7 @@ def _types_at(hint: Any, fields: Sequence[str]) -> Iterator[Any]:
         yield from _types_at(field.type, fields[1:])
 
 
-async def matching_ids(client: SearchClient, request: SearchWfRunRequest) -> AsyncIterator[WfRunId]:
+async def matching_ids(client: Caller, request: SearchWfRunRequest) -> AsyncIterator[WfRunId]:
     """Yields the ids of the matching runs, the latest first. It asks for each page when the previous one is used up."""
     if request.input_filters or request.statuses or request.call_state:
         await require_konik(client, "a search by inputs, for failed runs, or by the state of a call")

@@ -5,16 +5,15 @@
 
 from collections.abc import AsyncGenerator, Sequence
 from datetime import timedelta
-from typing import Any, Protocol, override
+from typing import Any, Protocol
 
 from google.protobuf.message import Message
 
 from konik.api.pb.event_requests_pb2 import PutExternalEventDefRequest, PutWorkflowEventDefRequest
 from konik.api.pb.external_event_pb2 import ExternalEventDef
 from konik.api.pb.ids_pb2 import WfRunId
-from konik.api.pb.metadata_requests_pb2 import PutStructDefRequest, PutTaskDefRequest, PutWfSpecRequest
+from konik.api.pb.metadata_requests_pb2 import PutTaskDefRequest, PutWfSpecRequest
 from konik.api.pb.streams_pb2 import ReadStreamRequest, StreamPieces
-from konik.api.pb.struct_def_pb2 import StructDef
 from konik.api.pb.task_def_pb2 import TaskDef
 from konik.api.pb.wf_run_pb2 import WfRun
 from konik.api.pb.wf_spec_pb2 import WfSpec
@@ -29,7 +28,13 @@ class Caller(Protocol):
     def clock(self) -> Clock: ...
 
     async def call[Response: Message](
-        self, name: str, request: Message, answer: type[Response], *, timeout_s: float | timedelta | None = None
+        self,
+        name: str,
+        request: Message,
+        answer: type[Response],
+        *,
+        timeout_s: float | timedelta | None = None,
+        last_first: bool = False,
     ) -> Response: ...
 
 
@@ -49,25 +54,8 @@ class ApiClient(Caller, Protocol):
     async def get_wf_run(self, id: WfRunId) -> WfRun: ...
 
 
-class SearchClient(ApiClient, Protocol):
-    """Can also reverse the order of a search. `Client` implements it."""
-
-    @override
-    async def call[Response: Message](
-        self,
-        name: str,
-        request: Message,
-        answer: type[Response],
-        *,
-        timeout_s: float | timedelta | None = None,
-        last_first: bool = False,
-    ) -> Response: ...
-
-
 class MetadataClient(ApiClient, Protocol):
     """Also registers definitions. `Client` implements it."""
-
-    async def put_struct_def(self, request: PutStructDefRequest) -> StructDef: ...
 
     async def put_task_def(self, request: PutTaskDefRequest) -> TaskDef: ...
 

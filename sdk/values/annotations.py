@@ -35,7 +35,7 @@ Masked = Annotated[_T, Var(masked=True)]
 
 def is_union(annotation: Any) -> bool:
     """Whether the annotation is `A | B`, in either spelling."""
-    return typing.get_origin(annotation) in (Union, types.UnionType)
+    return typing.get_origin(annotation) is Union
 
 
 def is_alias(annotation: Any) -> bool:
@@ -85,7 +85,7 @@ def replaced(annotation: Any, replace: Callable[[Any], Any]) -> Any:
     new = tuple(replaced(each, replace) for each in arguments)
     if new == arguments:
         return annotation
-    return _subscripted(Union if is_union(annotation) else origin, new)
+    return _subscripted(origin, new)
 
 
 def _subscripted(generic: Any, arguments: tuple[Any, ...]) -> Any:
@@ -139,7 +139,7 @@ def without_masks(annotation: Any) -> Any:
         return Annotated[without_masks(arguments[0]), *notes] if notes else without_masks(arguments[0])
     if origin is Literal or (new := tuple(map(without_masks, arguments))) == arguments:
         return annotation
-    return _subscripted(Union if is_union(annotation) else origin, new)
+    return _subscripted(origin, new)
 
 
 def bare(kind: Any) -> Any:

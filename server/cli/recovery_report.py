@@ -2,12 +2,11 @@
 
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from types import MappingProxyType
 
 from konik.cluster.recovery.recover import SurvivorSummary
 
 
-def report(remains: SurvivorSummary, cluster_ids: Mapping[bytes, str] = MappingProxyType({})) -> str:
+def report(remains: SurvivorSummary, cluster_ids: Mapping[bytes, str] = frozendict()) -> str:
     """Describes the log that the surviving node has. `cluster_ids` has the known ids by their hashes."""
     lines = [
         _heading(remains, cluster_ids),

@@ -8,7 +8,6 @@ from collections.abc import Callable, Mapping
 from enum import Enum
 from hashlib import blake2b
 from operator import attrgetter
-from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
 from google.protobuf.message import Message
@@ -210,7 +209,7 @@ _METHODS_BY_RULE: Final[dict[Rule, str]] = {
     """,
 }
 
-RULES: Final[Mapping[str, Rule]] = MappingProxyType(
+RULES: Final[Mapping[str, Rule]] = frozendict(
     {method: rule for rule, methods in _METHODS_BY_RULE.items() for method in methods.split()}
 )
 """The rule of each RPC, by its name. Internal commands have none, because their sender chooses the partition."""

@@ -1,7 +1,6 @@
 """What this release's code supports: its methods, and the request fields and indexes that earlier versions lack."""
 
 from collections.abc import Callable, Mapping
-from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
 from konik.api.pb.ids_pb2 import UserTaskRunId, WfRunId
@@ -256,7 +255,7 @@ _ADDED_IN_8: Final = {
     "HeldAttempt": "task_run_id attempt_number is_killed",
 }
 
-FIELDS: Final[Mapping[str, int]] = MappingProxyType(
+FIELDS: Final[Mapping[str, int]] = frozendict(
     {
         f"konik.v1.{message}.{field}": number
         for number, added in enumerate(
@@ -300,7 +299,7 @@ _RUNS: Final = Listing(indexes.all_wf_runs, lambda tenant, id: wf_run_key(tenant
 _CHILDREN: Final = _RUNS._replace(prefix=indexes.all_children)
 _INPUTS: Final = _RUNS._replace(key=lambda tenant, id: keys.wf_run(tenant, WfRunId.FromString(id)) + keys.PART_INPUTS)
 
-INDEXES: Final[Mapping[bytes, NewIndex]] = MappingProxyType(
+INDEXES: Final[Mapping[bytes, NewIndex]] = frozendict(
     {
         indexes.RANKED_FORMS: NewIndex(version.RANKED_FORMS, USER_TASK_RUNS, _FORMS),
         samples.LETTER: NewIndex(version.SAMPLED_RUNS, WF_RUNS, _RUNS),

@@ -376,12 +376,12 @@ async def _show_workflow(
     # A worker may have made this code current already, and earlier deploys may have left runs behind.
     behind = [(id, count) for id, count in live if id != change.current.id]
     if change.is_changed:
-        await _show_change(client, change, plan)
+        _show_change(change, plan)
     elif behind:
         typer.echo(f"{change.name} is unchanged for new runs: {version_text(change.current.id)} is already current")
     else:
         typer.echo(f"{change.name} is unchanged")
-    await _show_earlier_versions(client, change, plan, behind)
+    await _show_earlier_versions(client, change, behind)
     if not migrates and (staying := live if change.is_changed else behind):
         _show_notes(
             [
@@ -393,7 +393,7 @@ async def _show_workflow(
 
 
 async def _show_earlier_versions(
-    client: Client, change: WorkflowChange, plan: DeployPlan | None, behind: Sequence[tuple[WfSpecId, int]]
+    client: Client, change: WorkflowChange, behind: Sequence[tuple[WfSpecId, int]]
 ) -> None:
     for id, count in behind[:_COMPARED_VERSIONS_MAX]:
         spec = await specs.readable(client, id)
@@ -407,7 +407,7 @@ async def _show_earlier_versions(
         typer.echo(f"{change.name} also has live runs in {abridged(', '.join(rest))}; the console compares any version")
 
 
-async def _show_change(client: Client, change: WorkflowChange, plan: DeployPlan | None) -> None:
+def _show_change(change: WorkflowChange, plan: DeployPlan | None) -> None:
     assert change.current is not None
     typer.secho(f"{change.name} changes from {version_text(change.current.id)}", bold=True)
     _show_lines(lines := workflow_difference(change.current, change.request))

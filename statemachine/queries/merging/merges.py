@@ -1,7 +1,6 @@
 """The table of the queries that need all partitions, and the two steps of answering one."""
 
 from collections.abc import Mapping, Sequence
-from types import MappingProxyType
 from typing import Final
 
 from google.protobuf.message import Message
@@ -30,7 +29,7 @@ from konik.statemachine.storage.transaction import Readable
 from konik.statemachine.topology import routing, slots
 from konik.statemachine.topology.routing import Routing
 
-MERGES: Final[Mapping[str, Merge]] = MappingProxyType(
+MERGES: Final[Mapping[str, Merge]] = frozendict(
     {
         "SearchWfRun": paged(queries.WfRunIdList),
         "ListRuns": paged(RunList),

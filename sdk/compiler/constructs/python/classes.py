@@ -55,7 +55,7 @@ def classes_in(operand: Operand, node: ast.AST, to: Translator) -> list[type]:
     pending, found = [operand.value if isinstance(operand, Known) else operand], list[type]()
     while pending:
         each = pending.pop(0)
-        if isinstance(each, tuple) or typing.get_origin(each) in (typing.Union, types.UnionType):
+        if isinstance(each, tuple) or typing.get_origin(each) is typing.Union:
             pending[:0] = each if isinstance(each, tuple) else typing.get_args(each)
         elif isinstance(each, type):
             found.append(each)
