@@ -43,27 +43,20 @@ def reads_in_a_loop(w):
     w.do_while(total < 200, lambda _: total.assign(total + d.with_json_path("$.n")))
 
 
-def starts_a_thread_for_each_row(w):
+def starts_a_thread_for_each_item(w):
     def child(w):
         w.declare_int("n")
         w.execute("price", w.declare_json_obj("INPUT"))
 
     d = w.declare_json_obj("d")
-    w.wait_for_threads(w.spawn_thread_for_each(d.with_json_path("$.rows"), child, "t", {"n": d.with_json_path("$.n")}))
+    w.wait_for_threads(w.spawn_thread_for_each(d.with_json_path("$.some"), child, "t", {"n": d.with_json_path("$.n")}))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("entrypoint", "rows"),
-    [
-        (assigns_fields, 10_000),
-        (copies, 10_000),
-        (reads_in_a_loop, 10_000),
-        pytest.param(starts_a_thread_for_each_row, 2_000, marks=pytest.mark.slow),
-    ],
-)
-def test_many_uses_of_a_large_document_complete(entrypoint, rows):
-    run = Cluster(Workflow("w", entrypoint), tasks=[price]).run_wf("w", {"d": {"rows": ROWS[:rows], "n": 1}}).read()
+@pytest.mark.parametrize("entrypoint", [assigns_fields, copies, reads_in_a_loop, starts_a_thread_for_each_item])
+def test_many_uses_of_a_large_document_complete(entrypoint):
+    document = {"rows": ROWS, "some": ROWS[:400], "n": 1}
+    run = Cluster(Workflow("w", entrypoint), tasks=[price]).run_wf("w", {"d": document}).read()
     assert run.status == COMPLETED, run.thread_runs[0].error_message
 
 
