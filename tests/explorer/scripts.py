@@ -111,7 +111,13 @@ def play(text):
 
 @lru_cache(maxsize=64)
 def _space(workflow, cluster):
-    return Space(Program(workflow), cluster)
+    return Space(_program(workflow), cluster)
+
+
+@lru_cache(maxsize=64)
+def _program(workflow):
+    """Each kind of cluster gets the same compiled workflows."""
+    return Program(workflow)
 
 
 def _smaller_blocks(block):
