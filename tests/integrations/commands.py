@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from tests.polling import eventually
+from tests.processes.fork_server import ForkedProcess, command_of, run_forked
 
 
 class Running:
@@ -42,8 +43,9 @@ class Project:
             file.write(text)
 
     def run(self, line: str, code: int = 0) -> str:
-        options = {"cwd": self.folder, "env": self.environment, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        done = subprocess.run(line, shell=True, text=True, timeout=120, **options)
+        done = run_forked(
+            command_of(line), cwd=self.folder, env=self.environment, stderr=subprocess.STDOUT, timeout=120
+        )
         assert done.returncode == code, done.stdout
         return done.stdout
 
@@ -51,7 +53,7 @@ class Project:
     def running(self, line: str, name: str = "") -> Generator[Running]:
         log = self.folder / f"{name or line.split()[0]}.log"
         options = {"cwd": self.folder, "env": self.environment, "start_new_session": True}
-        with log.open("w") as file, subprocess.Popen(line.split(), stdout=file, stderr=file, **options) as process:
+        with log.open("w") as file, ForkedProcess(line.split(), stdout=file, stderr=file, **options) as process:
             try:
                 yield Running(process, log)
             finally:

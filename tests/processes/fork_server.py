@@ -1,11 +1,14 @@
 """Starts Konik's processes by forking a process that has already imported their code.
 
 The imports take more CPU time than most tests with real nodes do. After the fork, a process runs the real command line
-and exits as any Python process does, but the variables that Python reads at its start have no effect. Each node number
-has its own fork server, so that the nodes of a cluster still have different hash seeds. A forked node asks its fork
-server for the processes of its partitions too. They are therefore its siblings, and only `children_of` finds them.
+and exits as any Python process does. Of the variables that Python reads at its start, only PYTHONPATH,
+PYTHONDONTWRITEBYTECODE and PYTHONUNBUFFERED have an effect. A test of imports or of memory therefore uses `subprocess`.
 
-Run as a module, this is the fork server. A request is one byte with file descriptors: a socket that already holds the
+Each node number has its own fork server, so that the nodes of a cluster still have different hash seeds. A forked node
+asks its fork server for the processes of its partitions too. They are therefore its siblings, and only `children_of`
+finds them. The fork server of clients and workers imports none of the server's code.
+
+Run as a script, this is the fork server. A request is one byte with file descriptors: a socket that already holds the
 question as JSON and gets the answer, and the streams of a new process. A node that is frozen or killed while it asks
 thus cannot block the server.
 """
@@ -14,27 +17,47 @@ import ctypes
 import gc
 import json
 import os
+import re
 import runpy
 import select
-import signal
+import shlex
+import shutil
 import socket
 import subprocess
 import sys
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from importlib import import_module
+from io import TextIOWrapper
 from pathlib import Path
-from tempfile import TemporaryFile
-from types import SimpleNamespace
-from typing import Any
+from types import ModuleType, SimpleNamespace
+from typing import Any, override
 
-ROOT = Path(__file__).parents[2]
+from konik.sdk.cli.catalogue import COMMANDS, load
+lazy from konik.sdk.cli.main import other_commands
+
 POLL_SECONDS = 0.02
 QUESTION_BYTES_MAX = 200_000
 KONIK = (sys.executable, "-m", "konik.sdk.cli")
 IN_NAMESPACE = ("ip", "netns", "exec")
+PROGRAMS = Path(sys.executable).parent
+PLAIN_CALL = re.compile(r"""(konik|python) ([\w ,./:=@+-]|'[^']*'|"[^"$`\\]*")*""")
+
+CLIENTS = "clients"
+FIRST_NODE = "1"
+"""Its fork server also runs the server's other commands, and programs that need the server's code."""
+
+CLIENT_MODULES = ("konik.sdk.cli.commands.worker", "konik.sdk.compiler.compiled", "pydantic.main")
+NODE_MODULES = (
+    *(f"konik.server.cli.{name}" for name in ("commands", "dev", "init")),
+    *(f"konik.server.supervisor.{name}" for name in ("child", "replica")),
+)
+
+_ENVIRONMENT = dict(os.environ)
+"""A fork server outlives the test that starts it, and must not keep that test's variables."""
 
 _servers: dict[str, tuple[socket.socket, subprocess.Popen[bytes]]] = {}
 _servers_lock = threading.Lock()
@@ -47,67 +70,92 @@ def fork_server(name: str) -> socket.socket:
             ours, theirs = socket.socketpair()
             with theirs:
                 ends, pipe = (theirs.fileno(), ours.fileno()), subprocess.PIPE
-                command = (sys.executable, "-m", __name__, *map(str, ends))
-                _servers[name] = ours, subprocess.Popen(command, cwd=ROOT, stdin=pipe, stdout=pipe, pass_fds=ends)
+                command = (sys.executable, "-P", __file__, name, *map(str, ends))
+                process = subprocess.Popen(command, cwd="/", env=_ENVIRONMENT, stdin=pipe, stdout=pipe, pass_fds=ends)
+                _servers[name] = ours, process
         return _servers[name][0]
 
 
-def run_konik(
-    *arguments: object, env: Mapping[str, str] | None = None, cwd: Path | None = None, timeout: float | None = None
+def command_of(line: str) -> list[str]:
+    """Returns the command that runs a shell's line. A plain call of `konik` or Python gets no shell, and is forked."""
+    return shlex.split(line) if PLAIN_CALL.fullmatch(line) else ["sh", "-c", line]
+
+
+def run_forked(
+    command: Sequence[object], *, timeout: float | None = None, check: bool = False, **options: Any
 ) -> subprocess.CompletedProcess[str]:
-    """Runs `konik` in a forked process without input, and captures its output."""
-    command = [*KONIK, *map(str, arguments)]
-    with open(os.devnull) as nothing, TemporaryFile("w+") as output, TemporaryFile("w+") as errors:
-        streams = nothing.fileno(), output.fileno(), errors.fileno()
-        process = ForkedProcess(fork_server("commands"), command, streams, env, cwd)
+    """Runs a `ForkedProcess` without input, and captures its output as text."""
+    streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    with ForkedProcess(command, text=True, **streams | options) as process:
         try:
-            code = process.wait(timeout)
+            output, errors = process.communicate(timeout=timeout)
         finally:
             process.kill()
-        output.seek(0)
-        errors.seek(0)
-        return subprocess.CompletedProcess(command, code, output.read(), errors.read())
+    assert not (check and process.returncode), f"{process.args} exited with {process.returncode}\n{errors}"
+    return subprocess.CompletedProcess(process.args, process.returncode, output, errors)
 
 
-class ForkedProcess:
-    """A process with the methods of `subprocess.Popen` that the tests and the supervisor need."""
+def run_konik(*arguments: object, **options: Any) -> subprocess.CompletedProcess[str]:
+    return run_forked([*KONIK, *arguments], **options)
 
-    def __init__(
-        self,
-        server: socket.socket,
-        command: Sequence[str],
-        streams: Sequence[int],
-        env: Mapping[str, str] | None = None,
-        cwd: Path | None = None,
-    ) -> None:
-        """`command` runs a Python module or script, optionally after `ip netns exec NAME`."""
-        self._server, self._command, self._lock = server, command, threading.Lock()
-        self._code: int | None = None
-        directory, environment = str(cwd or Path.cwd()), dict(os.environ if env is None else env)
-        self.pid: int = self._ask("start", os.getpid(), command, directory, environment, streams=streams)
 
+class ForkedProcess(subprocess.Popen):
+    """A `Popen` that forks `konik` and this environment's Python, and starts any other program as usual.
+
+    The command may follow `ip netns exec NAME`. A forked process honours only the options for its streams, `cwd`, `env`
+    and `start_new_session`. It is no child of the caller, and its command line in /proc is the fork server's.
+    """
+
+    def __init__(self, command: Sequence[object], server: socket.socket | None = None, **options: Any) -> None:
+        words = list(map(str, command))
+        environment = {name: str(value) for name, value in (options.get("env") or os.environ).items()}
+        prefix = words[:4] if tuple(words[:3]) == IN_NAMESPACE else []
+        arguments = _python_arguments(words[len(prefix) :], environment.get("PATH"))
+        self._lock = threading.Lock()
+        self._server = None
+        if arguments is not None:
+            is_client = _konik_command(arguments) in (None, *COMMANDS)
+            self._server = server or fork_server(CLIENTS if is_client else FIRST_NODE)
+        directory = str(Path(options.get("cwd") or "").absolute())
+        self._order = prefix, arguments, directory, environment, options.get("start_new_session", False)
+        super().__init__(words, **options)
+
+    @override
+    def _execute_child(self, *arguments: Any) -> None:
+        if self._server is None:
+            super()._execute_child(*arguments)
+            return
+        pipes = stdin, _, _, stdout, _, stderr = arguments[10:16]
+        streams = [number if given == -1 else given for number, given in enumerate((stdin, stdout, stderr))]
+        self.pid = self._ask("start", os.getpid(), *self._order, streams=streams)
+        self._close_pipe_fds(*pipes)
+
+    @override
     def poll(self) -> int | None:
+        if self._server is None:
+            return super().poll()
         with self._lock:
-            if self._code is None:
-                self._code = self._ask("poll", self.pid)
-            return self._code
+            if self.returncode is None:
+                self.returncode = self._ask("poll", self.pid)
+            return self.returncode
 
+    @override
     def wait(self, timeout: float | None = None) -> int:
+        if self._server is None:
+            return super().wait(timeout)
         started = time.monotonic()
         while (code := self.poll()) is None:
             if timeout is not None and time.monotonic() - started > timeout:
-                raise subprocess.TimeoutExpired(self._command, timeout)
+                raise subprocess.TimeoutExpired(self.args, timeout)
             time.sleep(POLL_SECONDS)
         return code
 
+    @override
     def send_signal(self, number: int) -> None:
         """Only `poll` reaps the process, so until then its id cannot belong to another."""
         with self._lock:
-            if self._code is None:
+            if self.returncode is None:
                 os.kill(self.pid, number)
-
-    def kill(self) -> None:
-        self.send_signal(signal.SIGKILL)
 
     def children(self) -> list[tuple[int, list[str]]]:
         """Returns the id and the command of each process that this one has asked for, and has not reaped."""
@@ -134,7 +182,29 @@ def _receive(connection: socket.socket) -> Any:
     return json.loads(line)
 
 
-def _serve(requests: socket.socket) -> list[str]:
+def _python_arguments(command: list[str], path: str | None) -> list[str] | None:
+    """Returns the arguments with which this interpreter would run the command, or None if a fork cannot run it."""
+    program, *arguments = command
+    found = Path(shutil.which(program, path=path) or program)
+    if found == PROGRAMS / "konik":
+        return [str(found), *arguments]
+    if found.parent != PROGRAMS or not found.name.startswith("python"):
+        return None
+    first = arguments[arguments[0] == "-P"]
+    return arguments if first in ("-m", "-c") or not first.startswith("-") else None
+
+
+def _konik_command(arguments: list[str]) -> str | None:
+    """Returns the name of the command, if these arguments of Python run `konik`."""
+    match arguments:
+        case "-m", "konik" | "konik.sdk.cli", name, *_:
+            return name
+        case script, name, *_ if script == str(PROGRAMS / "konik"):
+            return name
+    return None
+
+
+def _serve(requests: socket.socket, modules: Sequence[str]) -> tuple[list[str], list[str]]:
     """Returns its command in a forked process, which then has its own streams, directory and environment."""
     started: dict[int, tuple[int, list[str]]] = {}
     while sys.stdin not in select.select([sys.stdin, requests], [], [])[0]:
@@ -148,60 +218,92 @@ def _serve(requests: socket.socket) -> list[str]:
                     _send(caller, os.waitstatus_to_exitcode(status) if exited else None)
                 case "children", pid:
                     _send(caller, [(child, command) for child, (parent, command) in started.items() if parent == pid])
-                case "start", parent, command, directory, environment:
-                    _import_for(command)
+                case "start", parent, prefix, arguments, directory, environment, has_own_session:
+                    _import(modules, _konik_command(arguments))
                     pid = os.fork()
                     for number, stream in enumerate(streams):
                         if pid == 0:
                             os.dup2(stream, number)
                         os.close(stream)
                     if pid == 0:
+                        if has_own_session:
+                            os.setsid()
+                        # The child answers, so that its process group exists when the caller signals it.
+                        with suppress(ConnectionError):
+                            _send(caller, os.getpid())
                         os.chdir(directory)
-                        os.environ.clear()
-                        os.environ.update(environment)
-                        return command
-                    started[pid] = parent, command
-                    _send(caller, pid)
+                        _adopt(environment)
+                        return prefix, arguments
+                    started[pid] = parent, arguments
     sys.exit()
 
 
-def _import_for(command: list[str]) -> None:
-    """Imports the command's code, and keeps it from the garbage collector, which would copy every shared page."""
-    from konik.sdk.cli.catalogue import load
-
+def _import(modules: Sequence[str], command: str | None) -> None:
+    """Imports the code, and keeps it from the garbage collector, which would copy every shared page."""
     gc.disable()
-    import_module("konik.sdk.cli.main")
-    if command[1:3] != list(KONIK[1:]) or not load(command[3]):
-        for module in ("cli.commands", "cli.dev", "cli.init", "supervisor.child", "supervisor.replica"):
-            import_module(f"konik.server.{module}")
+    for module in modules:
+        import_module(module)
+    other_commands()
+    if command is not None:
+        load(command)
     gc.freeze()
     gc.enable()
 
 
-def _run(command: list[str], server: socket.socket) -> None:
+def _adopt(environment: dict[str, str]) -> None:
+    def folders() -> list[str]:
+        return [os.path.abspath(folder) for folder in os.environ.get("PYTHONPATH", "").split(os.pathsep) if folder]
+
+    inherited = folders()
+    os.environ.clear()
+    os.environ.update(environment)
+    sys.path[:] = folders() + [folder for folder in sys.path if folder not in inherited]
+    sys.dont_write_bytecode = bool(environment.get("PYTHONDONTWRITEBYTECODE"))
+    sys.stdout = sys.__stdout__ = _reopened(sys.stdout)
+    sys.stderr = sys.__stderr__ = _reopened(sys.stderr)
+
+
+def _reopened(stream: TextIOWrapper) -> TextIOWrapper:
+    """A stream remembers its buffering, and whether its former file could seek."""
+    is_unbuffered = bool(os.environ.get("PYTHONUNBUFFERED"))
+    file = os.fdopen(stream.fileno(), "wb", buffering=0 if is_unbuffered else -1, closefd=False)
+    by_line = stream is sys.stderr
+    return TextIOWrapper(file, stream.encoding, stream.errors, line_buffering=by_line, write_through=is_unbuffered)
+
+
+def _run(prefix: list[str], arguments: list[str], server: socket.socket) -> None:
     """Does in this process what the command would do in a new one."""
-    prefix = command[:4] if tuple(command[:3]) == IN_NAMESPACE else []
     if prefix:
         with open(f"/run/netns/{prefix[-1]}") as namespace:
             if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), 0):
                 raise OSError(ctypes.get_errno(), f"cannot enter {namespace.name}")
 
-    def start_child(arguments: list[str], stdin: int, env: dict[str, str]) -> ForkedProcess:
-        return ForkedProcess(server, [*prefix, *arguments], (stdin, sys.stdout.fileno(), sys.stderr.fileno()), env)
+    def start_child(command: list[str], **options: Any) -> ForkedProcess:
+        return ForkedProcess([*prefix, *command], server, **options)
 
     if supervision := sys.modules.get("konik.server.supervisor.child"):
         supervision.subprocess = SimpleNamespace(Popen=start_child)
-    match command[len(prefix) + 1 :]:
-        case ("-m", *arguments) | ("-P", "-m", *arguments):
-            run = runpy.run_module
-        case arguments:
-            run = runpy.run_path
-    sys.argv[:] = arguments
-    run(arguments[0], run_name="__main__")
+    sys.orig_argv[:] = sys.executable, *arguments
+    has_safe_path = arguments[0] == "-P"
+    match arguments[has_safe_path:]:
+        case "-m", module, *rest:
+            folder = os.getcwd()
+            run = partial(runpy.run_module, module, run_name="__main__", alter_sys=True)
+        case "-c", program, *rest:
+            folder = ""
+            sys.modules["__main__"] = main = ModuleType("__main__")
+            run = partial(exec, program, vars(main))
+        case script, *rest:
+            folder = str(Path(script).resolve().parent)
+            run = partial(runpy.run_path, os.path.abspath(script), run_name="__main__")
+    sys.argv[:] = arguments[has_safe_path], *rest
+    if not has_safe_path:
+        sys.path.insert(0, folder)
+    run()
 
 
 if __name__ == "__main__":
-    server_end, client_end = (socket.socket(fileno=int(each)) for each in sys.argv[1:])
+    server_end, client_end = (socket.socket(fileno=int(descriptor)) for descriptor in sys.argv[2:])
     with server_end:
-        forked_command = _serve(server_end)
-    _run(forked_command, client_end)
+        forked_command = _serve(server_end, CLIENT_MODULES if sys.argv[1] == CLIENTS else NODE_MODULES)
+    _run(*forked_command, client_end)

@@ -56,7 +56,7 @@ class Node:
         self.configuration = directory / f"{name}.toml"
         self.data = directory / name
         self.log = directory / f"{name}.log"
-        self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
+        self.process: subprocess.Popen[bytes] | None = None
         self._logged_before = 0  # bytes, when this process was started
 
     @property
@@ -75,8 +75,8 @@ class Node:
             self._logged_before = log.tell()
             command, arguments = command or self.command, ["--config", str(self.configuration), *flags]
             if is_forked(command):
-                server, streams = fork_server(self.name[-1]), (nothing.fileno(), log.fileno(), log.fileno())
-                self.process = ForkedProcess(server, [*command, *arguments], streams)
+                server = fork_server(self.name[-1])
+                self.process = ForkedProcess([*command, *arguments], server, stdin=nothing, stdout=log, stderr=log)
             else:
                 self.process = subprocess.Popen([*command, *arguments], stdout=log, stderr=log)
 

@@ -4,7 +4,6 @@ import asyncio
 import shutil
 import signal
 import subprocess
-import sys
 from collections import Counter
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from konik.sdk import Client, LHStatus
 from tests.polling import eventually
 from tests.processes.commands import konik_at
 from tests.processes.counting_workflow import deploy, ended
+from tests.processes.fork_server import KONIK, ForkedProcess
 from tests.processes.partitioned import START_SECONDS_MAX, PartitionedCluster, children_of, wait_for_exit
 from tests.processes.server_processes import NOT_FORKED, Node
 
@@ -135,8 +135,8 @@ def test_replicas_move_to_a_new_node_and_off_a_removed_one(tmp_path: Path) -> No
 
         # The move outlasts the command, and the leader that started it.
         cluster["node-4"].signal(signal.SIGSTOP)
-        command = [sys.executable, "-m", "konik.sdk.cli", "rebalance", "--yes", "--server", cluster["node-2"].client]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as following:
+        command = [*KONIK, "rebalance", "--yes", "--server", cluster["node-2"].client]
+        with ForkedProcess(command, stdout=subprocess.PIPE, text=True) as following:
             try:
                 assert any("waiting for node-4" in line for line in following.stdout)
             finally:

@@ -4,7 +4,6 @@ import json
 import os
 import re
 import signal
-import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -16,6 +15,7 @@ from konik.bench.cluster import DEV_PORT_OFFSETS
 from tests.polling import eventually
 from tests.ports import free_ports
 from tests.processes.documents import DOCUMENTED_PORTS
+from tests.processes.fork_server import ForkedProcess, command_of, run_forked, run_konik
 
 PAGE = Path(__file__).parents[2] / "docs" / "tutorial.md"
 PROGRAMS = Path(sys.executable).parent
@@ -61,14 +61,8 @@ class Reader:
             return
         if line.startswith("kill "):
             self.type("konik leader transfer node-1")  # The worst case: the node at the default address dies.
-        done = subprocess.run(
-            line.replace("PID", str(self._leader())) if "PID" in line else line,
-            shell=True,
-            cwd=self.folder,
-            env=self.environment,
-            capture_output=True,
-            text=True,
-        )
+        typed = line.replace("PID", str(self._leader())) if "PID" in line else line
+        done = run_forked(command_of(typed), cwd=self.folder, env=self.environment)
         assert done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}"
         self.said = done.stdout
 
@@ -83,15 +77,13 @@ class Reader:
         command = " ".join(line.split()[:2])
         log = self.logs[command] = self.folder / f"{command}.log"
         with log.open("w") as output:
-            process = subprocess.Popen(
-                line.split(), cwd=self.folder, env=self.environment, stdout=output, stderr=output
-            )
+            process = ForkedProcess(line.split(), cwd=self.folder, env=self.environment, stdout=output, stderr=output)
         self._stack.enter_context(process)
         self._stack.callback(process.send_signal, signal.SIGINT)
         eventually(lambda: READY[command] in log.read_text(), f"`{command}` serves", 60, log.read_text)
 
     def _leader(self) -> int:
-        said = subprocess.run(["konik", "status", "-o", "json"], env=self.environment, capture_output=True, text=True)
+        said = run_konik("status", "-o", "json", env=self.environment)
         status = json.loads(said.stdout)
         return next(int(each["pid"]) for each in status["members"] if each["node"] == status["leader"])
 

@@ -4,7 +4,6 @@ import ast
 import secrets
 import shlex
 import signal
-import sys
 from collections.abc import Generator
 from contextlib import contextmanager
 from pathlib import Path
@@ -89,12 +88,12 @@ class Shop(Project):
         self.write("settings.py", SETTINGS.format(queues=list(queues), options={"prefix": self.prefix, **options}))
 
     def ask(self, expression: str):
-        output = self.run(f"exec {sys.executable} caller.py {shlex.quote(expression)}")
+        output = self.run(f"python caller.py {shlex.quote(expression)}")
         return ast.literal_eval(output.replace(f"{self.prefix}-", ""))
 
     @contextmanager
     def worker(self, options: str = "") -> Generator[Running]:
-        line = f"{sys.executable} -m konik.sdk.cli worker shop.tasks {options}"
+        line = f"konik worker shop.tasks {options}"
         with self.running(line, secrets.token_hex(4)) as worker:
             worker.expect("working on")
             yield worker

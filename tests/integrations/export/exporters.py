@@ -5,8 +5,6 @@ import os
 import re
 import shlex
 import signal
-import subprocess
-import sys
 import uuid
 from collections.abc import Sequence
 from pathlib import Path
@@ -16,6 +14,7 @@ from konik.api.pb.security_pb2 import PutTenantRequest, Tenant
 from konik.sdk import Run, SyncClient, ThreadBuilder, Workflow
 from konik.sdk.ids import wf_run_id
 from tests.polling import eventually
+from tests.processes.fork_server import KONIK, ForkedProcess
 
 GUIDE = (Path(__file__).parents[3] / "docs" / "guides" / "export.md").read_text()
 WAIT_SECONDS_MAX = 90.0
@@ -41,9 +40,9 @@ class Exporter:
 
     def __init__(self, arguments: Sequence[str], directory: Path, variables: dict[str, str]) -> None:
         self._log = directory / f"{uuid.uuid4().hex}.log"
-        command = (sys.executable, "-m", "konik.sdk.cli", "export", *arguments)
+        command = (*KONIK, "export", *arguments)
         with self._log.open("wb") as log:
-            self.process = subprocess.Popen(command, cwd=directory, env=os.environ | variables, stdout=log, stderr=log)
+            self.process = ForkedProcess(command, cwd=directory, env=os.environ | variables, stdout=log, stderr=log)
 
     @property
     def log(self) -> str:
