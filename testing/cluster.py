@@ -374,17 +374,10 @@ class Cluster:
     def send[T](
         self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None, needs_receiver: bool = False
     ) -> None: ...
-    def send(
-        self,
-        event: Event[Any],
-        key: object,
-        content: Any = NO_CONTENT,
-        *,
-        id: str | UUID | None = None,
-        needs_receiver: bool = False,
-    ) -> None:
+    @parameters_of(Client.send)
+    def send(self, *args: Any, **kwargs: Any) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
-        self._do(self._client.send(event, key, content, id=id, needs_receiver=needs_receiver))
+        self._do(self._client.send(*args, **kwargs))
 
     def deliver(
         self, webhook: Webhook, payload: object, *, id: str | None = None, github_event: str | None = None

@@ -150,16 +150,15 @@ async def complete(
     workload: Workload,
     runs: int,
     on_progress: Callable[[int], None] = lambda _: None,
-    in_flight: int = IN_FLIGHT,
 ) -> None:
     """Runs `runs` workflows concurrently, and periodically reports how many have completed."""
     wire, background = RawClient(timeout_s=CALL_MAX_S), Background()
     load = Load(wire, background, client.servers.addresses, workload, runs)
     await asyncio.gather(*map(wire.connect, client.servers.addresses))  # Under valgrind, a handshake can time out.
     async with reporting_worker(
-        client, Protocol.KONIK, wire, background, load.do, load.stored, 2 * in_flight, workload.task
+        client, Protocol.KONIK, wire, background, load.do, load.stored, 2 * IN_FLIGHT, workload.task
     ):
-        for _ in range(in_flight):
+        for _ in range(IN_FLIGHT):
             load.start_run()
         while load.workflows < runs:
             await background.until(asyncio.sleep(POLL_INTERVAL_S))

@@ -89,8 +89,6 @@ class Statistics:
 
     syncs: int = 0
     entries: int = 0
-    bytes: int = 0
-    """The size of those entries' data."""
     sync_seconds: Histogram = field(default_factory=lambda: new_histogram(SECONDS))
     """How long each transaction took, sync included."""
     latest_seconds: deque[float] = field(default_factory=lambda: deque(maxlen=1000))
@@ -260,14 +258,13 @@ class Writer:
 
     def _transact(self, operations: list[Operation]) -> None:
         began = self.statistics.began = time.perf_counter()
-        extent, entries, size = self._extent, 0, 0
+        extent, entries = self._extent, 0
         with self._environment.begin(write=True) as transaction:
             for operation in operations:
                 match operation:
                     case Write():
                         extent = layout.write(transaction, extent, operation)
                         entries += len(operation.entries)
-                        size += sum(len(entry.data) for entry in operation.entries)
                     case PutRecord(key, content):
                         transaction.put(key, seal(key, content))
                     case _:
@@ -278,7 +275,6 @@ class Writer:
         self._extent = extent
         self.statistics.syncs += 1
         self.statistics.entries += entries
-        self.statistics.bytes += size
         took = time.perf_counter() - began
         self.statistics.sync_seconds.observe(took)
         self.statistics.latest_seconds.append(took)

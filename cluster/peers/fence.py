@@ -32,10 +32,6 @@ class Fence:
         self._deliver, self._disconnect = deliver, disconnect
         self._held: dict[str, list[Frame]] | None = None
 
-    @property
-    def is_closed(self) -> bool:
-        return self._held is not None
-
     def close(self) -> None:
         if self._held is None:
             self._held = {}

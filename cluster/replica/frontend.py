@@ -7,9 +7,7 @@ from time import monotonic
 from typing import NamedTuple
 
 from konik.cluster.callers.analyses import Analyses, AnalysisNeeded
-from konik.cluster.callers.cancellations import Cancellations
 from konik.cluster.callers.fairness import Capacity
-from konik.cluster.callers.polls import Polls
 from konik.cluster.callers.proposer import HOLD_SECONDS_MAX, NO_LEADER, QUEUE_FULL, Done
 from konik.cluster.callers.query_scheduler import QueryScheduler
 from konik.cluster.futures import resolve
@@ -74,14 +72,6 @@ class Frontend:
         )
 
     @property
-    def polls(self) -> Polls:
-        return self._services.callers.polls
-
-    @property
-    def cancellations(self) -> Cancellations:
-        return self._services.callers.cancellations
-
-    @property
     def now_ms(self) -> int:
         """Cluster time."""
         return self._services.now_ms
@@ -100,13 +90,6 @@ class Frontend:
     def leader_elsewhere(self) -> str | None:
         """The leader's client address, if another node leads. Sending commands to the leader saves a hop."""
         return self._services.leader_elsewhere
-
-    def authorise(self, method: str, tenant: str, principal: str, request: bytes | None = None) -> Result | None:
-        """Returns a refusal if the locally applied state does not let the principal call the method in the tenant.
-
-        `request` is None for a stream that is being opened.
-        """
-        return self._reader.authorise(method, tenant, principal, request)
 
     async def command(self, call: Call, request: bytes, deadline_s: float | None) -> Result:
         """Runs a command exactly once and returns its result. The command may run even if the caller is cancelled."""

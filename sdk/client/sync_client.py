@@ -217,17 +217,10 @@ class SyncClient:
     def send[T](
         self, event: Event[T], key: object, content: T, *, id: str | UUID | None = None, needs_receiver: bool = False
     ) -> None: ...
-    def send(
-        self,
-        event: Event[Any],
-        key: object,
-        content: Any = NO_CONTENT,
-        *,
-        id: str | UUID | None = None,
-        needs_receiver: bool = False,
-    ) -> None:
+    @parameters_of(Client.send)
+    def send(self, *args: Any, **kwargs: Any) -> None:
         """Publishes an event to the runs that wait for it with this key, now or later, like `Client.send`."""
-        self.wait_for(self._client.send(event, key, content, id=id, needs_receiver=needs_receiver))
+        self.wait_for(self._client.send(*args, **kwargs))
 
     @overload
     def interrupt(self, run: SyncRun[Any] | str, event: Event[None], *, needs_receiver: bool = False) -> None: ...
@@ -346,16 +339,10 @@ class SyncRun[R]:
         timeout: timedelta | float | None = None,
         id: str | UUID | None = None,
     ) -> V: ...
-    def request[V](
-        self,
-        request: Request[Any, V],
-        content: Any = NO_CONTENT,
-        *,
-        timeout: timedelta | float | None = None,
-        id: str | UUID | None = None,
-    ) -> V:
+    @parameters_of(Run[Any].request)
+    def request(self, *args: Any, **kwargs: Any) -> Any:
         """Sends a request to the run's handler for it, and returns the reply, like `Run.request`."""
-        return self._client.wait_for(self._run.request(request, content, timeout=timeout, id=id))
+        return self._client.wait_for(self._run.request(*args, **kwargs))
 
     def events[T](
         self,

@@ -451,7 +451,7 @@ def put_user_task_run_comment(context: Context, request: PutUserTaskRunCommentRe
     """Adds a comment. Raises INVALID_ARGUMENT or NOT_FOUND."""
     user = _author(context, request.user_task_run_id, request.user_id)
     _check_comment(user, request.comment)
-    task = _for_new_comment(context, _current(context, request.user_task_run_id))
+    task = user_tasks.shared_form(context, _current(context, request.user_task_run_id))
     id = 1 + sum(event.HasField("comment_added") for event in task.events)
     written = _add_event(context, task).comment_added
     written.user_comment_id, written.user_id, written.comment = id, user, request.comment
@@ -496,12 +496,6 @@ def delete_user_task_run_comment(context: Context, request: DeleteUserTaskRunCom
     deleted.user_comment_id = id
     deleted.user_id = user
     return _save_comments(context, task)
-
-
-def _for_new_comment(context: Context, task: UserTaskRun) -> UserTaskRun:
-    if not version.WHOLE_VOTES.is_active(context.txn):
-        return task
-    return votes.first_seat(context, task)
 
 
 def _save_comments(context: Context, task: UserTaskRun) -> UserTaskRun:

@@ -58,10 +58,10 @@ def record(run: Run, kind: RunAction.Kind, origin: RunAction, detail: str = "") 
     context.save(RUN_ACTIONS, _at_step(run, run.threads[0].current_node_position) + context.next_arrival(), action)
 
 
-def record_if_live(run: Run, kind: RunAction.Kind, origin: RunAction, detail: str = "") -> None:
+def record_if_live(run: Run, kind: RunAction.Kind, origin: RunAction) -> None:
     """For an action that does nothing to a finished run."""
     if run.wf_run.status not in TERMINAL:
-        record(run, kind, origin, detail)
+        record(run, kind, origin)
 
 
 def repair(run: Run, action: RepairAction, origin: RunAction, *, is_of_job: bool = False) -> RepairResult:

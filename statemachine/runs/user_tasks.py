@@ -235,7 +235,7 @@ def notify(at: At, task: UserTaskRun, caller: str = "") -> None:
 
 def _with_assignment(context: Context, task: UserTaskRun, call: TaskNode, caller: str) -> TaskNode:
     """Returns the call with the form's `Assignment` as its first argument."""
-    named = _named(context, task)
+    named = shared_form(context, task)
     id = keys.wf_run_text(task.id.wf_run_id), named.id.user_task_guid, str(milliseconds(named.scheduled_time))
     assignment: dict[str, Json] = {
         "id": "~".join(id),  # As `FormId` in the SDK writes it.
@@ -263,8 +263,8 @@ def guest_grant(reader: Reader, task: UserTaskRun, expiry_ms: int = 0) -> GuestG
     )
 
 
-def _named(context: Context, task: UserTaskRun) -> UserTaskRun:
-    """Returns the form whose id a notification has."""
+def shared_form(context: Context, task: UserTaskRun) -> UserTaskRun:
+    """Returns the form that stands for a whole vote in notifications and new comments."""
     if not version.WHOLE_VOTES.is_active(context.txn):
         return task
     return votes.first_seat(context, task)

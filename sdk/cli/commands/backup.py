@@ -2,10 +2,8 @@
 
 import asyncio
 import os
-import signal
 import threading
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -34,7 +32,7 @@ from konik.sdk.admin.single_backups import own_backups, refusal_of
 from konik.sdk.cli.arguments import duration
 from konik.sdk.cli.backup_keys import AllowUnencrypted, EncryptTo, RequireEncryption, keygen, recipients_of
 from konik.sdk.cli.backup_verification import verify
-from konik.sdk.cli.connection import Certificates, Server, ask
+from konik.sdk.cli.connection import Certificates, Server, ask, until_sigterm
 from konik.sdk.cli.errors import UsageError
 from konik.sdk.cli.output import Format, Output, print_all, print_note, printable
 from konik.sdk.client import environment
@@ -153,11 +151,7 @@ def _taking(
 
 
 async def _follow(archiver: Archiver) -> None:
-    running = asyncio.create_task(archiver.run())
-    with suppress(NotImplementedError):  # Windows has no such handlers.
-        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, running.cancel)
-    with suppress(asyncio.CancelledError):
-        await running
+    await until_sigterm(archiver.run())
     await archiver.finish()
 
 

@@ -1,8 +1,5 @@
 """`konik objects` maintains the object store of files and `Stored` values."""
 
-import asyncio
-import signal
-from collections.abc import Awaitable
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
@@ -13,7 +10,7 @@ import typer
 from konik.api.inputs.quantities import parse_seconds
 from konik.objectstore.names import HOUR_S
 from konik.sdk.cli.arguments import Yes, confirmed, duration
-from konik.sdk.cli.connection import Certificates, Server, ask, ask_cluster
+from konik.sdk.cli.connection import Certificates, Server, ask, ask_cluster, until_sigterm
 from konik.sdk.cli.errors import UsageError, as_usage_error
 from konik.sdk.cli.output import log_to_stderr
 from konik.sdk.cli.servers import client_settings
@@ -61,12 +58,12 @@ def collect(
     log_to_stderr("INFO", "%(asctime)s %(message)s")
     with suppress(KeyboardInterrupt):
         if all_tenants:
-            ask(server, certificates, lambda client: _until_sigterm(for_every_tenant(client, client_of, collector)))
+            ask(server, certificates, lambda client: until_sigterm(for_every_tenant(client, client_of, collector)))
         elif once:
             count = ask_cluster(server, certificates, collector)
             typer.echo(f"removed {count} object{'' if count == 1 else 's'}")
         else:
-            ask_cluster(server, certificates, lambda client: _until_sigterm(collector(client)))
+            ask_cluster(server, certificates, lambda client: until_sigterm(collector(client)))
 
 
 @app.command("take-over")
@@ -82,12 +79,3 @@ def take_over(yes: Yes = False, server: Server = None, certificates: Certificate
         raise typer.Exit(1)
     ask_cluster(server, certificates, lambda client: hand_over(client, store))
     typer.echo(f"{store} now belongs to cluster {name}")
-
-
-async def _until_sigterm(work: Awaitable[object]) -> None:
-    """The first process of a container ignores a signal for which it has no handler."""
-    running = asyncio.ensure_future(work)
-    with suppress(NotImplementedError):  # Windows has no such handlers.
-        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, running.cancel)
-    with suppress(asyncio.CancelledError):
-        await running

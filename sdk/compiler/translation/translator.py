@@ -121,8 +121,6 @@ class Activation:
     """None for a function of the module."""
     result: ir.Variable | None = None
     returns: Annotation = None
-    site: tuple[ast.AST, Source] | None = None
-    """The call of an inlined function."""
 
 
 @dataclass(frozen=True)

@@ -14,13 +14,14 @@ from typing import Final, Literal, NamedTuple, Protocol, override
 from konik.api.pb.enums_pb2 import HALTED, HALTING, RUNNING, STARTING
 from konik.api.pb.expressions_pb2 import PermitRequest
 from konik.api.pb.ids_pb2 import ExternalEventDefId, StructDefId, TaskDefId, WfRunId, WfSpecId, WorkflowEventDefId
-from konik.api.pb.wf_spec_pb2 import RunChildWfNode, UserTaskNode, WfSpec
+from konik.api.pb.wf_spec_pb2 import RunChildWfNode, UserTaskNode
 from konik.statemachine import limits, version
 from konik.statemachine.context import Reader
 from konik.statemachine.definitions import child_key, latest_key
 from konik.statemachine.indexing import indexes
 from konik.statemachine.limits.names import is_task_name
 from konik.statemachine.rejection import failed_precondition
+from konik.statemachine.runs.tasks.job_versions import plan_at
 from konik.statemachine.storage import keys
 from konik.statemachine.storage.tables import DELETED_WF_SPECS, wf_spec_key
 from konik.statemachine.values.walk import walk
@@ -107,12 +108,6 @@ def live_run(reader: Reader, id: WfSpecId) -> str | None:
     return None
 
 
-def _spec(reader: Reader, key: bytes) -> WfSpec:
-    plan = reader.plan(key)
-    assert plan is not None, "a stored WfSpec has no plan"
-    return plan.spec
-
-
 def _needs(reader: Reader, key: bytes, wanted: Definition, seen: set[bytes]) -> bool:
     """Whether a version, or a child workflow below it, names the definition. Those in `seen` are known not to."""
     pending = [key]
@@ -120,7 +115,7 @@ def _needs(reader: Reader, key: bytes, wanted: Definition, seen: set[bytes]) -> 
         if (key := pending.pop()) in seen:
             continue
         seen.add(key)
-        spec = _spec(reader, key)
+        spec = plan_at(reader, key).spec
         if wf_spec_version(spec.id) == wanted:
             return True
         for _, part in walk(spec, ""):

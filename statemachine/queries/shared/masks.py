@@ -72,7 +72,7 @@ def hide_declared(inputs: Any, declared: Mapping[str, ThreadVarDef], struct_defs
                 given.CopyFrom(MASK)
 
 
-def _hide_in_variable(variable: Variable) -> None:
+def _hide_in_variable(variable: Variable | StructField) -> None:
     """Also masks NULL, because the absence of a value is information too."""
     if variable.masked:
         variable.value.CopyFrom(MASK)
@@ -137,11 +137,6 @@ def _hide_in_thread_run(thread: ThreadRun) -> None:
         thread.output.CopyFrom(MASK)
 
 
-def _hide_in_struct(field: StructField) -> None:
-    if field.masked:
-        field.value.CopyFrom(MASK)
-
-
 def _hide_in_migration(given: MigrationVars) -> None:
     """Masks every value, because there are no Variables yet that say which are masked."""
     for assignment in given.var_assignment_by_var_name.values():
@@ -167,7 +162,7 @@ _HIDE: Final[dict[type[Message], Callable[[Any], None]]] = {
     NodeRun: _hide_in_node_run,
     Failure: _hide_in_failure,
     ThreadRun: _hide_in_thread_run,
-    StructField: _hide_in_struct,
+    StructField: _hide_in_variable,
     MigrationVars: _hide_in_migration,
     Permit: _hide_in_permit,
     LimitKey: _hide_in_limit_key,

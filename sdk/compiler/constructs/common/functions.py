@@ -156,7 +156,7 @@ def _inline(
         to.masking.declared.add(result)
         to.masking.names[result] = f"{function}()"
     scope = new_scope(source, syntax, parent, thread, prefix=f"{result.name}.")
-    activation = Activation(syntax, inlined, result, site=(node, to.context.scope.source))
+    activation = Activation(syntax, inlined, result)
     for name, operand in bound.items():
         if isinstance(operand, Known) and _stays_known(operand, name, scope, syntax, to):
             scope.names[name] = operand
@@ -244,7 +244,7 @@ def _inline_expression(
             if name in masks:
                 declare(scope.variable(name), masks[name], to, getattr(closure.tree, "name", ""))
             assignments.append(to.let(scope.variable(name), to.code(operand, node)))
-    calls = (*to.context.calls, Activation(closure.tree, site=(node, to.context.scope.source)))
+    calls = (*to.context.calls, Activation(closure.tree))
     is_raced = node in to.context.raced and not isinstance(closure.tree, ast.AsyncFunctionDef)
     with to.collecting(scope=scope, calls=calls, awaited=None, raced=_alternatives(value) if is_raced else ()) as steps:
         found = expression(value, to)
