@@ -2,12 +2,12 @@
 
 import os
 import signal
-import subprocess
 import sys
 
 import pytest
 
 from konik.cluster.journal import environment
+from tests.processes.fork_server import FIRST_NODE, fork_server, run_forked
 from tests.unit.cluster.journal.journals import STATE, WRITTEN, entries, path, running, stored, write_and_shrink
 
 __all__ = ["path"]
@@ -50,6 +50,6 @@ def test_a_copy_that_cannot_be_written_changes_nothing(path, monkeypatch):
 @pytest.mark.slow
 @pytest.mark.parametrize("step", ["fsync", "replace", "sync_directory", "open_environment"])
 def test_a_kill_before_each_step(path, step):
-    done = subprocess.run([sys.executable, "-c", KILLED, str(path), step], capture_output=True, text=True)
+    done = run_forked([sys.executable, "-c", KILLED, path, step], server=fork_server(FIRST_NODE))
     assert done.returncode == -signal.SIGKILL, done.stderr
     assert stored(path) == (STATE, list(WRITTEN[90:])) and not (path / environment.COPY_FILE).exists()

@@ -3,7 +3,6 @@
 import asyncio
 import errno
 import shutil
-import subprocess
 import sys
 import threading
 from collections.abc import AsyncIterator
@@ -35,6 +34,7 @@ from konik.statemachine.splits import records
 from konik.statemachine.storage import keys
 from konik.statemachine.topology import routing
 from konik.testing.engine import MemoryView
+from tests.processes.fork_server import FIRST_NODE, fork_server, run_forked
 from tests.samples import fuzzed
 from tests.unit.cluster.partitions import forking
 from tests.unit.cluster.partitions.forking import Parent
@@ -204,7 +204,7 @@ async def test_a_crash_at_any_step_leaves_a_fork_that_finishes(stride, config: C
     for step in count(1, stride):
         shutil.rmtree(config.data_dir, ignore_errors=True)
         command = (sys.executable, "-m", forking.__name__, str(config.data_dir), str(config.me.peer.port), str(step))
-        process = await asyncio.to_thread(subprocess.run, command, capture_output=True, text=True)
+        process = await asyncio.to_thread(run_forked, command, server=fork_server(FIRST_NODE))
         if process.returncode == 0:
             break
         assert process.returncode == forking.CRASHED, process.stdout + process.stderr

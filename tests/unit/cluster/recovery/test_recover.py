@@ -1,6 +1,5 @@
 """What is left of a cluster, made a new one: what counts from then on, what is refused, what an interruption leaves."""
 
-import subprocess
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
@@ -24,6 +23,7 @@ from konik.cluster.store.startup import open_store
 from konik.statemachine import entry
 from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.version import KNOWN, UnknownVersion
+from tests.processes.fork_server import FIRST_NODE, fork_server, run_forked
 from tests.samples import sample
 from tests.unit.cluster.recovery.survivor_making import (
     CHECKPOINT,
@@ -278,7 +278,7 @@ HALF_DONE = {
 
 def kill(config: Config, point: str) -> None:
     command = [sys.executable, "-c", KILLED.format(kill=point), str(config.data_dir)]
-    killed = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    killed = run_forked(command, server=fork_server(FIRST_NODE), cwd=ROOT)
     assert killed.returncode == -9, killed.stderr
 
 

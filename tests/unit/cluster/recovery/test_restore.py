@@ -1,7 +1,6 @@
 """A node of a new cluster made from a backup: what it begins with, what is refused, and what an interruption leaves."""
 
 import os
-import subprocess
 import sys
 from pathlib import Path
 from typing import Any
@@ -25,6 +24,7 @@ from konik.cluster.store.startup import open_store
 from konik.statemachine import meta
 from konik.statemachine.partitions.restores import LINEAGE_TERMS
 from konik.statemachine.version import KNOWN, UnknownVersion
+from tests.processes.fork_server import FIRST_NODE, fork_server, run_forked
 from tests.samples import sample
 from tests.unit.cluster.recovery.backup_making import INDEX, OLD, TERM, backup_of, configuration, state
 from tests.unit.cluster.recovery.survivor_making import files, opened
@@ -282,7 +282,7 @@ POINTS = {
 
 def kill(backup: Path, config: Config, point: str) -> None:
     command = [sys.executable, "-c", KILLED.format(kill=point), str(config.data_dir), str(backup)]
-    killed = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    killed = run_forked(command, server=fork_server(FIRST_NODE), cwd=ROOT)
     assert killed.returncode == -9, killed.stderr
 
 

@@ -1,14 +1,13 @@
 """A process that is killed before any step of a compaction leaves the state of its last checkpoint, and no copy."""
 
-import os
 import signal
-import subprocess
 import sys
 from itertools import count
 
 import pytest
 
 from konik.cluster.store.compaction import compacting_directory
+from tests.processes.fork_server import FIRST_NODE, fork_server, run_forked
 
 PROGRAM = """
 import os, signal, sys
@@ -55,7 +54,7 @@ def test_a_kill_before_each_step(bench):
     killed_before = set()
     for steps in count():
         command = [sys.executable, "-c", PROGRAM, str(bench.directory / str(steps)), str(steps)]
-        done = subprocess.run(command, capture_output=True, text=True, env=os.environ | {"PYTHONPATH": "."})
+        done = run_forked(command, server=fork_server(FIRST_NODE))
         assert done.returncode in (0, -signal.SIGKILL), done.stderr
         store = bench.store(f"{steps}/state.lmdb")
         expected = {b"t%04d" % number: b"x" * 1000 for number in range(300)}

@@ -1,11 +1,11 @@
 """A process killed at any step of a checkpoint or an install leaves a state that opens: the old one or the new one."""
 
-import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+from tests.processes.fork_server import FIRST_NODE, fork_server, run_forked
 from tests.samples import sample
 
 ROOT = Path(__file__).parents[4]
@@ -70,8 +70,8 @@ die()
 def state_after(directory: Path, script: str) -> tuple[int, bytes]:
     """Run `script`, which kills itself; open what it left, twice."""
     command = [sys.executable, "-c", PREPARE + script, str(directory)]
-    killed = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
-    assert killed.returncode == -9, killed.stderr.decode()
+    killed = run_forked(command, server=fork_server(FIRST_NODE), cwd=ROOT)
+    assert killed.returncode == -9, killed.stderr
     found = {look(directory) for _ in range(2)}
     assert len(found) == 1
     return found.pop()
