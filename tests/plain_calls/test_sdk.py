@@ -130,9 +130,7 @@ def in_builder(code, scope):
         scope.evaluate(code)
 
     scope["built"] = sdk.Workflow("plain", plain)
-    cluster = testing.Cluster(
-        application.waits, application.done, application.document, application.draw, scope["built"]
-    )
+    cluster = testing.Cluster(application.one, application.document, *scope["registered"], scope["built"])
     run = cluster.run_wf("plain", scope.evaluate(scope.texts["inputs"]))
     if run.status == "RUNNING":
         cluster.interrupt(run, application.nudged)

@@ -42,7 +42,8 @@ VALUES = {
     "IfStatement": "wf.do_if(yes, step)",
     "WaitForThreadsOutput": "wf.wait_for_threads(spawned)",
     # Shared objects. Each is made when a call first needs it.
-    "cluster": "testing.Cluster(done, waits, listens, fails, later)",
+    "cluster": "testing.Cluster(workflow, *registered)",
+    "registered": "()",
     "started": "cluster.start(workflow)",
     "scheduled": "cluster.start(done.every(MINUTE))",
     "subscribed": "[SyncClient.subscribe('all'), started, 'all'][-1]",
@@ -101,6 +102,10 @@ CASES = {
     # Clients and the test kit.
     "*Run.result *Run.erase *Run.ended *Run.stream *Reader.* replay": {"workflow": "done"},
     "*Run.rescue *Run.fail *Run.failure": {"workflow": "fails"},
+    "*Schedule.* *ScheduleStatus.* *.schedules *.run_wf *.put_wf_spec": {"workflow": "done"},
+    "WorkflowFunction.* WithOptions.* Repeated.*": {"workflow": "done"},
+    "*_incident *.incident_runs *.cancel_bulk_job": {"workflow": "fails"},
+    "*.send *.put_correlated_event": {"workflow": "listens"},
     "*Run.resume Cluster.resume": {"before": "started.pause()"},
     "*Run.event *Run.events": {"event": "told"},
     "*Run.rewind": {"to": "one"},
@@ -118,7 +123,7 @@ CASES = {
     "*Client.run Cluster.run *.get_wf_run": {"id": "run"},
     "*.schedule": {"workflow": "done", "id": "scheduled.id"},
     "*Schedule.backfill": {"before": "scheduled, cluster.skip(5 * MINUTE)", "start": "cluster.now - 2 * MINUTE"},
-    "*Client.complete Cluster.complete": {"token": "[cluster.start(later), handed_out.pop()][1]"},
+    "*Client.complete Cluster.complete": {"workflow": "later", "token": "[started, handed_out.pop()][1]"},
     "*.delete_runs": {"status": "'completed'", "until": "cluster.now"},
     "*.cancel_bulk_job": {"before": "cluster.abort_incident(incident)", "id": "SyncClient.bulk_jobs()[0].id"},
     "*.move_queue": {"to": "'other'"},
@@ -218,9 +223,11 @@ CASES = {
     "TaskContext.log": {"entry": "'text'"},
     "Stream.write": {"piece": "'text'"},
     # The builder.
+    "*.throw_event *.wait_for_event *.add_interrupt_handler ThreadBuilder.sleep*": {"registered": "[waits]"},
+    "*.wait_for_child_wf ThreadBuilder.run_wf": {"registered": "[done]"},
     "Expression.* FormatString NodeOutput.* *.format *.with_json_path": {"use": "wf.complete({})"},
     "*.type *.to_assignment *.has_path": {"use": "{}"},
-    "*.declare_struct": {"struct_def": "'point'"},
+    "*.declare_struct": {"struct_def": "'point'", "registered": "[draw]"},
     "*.add_variable": {"variable_type": "sdk.VariableType.INT"},
     "*.add_mutation": {"mutation": "pb('VariableMutation')(lhs_name='n', rhs_assignment=Expression.to_assignment())"},
     "*.mutate": {"variable": "WfRunVariable", "operation": "0"},
@@ -291,7 +298,8 @@ CASES = {
 """What differs from `VALUES` for some calls.
 
 `before` is evaluated first, `use` is the code around the call, and `status` is that of the run that makes it. `one_of`
-is the argument of a call that needs one of several optional ones.
+is the argument of a call that needs one of several optional ones. `registered` is what the cluster needs beside
+`workflow`. Registering everything would take longer than most calls.
 """
 
 IN_WORKFLOW = """sleep timeout parallel first spawn undo restart run_id stage started_by interrupt wait_until validate
