@@ -6,7 +6,6 @@
 import os
 import re
 import shlex
-import subprocess
 import sys
 from collections.abc import Iterable
 from itertools import count
@@ -16,7 +15,7 @@ from konik.api.pb.cluster_pb2 import NodeStatus
 from konik.server.cli.init import ADMINISTRATOR
 from tests.chaos.network import Network
 from tests.polling import eventually
-from tests.processes.fork_server import run_konik
+from tests.processes.fork_server import command_of, run_forked
 from tests.processes.partitioned import children_of, wait_for_exit
 from tests.processes.server_processes import SERVER, START_SECONDS_MAX, Node
 
@@ -25,9 +24,6 @@ RUNBOOKS = ROOT / "docs" / "operations" / "runbooks.md"
 UNIT = ROOT / "deploy" / "systemd" / "konik.service"
 PLAIN = 2025
 """A port on each machine for itself alone."""
-
-PLAIN_COMMAND = re.compile(r"konik [\w ,./:=-]+")
-"""A line that needs no shell."""
 
 PROGRAMS = Path(sys.executable).parent
 _networks = count(os.getpid() * 7)
@@ -151,13 +147,7 @@ class Machines:
         if not Path(own["KONIK_CERTIFICATES"]).exists():
             own = {}
         environment = os.environ | own | {"PATH": f"{PROGRAMS}:{os.environ['PATH']}"}
-        typed = self._here(name, line)
-        if PLAIN_COMMAND.fullmatch(typed):
-            done = run_konik(*typed.split()[1:], cwd=self.directory, env=environment)
-        else:
-            done = subprocess.run(
-                typed, shell=True, cwd=self.directory, env=environment, capture_output=True, text=True
-            )
+        done = run_forked(command_of(self._here(name, line)), cwd=self.directory, env=environment)
         assert done.returncode == 0, f"{line}: {done.stderr}{done.stdout}"
         return done.stdout
 

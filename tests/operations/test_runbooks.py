@@ -3,7 +3,6 @@
 import asyncio
 import json
 import shutil
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -16,10 +15,11 @@ from konik.sdk.client.environment import from_environment
 from konik.server.pki import ca
 from tests.chaos.network import Network
 from tests.chaos.privileges import permitted_or_skipped
-from tests.operations.machines import PROGRAMS, Machines, blocks
+from tests.operations.machines import Machines, blocks
 from tests.operations.runbooks import KEPT, PARTITIONS_SECONDS_MAX, nothing_is_lost
 from tests.polling import eventually
 from tests.processes import defective_server
+from tests.processes.fork_server import KONIK, run_forked
 from tests.processes.health import health
 from tests.processes.partitioned import children_of, wait_for_exit
 from tests.processes.published_client import PublishedClient
@@ -74,8 +74,8 @@ def test_unreachable_majority(tmp_path: Path, network: Network) -> None:
     with Machines(tmp_path, network=network) as machines:
         machines.start()
         network.unplug("konik-3")
-        command = (PROGRAMS / "konik", "health", "--output", "json", "--server", machines.nodes["konik-3"].client)
-        inside = subprocess.run((*network.command("konik-3"), *command), stdout=subprocess.PIPE)
+        command = (*KONIK, "health", "--output", "json", "--server", machines.nodes["konik-3"].client)
+        inside = run_forked((*network.command("konik-3"), *command))
         outage = json.loads(inside.stdout)["problems"][0]
         assert outage["message"].startswith("konik-3 cannot tell whether the cluster is serving")
         [block] = blocks(outage["runbook"])
