@@ -117,7 +117,9 @@ class Runnable(Protocol):
     name: str
     function: Any
     is_async: bool
-    returns: Any
+
+    @property
+    def returns(self) -> Any: ...
 
     @property
     def types(self) -> list[Any]: ...
