@@ -44,8 +44,7 @@ class _WatchedRuntime(Runtime):
         self.on_statement: Callable[[], None] | None = None
         super().__init__(definitions, host)
 
-    @override
-    @property
+    @property  # type: ignore[explicit-override]  # mypy does not see it on a property with a setter.
     @override
     def place(self) -> str:
         return self._place
