@@ -6,6 +6,7 @@ several, and `{…}` is a name of `values.py`.
 
 import json
 import os
+import re
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -27,6 +28,7 @@ SECRET = "whsec_" + 32 * "A"
 
 NAMES = {
     "app": repr(application.__name__),
+    "cluster": "testing.Cluster(*registered)",
     "form": "cluster.forms(started)[0].id",
     "finished": "sdk.wf_run_id_text(cluster.start(done).id)",
     "held": "sdk.wf_run_id_text(cluster.start(fails).id)",
@@ -37,6 +39,14 @@ NAMES = {
     "fixed_group": "[group, cluster.deploy(sdk.workflow(name='fails')(fixed))][0]",
     "changed": "[cluster.deploy(sdk.workflow(name='done')(waits.function), force=True), 'done'][1]",
 }
+
+NEEDED_FOR = {
+    application.done: "done finished schedule changed",
+    application.waits: "waits run form one crm told",
+    application.listens: "send",
+    application.fails: "held group job",
+}
+"""A workflow is registered for the lines that have one of these words."""
 
 IN_THE_KIT = """
 version
@@ -206,6 +216,8 @@ def run(line, scope):
 
 @pytest.mark.parametrize("line", IN_THE_KIT)
 def test_the_plain_command_works_in_the_test_kit(line, scope, monkeypatch):
+    words = set(re.findall(r"[a-z]+", line))
+    scope["registered"] = [workflow for workflow, needs in NEEDED_FOR.items() if words.intersection(needs.split())]
     with connect(monkeypatch, scope["cluster"]).called_by("ada"):
         run(line, scope)
 
