@@ -1,6 +1,8 @@
 """A cluster with runs in every state, and a browser that looks at it."""
 
 from collections.abc import Iterator
+from contextlib import ExitStack
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,8 @@ from tests.console.clusters import working
 from tests.processes.server_processes import Cluster
 
 SECONDS_MAX = 15.0
+
+_browser_lifetime = ExitStack()
 
 
 @pytest.fixture(scope="module")
@@ -27,14 +31,31 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, nodes: int) -> Iterator[Cl
         yield cluster
 
 
+@cache
+def _launched() -> Browser:
+    expect.set_options(timeout=SECONDS_MAX * 1000)
+    _browser_lifetime.callback(_launched.cache_clear)
+    playwright = _browser_lifetime.enter_context(sync_playwright())
+    executable = programs.require("chromium-headless-shell")
+    return _browser_lifetime.enter_context(playwright.chromium.launch(executable_path=executable))
+
+
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
-    """It must end with its module, because Playwright's event loop would break the asyncio tests that follow."""
-    expect.set_options(timeout=SECONDS_MAX * 1000)
-    with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=programs.require("chromium-headless-shell"))
-        yield browser
-        browser.close()
+    """Consecutive modules share it, but no context."""
+    yield _launched()
+    for context in _launched().contexts:
+        context.close()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(nextitem: pytest.Item | None) -> Iterator[None]:
+    """Playwright's event loop would break the asyncio tests of another folder."""
+    try:
+        return (yield)
+    finally:
+        if nextitem is None or nextitem.path.parent != Path(__file__).parent:
+            _browser_lifetime.close()
 
 
 @pytest.fixture
