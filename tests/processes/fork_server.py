@@ -47,10 +47,13 @@ PROGRAMS = Path(sys.executable).parent
 PLAIN_CALL = re.compile(r"""(konik|python) ([\w ,./:=@+-]|'[^']*'|"[^"$`\\]*")*""")
 
 CLIENTS = "clients"
+DJANGO_CLIENTS = "django"
 FIRST_NODE = "1"
 """Its fork server also runs the server's other commands, and programs that need the server's code."""
 
 CLIENT_MODULES = ("konik.sdk.cli.commands.worker", "konik.sdk.compiler.compiled", "pydantic.main")
+DJANGO_MODULES = ("django.contrib.admin", "django.core.management", "django.views.generic")
+"""They import most of Django, and read no settings."""
 NODE_MODULES = (
     *(f"konik.server.cli.{name}" for name in ("commands", "dev", "init")),
     *(f"konik.server.supervisor.{name}" for name in ("child", "replica")),
@@ -114,8 +117,7 @@ class ForkedProcess(subprocess.Popen):
         self._lock = threading.Lock()
         self._server = None
         if arguments is not None:
-            is_client = _konik_command(arguments) in (None, *COMMANDS)
-            self._server = server or fork_server(CLIENTS if is_client else FIRST_NODE)
+            self._server = server or fork_server(_server_for(arguments, environment))
         directory = str(Path(options.get("cwd") or "").absolute())
         self._order = prefix, arguments, directory, environment, options.get("start_new_session", False)
         super().__init__(words, **options)
@@ -192,6 +194,12 @@ def _python_arguments(command: list[str], path: str | None) -> list[str] | None:
         return None
     first = arguments[arguments[0] == "-P"]
     return arguments if first in ("-m", "-c") or not first.startswith("-") else None
+
+
+def _server_for(arguments: list[str], environment: dict[str, str]) -> str:
+    if _konik_command(arguments) not in (None, *COMMANDS):
+        return FIRST_NODE
+    return DJANGO_CLIENTS if environment.get("DJANGO_SETTINGS_MODULE") else CLIENTS
 
 
 def _konik_command(arguments: list[str]) -> str | None:
@@ -304,6 +312,7 @@ def _run(prefix: list[str], arguments: list[str], server: socket.socket) -> None
 
 if __name__ == "__main__":
     server_end, client_end = (socket.socket(fileno=int(descriptor)) for descriptor in sys.argv[2:])
+    modules = {CLIENTS: CLIENT_MODULES, DJANGO_CLIENTS: CLIENT_MODULES + DJANGO_MODULES}.get(sys.argv[1], NODE_MODULES)
     with server_end:
-        forked_command = _serve(server_end, CLIENT_MODULES if sys.argv[1] == CLIENTS else NODE_MODULES)
+        forked_command = _serve(server_end, modules)
     _run(*forked_command, client_end)

@@ -14,6 +14,7 @@ import psutil
 from tests.chaos.bad_day.ledger import PATH_VARIABLE, WORKER_VARIABLE, Ledger
 from tests.polling import eventually
 from tests.ports import free_ports
+from tests.processes.fork_server import ForkedProcess
 
 ROOT = Path(__file__).parents[3]
 KONIK = (str(Path(sys.executable).with_name("konik")),)
@@ -32,9 +33,10 @@ class WorkerProcess:
         command = [*konik, "worker", *arguments, "--id", name, "--port", str(self._port)]
         variables = os.environ | {PATH_VARIABLE: str(ledger.path), WORKER_VARIABLE: name}
         with self.log.open("wb") as log:
-            self._process = psutil.Popen(
+            self._process = ForkedProcess(
                 command, cwd=ROOT, env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log
             )
+        self._parent = psutil.Process(self._process.pid)
         self._descendants = set[psutil.Process]()
 
     def __enter__(self) -> "WorkerProcess":
@@ -62,8 +64,8 @@ class WorkerProcess:
     def signal(self, number: int) -> None:
         """Signals only the parent."""
         with suppress(psutil.NoSuchProcess):
-            self._descendants.update(self._process.children(recursive=True))
-            self._process.send_signal(number)
+            self._descendants.update(self._parent.children(recursive=True))
+            self._parent.send_signal(number)
 
     def signal_all(self, number: int) -> None:
         self.signal(number)
