@@ -172,8 +172,7 @@ def _read(function: FunctionType) -> _Text:
 
 def _is_being_imported(function: FunctionType) -> bool:
     file = function.__code__.co_filename
-    running = (frame.f_code for frame, _ in traceback.walk_stack(inspect.currentframe()))
-    return any(code.co_filename == file and code.co_name == "<module>" for code in running)
+    return any(each.filename == file and each.name == "<module>" for each in traceback.extract_stack())
 
 
 def _may_be_rewritten(function: FunctionType) -> bool:
