@@ -7,6 +7,7 @@ import inspect
 import math
 import re
 import typing
+from annotationlib import Format
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -32,6 +33,7 @@ from konik.sdk.language.task_context import TaskContext
 from konik.sdk.lazy_imports import is_lazy
 from konik.sdk.names import TASK_PREFIX, is_a_name, prefixed
 from konik.sdk.options import takes_options
+from konik.sdk.released_bytecode import names_in
 from konik.sdk.values import rules
 from konik.sdk.values.annotations import remarks
 from konik.sdk.values.conversion import from_value, to_value
@@ -476,13 +478,16 @@ def _early_hints(function: Callable[..., Any]) -> dict[str, Any] | None:
     """Evaluates annotations at once if they name a variable, because a loop may give it another class."""
     with suppress(Exception):  # The first use tries again, and reports it.
         inner = inspect.unwrap(function)
-        scope = inspect.getclosurevars(inner.__annotate__)
-        quoted = {*re.findall(r"\w+", str(inner.__annotate__.__code__.co_consts))} - {*inner.__code__.co_varnames}
-        values = {name: inner.__globals__[name] for name in quoted & inner.__globals__.keys()}
-        values |= {**scope.globals, **scope.nonlocals}
+        annotate, outside = inner.__annotate__, inner.__globals__
+        names = set(names_in(annotate.__code__))
+        if not any(is_lazy(outside.get(name)) for name in names):
+            quoted = [each for each in annotate(Format.VALUE).values() if isinstance(each, str)]
+            names.update(re.findall(r"\w+", " ".join(quoted)))
+        values = {name: outside[name] for name in names & outside.keys()}
         if any(map(is_lazy, values.values())):
             return None
-        if any(getattr(value, "__name__", None) != name for name, value in values.items()):
+        has_local = any(name != "__classdict__" for name in annotate.__code__.co_freevars)
+        if has_local or any(getattr(value, "__name__", None) != name for name, value in values.items()):
             return _hints(function)
     return None
 
