@@ -14,7 +14,7 @@ from tests.releases import finishing, stored
 from tests.releases.api import SECONDS_MAX
 from tests.releases.cases import newest
 from tests.releases.histories import RECORDING
-from tests.releases.history import SINCE_0_2
+from tests.releases.history import SINCE_0_2, SINCE_0_8
 from tests.releases.sources import corrected
 
 STAYING = {"a-pruned": "dropped old steps"}
@@ -47,7 +47,7 @@ def migrate(api, name):
 
 
 def drop_class_tags(value):
-    """The new code also shows the classes of a variable's parts, and of its keys."""
+    """From 0.8.0 on, a run also shows the classes of a variable's parts, and of its keys."""
     tags = [tag for tag in json.loads(value.pop("tags", "[]")) if tag[1] not in ("class", "key", "each")]
     if tags:
         value["tags"] = json.dumps(tags, separators=(",", ":"))
@@ -72,7 +72,8 @@ def test_recorded_runs_move_or_stay_with_their_reason_and_finish_as_before(commi
         outcomes = finishing.finish(api)
     with_new_code = {id for id, each in outcomes.items() if each.get("variables", {}).pop("0/is_revised", None)}
     assert with_new_code == moved & outcomes.keys()
-    for id in with_new_code:
-        for value in outcomes[id]["variables"].values():
-            drop_class_tags(value)
+    if commit not in SINCE_0_8:
+        for id in with_new_code:
+            for value in outcomes[id]["variables"].values():
+                drop_class_tags(value)
     assert outcomes == corrected(commit, stored.expected(commit, "directory")["outcomes"])
