@@ -638,7 +638,7 @@ def test_such_a_signature_warns_and_a_value_arrives_as_it_was_sent(annotation, v
 
         cluster = Cluster(forwards)
     assert [(each.filename, str(each.message).partition(":")[0]) for each in warned] == [
-        (__file__, "receive(given)"),
         (__file__, "forwards"),
+        (__file__, "receive(given)"),
     ]
     assert cluster.start(forwards, value).result == repr(value)

@@ -101,6 +101,9 @@ def _release(route, root, side, random, folder):
             module = release(f"{text}\nVALUES = [{values}]\n{program}", folder)
             if route.has_workflow:
                 list(map(struct_definition, module.flow.compiled.structs))
+            else:
+                module.take.definition()
+                module.make.definition()
         meanings = Meanings(text, text)
         # An ambiguous type changes some of its own values. Those are not the deploy's concern.
         kept = [each for each in module.VALUES if meanings.agree(each, from_value(to_value(each, module.T), module.T))]
