@@ -1,7 +1,8 @@
 """Applies committed entries to the state machine in short slices, so that the event loop is never blocked for long.
 
-An entry consists of steps, each of which is one transaction. A slice can end between two steps, but the entry counts as
-applied only when all of its steps are done. Checkpoints and state checksums are taken only between entries.
+An entry consists of steps, each of which is one transaction. A slice can end between two steps, or at a yield point of
+a long one, whose writes nobody sees yet. The entry counts as applied only when all of its steps are done. Checkpoints
+and state checksums are taken only between entries.
 
 If a step fails with an internal error, its entry is in doubt: the error may have struck this replica alone. The applier
 then withholds the output of that step and of all later ones, and serves no reads. `maintenance/internal_errors.py` asks
@@ -25,6 +26,7 @@ from konik.cluster.raft.membership import is_membership
 from konik.cluster.raft.messages import Entry
 from konik.statemachine.entry import TransactionOutput
 from konik.statemachine.machine import Machine
+from konik.statemachine.yielding import Fiber
 
 SLICE_SECONDS = 0.005
 """How long the applier runs before it yields to the event loop."""
@@ -84,6 +86,9 @@ class Applier:
         """When each entry of the queue arrived."""
         self._steps: Iterator[TransactionOutput] | None = None
         """The remaining steps of the first entry, or None between entries."""
+        self._fiber = Fiber()
+        self._until = 0.0
+        """When the current slice ends."""
         self._commands = 0
         """How many commands the first entry has."""
         self._spent = 0.0
@@ -179,6 +184,7 @@ class Applier:
         self._withheld.clear()
         self.halted, self.doubted, self._settled_errors = False, None, self.machine.internal_errors
         self._steps = None
+        self._fiber.abandon()
         self.machine.replaced()
         self.applied, self.applied_term = index, term
         self._wake_waiters()
@@ -211,9 +217,9 @@ class Applier:
         self._run()
 
     def _slice(self, started: float) -> None:
-        until = started + self.slice_seconds
+        self._until = started + self.slice_seconds
         while self._queue and not self.halted and not self._pauses:
-            is_whole = self._apply(until)
+            is_whole = self._apply()
             now = self._clock.monotonic()
             self._spent += now - started
             started = now
@@ -223,24 +229,15 @@ class Applier:
                 break
             self.statistics.apply_seconds.observe(self._spent)
 
-    def _apply(self, until: float) -> bool:
+    def _apply(self) -> bool:
         """Starts or continues the first entry. Returns False if the slice is over or the entry is in doubt."""
         entry = self._queue[0]
         if entry.index != self.applied + 1:
             raise AssertionError(f"entry {entry.index} follows {self.applied}")
         if self._steps is None:
             self._steps = self._begin(entry)
-        for step in self._steps:
-            if self.machine.internal_errors == self._settled_errors:
-                self._on_step(step)
-            else:
-                self._withheld.append(step)
-            if self._clock.monotonic() >= until and not self._is_founding:
-                return False
-            # Only the step that gives a command its result has an id.
-            if self._yields and step.id is not None:
-                self._yields = False
-                return False
+        if not self._fiber.run(self._take_steps, self._must_suspend):
+            return False
         if self.machine.internal_errors != self._settled_errors:
             self.doubted = entry.index
             self._on_doubt(entry.index)
@@ -250,6 +247,28 @@ class Applier:
         self._withheld.clear()
         self._finish(entry)
         return True
+
+    def _take_steps(self) -> bool:
+        """Returns whether the entry has no further step."""
+        assert self._steps is not None, "no entry has started"
+        for step in self._steps:
+            if self.machine.internal_errors == self._settled_errors:
+                self._on_step(step)
+            else:
+                self._withheld.append(step)
+            if self._is_slice_over():
+                return False
+            # Only the step that gives a command its result has an id.
+            if self._yields and step.id is not None:
+                self._yields = False
+                return False
+        return True
+
+    def _is_slice_over(self) -> bool:
+        return self._clock.monotonic() >= self._until and not self._is_founding
+
+    def _must_suspend(self) -> bool:
+        return self._is_slice_over() and self.machine.can_suspend
 
     def _begin(self, entry: Entry) -> Iterator[TransactionOutput]:
         self._commands, self._spent, self._yields = 0, 0.0, False

@@ -129,6 +129,15 @@ class Machine:
         """The state as commands and queries see it. After a split, it lacks the other half's keys. Do not keep it."""
         return self._transactions.view
 
+    @property
+    def can_suspend(self) -> bool:
+        """Whether the caller may answer queries and finish checkpoints at this yield point. See `yielding.py`.
+
+        A query would cache a definition that the transaction is replacing, and a checkpoint ends the view's scans.
+        """
+        context = self._transactions.running
+        return context is not None and not context.redefined and not context.txn.open_scans
+
     def next_due_ms(self) -> int | None:
         """Returns the entry time at which a timer, a deferred message or a split needs the next entry, or None."""
         if self._deliveries.first_deferred() is not None:
@@ -157,7 +166,8 @@ class Machine:
     def apply(self, index: int, entry: Batch) -> Iterator[TransactionOutput]:
         """Applies one entry, and yields between its transactions.
 
-        The caller may do other work between two outputs, but must not start another entry. The order is:
+        The caller may do other work between two outputs, or while it `can_suspend`, but must not start another entry.
+        The order is:
 
         1. Timers that are due at the entry's time fire, and then one batch of background work.
         2. Messages that earlier entries deferred are delivered.

@@ -70,6 +70,8 @@ class Transactions:
         self.plans = Plans()
         self.budget = FuelBudget()
         self.internal_errors = 0
+        self.running: Context | None = None
+        """The context of the transaction that is in progress."""
         self._report = report
         self.fatal: tuple[type[Exception], ...] = (*_PROCESS_ERRORS, *fatal)
 
@@ -129,6 +131,7 @@ class Transactions:
         progress.transactions += 1
         if progress.writes is not None:
             context.written = []
+        self.running = context
         try:
             done = act(context, subject)
             context.flush()
@@ -147,6 +150,8 @@ class Transactions:
         except Exception as error:
             context.roll_back()
             raise self.internal_error(progress, subject if isinstance(subject, Command) else None, error) from error
+        finally:
+            self.running = None
         context.commit()
         progress.used = context.counter
         progress.work += context.work

@@ -4,7 +4,7 @@
 """
 
 from bisect import bisect_left, insort
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Protocol
 
 from konik.statemachine.storage.gaps import Gaps
@@ -51,17 +51,22 @@ class View(Scannable, Protocol):
 class Transaction:
     """Buffers writes to a view until `commit`. Reads see the buffered writes."""
 
-    __slots__ = ("_gaps", "_sorted", "_view", "_writes")
+    __slots__ = ("_gaps", "_sorted", "_view", "_writes", "open_scans")
 
     def __init__(self, view: View) -> None:
         self._view = view
         self._writes: dict[bytes, bytes | None] = {}
         self._sorted: list[bytes] | None = None  # the written keys; kept from the first scan on
         self._gaps: Gaps | None = None  # ranges that hold only deleted keys; created on demand
+        self.open_scans = 0
 
     @property
     def has_writes(self) -> bool:
         return bool(self._writes)
+
+    @property
+    def written(self) -> Iterable[bytes]:
+        return self._writes.keys()
 
     def get(self, key: bytes) -> bytes | None:
         if key in self._writes:
@@ -95,21 +100,11 @@ class Transaction:
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         """Yields the pairs in the range. Writes during the iteration are not seen."""
         own = self._own(start, stop)
-        if not own:
-            yield from self._view.scan(start, stop)
-            return
-        position = 0
-        for key, value in self._view.scan(start, stop):
-            while position < len(own) and own[position][0] < key:
-                yield from _present(own[position])
-                position += 1
-            if position < len(own) and own[position][0] == key:
-                yield from _present(own[position])
-                position += 1
-            else:
-                yield key, value
-        for pair in own[position:]:
-            yield from _present(pair)
+        self.open_scans += 1
+        try:
+            yield from _merged(own, self._view.scan(start, stop)) if own else self._view.scan(start, stop)
+        finally:
+            self.open_scans -= 1
 
     def scan_back(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
         """Like `scan`, in reverse order. The transaction must have no writes in the range."""
@@ -173,6 +168,23 @@ class Transaction:
 
     def discard(self) -> None:
         self._writes, self._sorted, self._gaps = {}, None, None
+
+
+def _merged(
+    own: list[tuple[bytes, bytes | None]], stored: Iterator[tuple[bytes, bytes]]
+) -> Iterator[tuple[bytes, bytes]]:
+    position = 0
+    for key, value in stored:
+        while position < len(own) and own[position][0] < key:
+            yield from _present(own[position])
+            position += 1
+        if position < len(own) and own[position][0] == key:
+            yield from _present(own[position])
+            position += 1
+        else:
+            yield key, value
+    for pair in own[position:]:
+        yield from _present(pair)
 
 
 def _present(pair: tuple[bytes, bytes | None]) -> Iterator[tuple[bytes, bytes]]:

@@ -1,0 +1,68 @@
+"""Lets a node's event loop run in the middle of a long transaction.
+
+Code that can take long calls `yield_point` every few milliseconds. The call does nothing unless the code runs inside a
+`Fiber`, whose owner decides by its own clock whether to suspend it. No result depends on that.
+"""
+
+from collections.abc import Callable
+from typing import cast
+
+from greenlet import getcurrent, greenlet
+
+
+class _Runner(greenlet):
+    on_yield_point: Callable[[], None] | None = None
+
+
+def _run_each() -> None:
+    """Runs one function after another. Between two it refers to nothing, so that it is freed with its fiber."""
+    outcome: list[object] = [None]
+    while True:
+        outcome.append(cast(greenlet, getcurrent().parent).switch(outcome.pop())())
+
+
+class Fiber:
+    """Runs a function that can be suspended at its yield points. It belongs to the thread that first uses it."""
+
+    def __init__(self) -> None:
+        self._runner: _Runner | None = None
+        self._suspended: greenlet | None = None
+        """The greenlet that has reached the yield point. The function may have started greenlets of its own."""
+
+    def run[T](self, work: Callable[[], T], is_due: Callable[[], bool]) -> T | None:
+        """Returns the result of `work`, or None at the first yield point at which `is_due`.
+
+        While the fiber is suspended, a call continues the earlier function and ignores `work`.
+        """
+        caller, suspended = getcurrent(), self._suspended
+
+        def on_yield_point() -> None:
+            if is_due():
+                self._suspended = getcurrent()
+                caller.switch(None)
+
+        if (runner := self._runner) is None or runner.dead:
+            runner = self._runner = _Runner(_run_each)
+            runner.switch()
+        runner.on_yield_point = on_yield_point
+        self._suspended = None
+        try:
+            return cast("T | None", runner.switch(work) if suspended is None else suspended.switch())
+        finally:
+            runner.on_yield_point = None
+
+    def abandon(self) -> None:
+        """Unwinds the suspended function, if there is one."""
+        suspended, self._suspended = self._suspended, None
+        while suspended is not None and suspended is not getcurrent():
+            parent, suspended.parent = suspended.parent, getcurrent()
+            suspended.throw()
+            suspended = parent
+
+
+def yield_point() -> None:
+    current: greenlet | None = getcurrent()
+    while current is not None and type(current) is not _Runner:
+        current = current.parent
+    if current is not None and current.on_yield_point is not None:
+        current.on_yield_point()
