@@ -3,7 +3,7 @@
 import json
 from typing import Any, Final
 
-LANGUAGE: Final = 8
+LANGUAGE: Final = 9
 """The language version that the compiler writes. It has the number of the machine version that introduced it."""
 
 _FIRST_LANGUAGE: Final = 2

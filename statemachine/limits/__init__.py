@@ -12,6 +12,9 @@ USE_STORED = "Declare a large value as Annotated[T, Stored()]"
 VALUE_BYTES_MAX = 1_040_000
 """The size of one value that a WfRun computes or passes on. It leaves space for the object that holds it."""
 
+LARGE_VALUE_BYTES_MAX = 8_400_000
+"""The same for an input, an argument or a result of a `@workflow` or a job, from language version 9 on."""
+
 JSON_DEPTH_MAX = 100
 """Nesting of objects and lists. Far below Python's recursion limit, at any call depth."""
 

@@ -2,16 +2,8 @@
 
 from typing import Final
 
-from konik.statemachine.limits import VALUE_BYTES_MAX
-from konik.statemachine.programs.meter import FUEL_MAX
-
-HALF_FUEL: Final = FUEL_MAX // 2
-HALF_VALUE_BYTES: Final = VALUE_BYTES_MAX // 2
-
 SERIES_MAX: Final = 100
 KEPT_MS: Final = 3_600_000
-
-_LIMITS: Final = {"fuel": FUEL_MAX, "value_size": VALUE_BYTES_MAX}
 
 
 class NearLimits:
@@ -21,9 +13,9 @@ class NearLimits:
         self._peaks: dict[tuple[str, ...], tuple[float, int]] = {}
         """The share and its expiry, by tenant, workflow and limit. The least recently noted comes first."""
 
-    def note(self, tenant: str, workflow: str, limit: str, used: int, now_ms: int) -> None:
+    def note(self, tenant: str, workflow: str, limit: str, share: float, now_ms: int) -> None:
         """Records the use of more than half of a limit. Callers check that, because they run in every step."""
-        key, share = (tenant, workflow, limit), min(used / _LIMITS[limit], 1.0)
+        key, share = (tenant, workflow, limit), min(share, 1.0)
         peak, expiry_ms = self._peaks.pop(key, (0.0, 0))
         self._peaks[key] = max(share, peak) if now_ms < expiry_ms else share, now_ms + KEPT_MS
         if len(self._peaks) > SERIES_MAX:

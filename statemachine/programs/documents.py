@@ -6,7 +6,7 @@ from itertools import accumulate
 from typing import Any, Final
 
 from konik.statemachine.programs.errors import InvalidProgram
-from konik.statemachine.programs.meter import INT_BITS_MAX, TEXT_MAX
+from konik.statemachine.programs.meter import INT_BITS_MAX, SMALL
 
 NAME_MAX: Final = 200
 """The bytes of a name. Names are short so that comparing and storing one has a fixed cost."""
@@ -34,8 +34,8 @@ def elements(text: str) -> int:
 
 
 def parse(text: str) -> Any:
-    if len(text) > TEXT_MAX:
-        raise InvalidProgram(f"the program is longer than {TEXT_MAX:,} characters")
+    if len(text) > SMALL.text:
+        raise InvalidProgram(f"the program is longer than {SMALL.text:,} characters")
     if len(text) > ELEMENTS_MAX and elements(text) > ELEMENTS_MAX:
         raise InvalidProgram(f"the program has more than {ELEMENTS_MAX:,} elements")
     if nesting(text) > DOCUMENT_DEPTH_MAX:

@@ -17,22 +17,54 @@ from contextlib import contextmanager
 from datetime import datetime, time
 from typing import Final
 
+from msgspec import Struct
+
 from konik.statemachine import version
+from konik.statemachine.limits import LARGE_VALUE_BYTES_MAX, VALUE_BYTES_MAX
 from konik.statemachine.programs.errors import unsupported
 from konik.statemachine.programs.objects import HeapObject
 from konik.statemachine.programs.search_index import SearchIndex
+from konik.statemachine.yielding import yield_point
 
-FUEL_MAX: Final = 1_000_000
-"""The fuel of one session. One unit is about as much work as evaluating one expression node."""
-UNLIMITED: Final = 2**62
-"""The fuel for work that is bounded by other means."""
 
-ITEMS_MAX: Final = 100_000
-TEXT_MAX: Final = 1_000_000
-"""The length of a string or of bytes."""
+class Capacity(Struct, frozen=True):
+    """The limits that depend on a program's language version."""
+
+    fuel: int
+    """The fuel of one session. One unit is about as much work as evaluating one expression node."""
+    items: int
+    """The items of a collection."""
+    text: int
+    """The length of a string or of bytes."""
+    value_bytes: int
+    """The size of a value that leaves the workflow."""
+    packing_heap_bytes: int
+    """A larger heap gets no further packed values. That bounds the work of opening them, which the fuel limit therefore
+    leaves out: reading one field of each of many results must cost a program no more than if they had been decoded."""
+
 
 HEAP_BYTES_MAX: Final = 64_000_000
 """The stored values of one run."""
+
+SMALL: Final = Capacity(
+    fuel=1_000_000, items=100_000, text=1_000_000, value_bytes=VALUE_BYTES_MAX, packing_heap_bytes=4_000_000
+)
+LARGE: Final = Capacity(
+    fuel=50_000_000, items=250_000, text=8 << 20, value_bytes=LARGE_VALUE_BYTES_MAX, packing_heap_bytes=HEAP_BYTES_MAX
+)
+
+
+def capacity_of(language: int) -> Capacity:
+    return LARGE if version.LARGE_RUNS.is_in(language) else SMALL
+
+
+FUEL_MAX: Final = SMALL.fuel
+"""The fuel for work that cannot run in slices, such as a condition."""
+UNLIMITED: Final = 2**62
+"""The fuel for work that is bounded by other means."""
+
+_PORTION: Final = 30_000
+"""The fuel between two yield points."""
 
 INT_BITS_MAX: Final = 256
 DECIMAL_DIGITS_MAX: Final = 100
@@ -66,6 +98,7 @@ class Meter:
     """Counts the fuel and the stack of a session. Work is charged before it is done."""
 
     __slots__ = (
+        "capacity",
         "checks_constraints",
         "decimal_context",
         "fuel",
@@ -74,25 +107,31 @@ class Meter:
         "has_packed_values",
         "has_tags",
         "language",
+        "limit",
         "requires_classes",
         "search_indexes",
         "stack",
         "withheld",
+        "_floor",
         "_on_slice_end",
     )
 
     def __init__(self, fuel: int = FUEL_MAX, language: int = version.KNOWN) -> None:
         self.language = language
         """The language version of the running program."""
+        self.capacity = capacity_of(language)
         self.decimal_context: decimal.Context | None = None
         """That of the running program's module, unless it is the default."""
         self.checks_constraints = True
         """False while the codec reads the default of a model's field."""
-        self.fuel = fuel
-        """What is left, apart from `withheld`."""
-        self.withheld = 0
+        self.fuel = _PORTION if fuel > _PORTION else fuel
+        """What is left until the next yield point or the end of the slice. `withheld` is the rest."""
+        self.withheld = fuel - self.fuel
+        self._floor = 0
+        """What is left at the end of the slice."""
         self._on_slice_end: Callable[[], object] | None = None
-        self.granted = fuel
+        self.granted = self.limit = fuel
+        """All fuel that the meter has got, and that of its last refill."""
         self.stack = 0
         self.has_hashed_records = False
         """See `Header.record_keys`. Hashing knows its session only as a meter."""
@@ -114,13 +153,19 @@ class Meter:
         """The fuel that was spent since the meter was created, across refills."""
         return self.granted - self.fuel - self.withheld
 
-    def refill(self, fuel: int = FUEL_MAX) -> None:
-        self.granted, self.fuel, self.withheld = self.used + fuel, fuel, 0
+    def refill(self, fuel: int | None = None) -> None:
+        """Replaces what is left, by default with the fuel of one session."""
+        if fuel is None:
+            fuel = self.capacity.fuel
+        self.granted += fuel - self.fuel - self.withheld
+        self.fuel = _PORTION if fuel > _PORTION else fuel
+        self.withheld, self._floor, self.limit = fuel - self.fuel, 0, fuel
 
     def withhold(self, fuel: int, on_slice_end: Callable[[], object] | None = None) -> None:
         """Makes `spend` call `on_slice_end` for as long as less than this is left. Programs cannot notice it."""
-        self.fuel += self.withheld - fuel
-        self.withheld, self._on_slice_end = fuel, on_slice_end
+        left = self.fuel + self.withheld
+        self.fuel = _PORTION if left - fuel > _PORTION else left - fuel
+        self.withheld, self._floor, self._on_slice_end = left - self.fuel, fuel, on_slice_end
 
     @contextmanager
     def reserve(self, fuel: int) -> Iterator[None]:
@@ -138,12 +183,18 @@ class Meter:
             self._on_empty(cost)
 
     def _on_empty(self, cost: int) -> None:
-        while self.fuel < 0 <= self.left and self._on_slice_end is not None:
+        while 0 <= self.left < self._floor and self._on_slice_end is not None:
             self._on_slice_end()
         if self.left < 0:
             # The work is not done, so a huge request does not count in full.
-            self.fuel, self.withheld = min(self.left + cost, 0) - 1, 0
-            raise LimitExceeded(f"the code between two steps exceeded the fuel limit of {FUEL_MAX:,} units")
+            self.fuel, self.withheld, self._floor = min(self.left + cost, 0) - 1, 0, 0
+            most = self.limit if self.capacity is LARGE else FUEL_MAX  # The text is part of the state.
+            raise LimitExceeded(f"the code between two steps exceeded the fuel limit of {most:,} units")
+        self._take_portion()
+
+    def _take_portion(self) -> None:
+        self.withhold(self._floor, self._on_slice_end)
+        yield_point()
 
     def overdraw(self, cost: int) -> None:
         """Charges bounded work that must not be interrupted. The next `spend` raises if the fuel has run out.
@@ -154,9 +205,13 @@ class Meter:
 
     def try_spend(self, cost: int) -> bool:
         """Charges the sum of several `spend` calls, unless one of them would raise or end a slice."""
-        if cost > self.fuel:
+        if cost <= self.fuel:
+            self.fuel -= cost
+            return True
+        if cost > self.left - self._floor:
             return False
         self.fuel -= cost
+        self._take_portion()
         return True
 
     def count(self, cost: int) -> None:
@@ -176,14 +231,18 @@ class Meter:
 
     def spend_text(self, length: int) -> None:
         """Charges a new string or bytes of this length."""
-        if length > TEXT_MAX:
-            raise LimitExceeded(f"a string exceeded the size limit of {TEXT_MAX:,} characters")
+        if length > self.capacity.text:
+            raise LimitExceeded(f"a string exceeded the size limit of {self.capacity.text:,} characters")
         self.spend(2 + length // TEXT_PER_UNIT)
 
     def spend_items(self, added: int, present: int = 0) -> None:
         """Charges items that are added to a collection which already has `present` items."""
-        check_size(added + present)
+        self.check_size(added + present)
         self.spend(added * ITEM_COST)
+
+    def check_size(self, items: int) -> None:
+        if items > self.capacity.items:
+            raise LimitExceeded(f"a collection exceeded the size limit of {self.capacity.items:,} items")
 
     def drop_index(self, changed: HeapObject) -> None:
         self.search_indexes.pop(changed, None)
@@ -212,8 +271,3 @@ class Meter:
 
     def leave(self, frames: int = LEVEL_FRAMES) -> None:
         self.stack -= frames
-
-
-def check_size(items: int) -> None:
-    if items > ITEMS_MAX:
-        raise LimitExceeded(f"a collection exceeded the size limit of {ITEMS_MAX:,} items")

@@ -18,14 +18,13 @@ from konik.statemachine.programs.codec import Codec, WireType
 from konik.statemachine.programs.codec.messages import parse
 from konik.statemachine.programs.errors import Error, type_error
 from konik.statemachine.programs.host import Host
-from konik.statemachine.programs.meter import FUEL_MAX, OBJECT_COST, Meter
+from konik.statemachine.programs.meter import OBJECT_COST, Meter, capacity_of
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.storage.heap import UNBOUND, UNREAD, Heap
 from konik.statemachine.programs.values.classes import Classes, ExceptionClass
 from konik.statemachine.programs.values.kinds import Zone
 from konik.statemachine.programs.values.packed import (
     COPIED_PER_UNIT,
-    HEAP_BYTES_PACKING_MAX,
     JSON_PER_UNIT,
     TAGGED_PER_UNIT,
     Packable,
@@ -114,7 +113,7 @@ class Runtime(Meter):
     """The frame of the running program. Functions take their thread from it."""
 
     def __init__(self, definitions: Definitions, host: Host) -> None:
-        Meter.__init__(self, FUEL_MAX, definitions.language)
+        Meter.__init__(self, capacity_of(definitions.language).fuel, definitions.language)
         self.decimal_context = definitions.decimal_context
         self.definitions = definitions
         self.drawn: list[tuple[int, str]] = []
@@ -235,7 +234,7 @@ class Runtime(Meter):
             if not self._ignores(tags):
                 return None
             tags = ""
-        if self.open_heap().cells.header.size > HEAP_BYTES_PACKING_MAX:
+        if self.open_heap().cells.header.size > self.capacity.packing_heap_bytes:
             return None
         if (shape := self.definitions.codec.shapes.of_whole(declared, text[0] == "[", self.language)) is None:
             return None

@@ -623,6 +623,10 @@ DISOWNED_ATTEMPTS: Final = Change(8)
 
 PLAIN_REGISTRATION: Final = Change(9)
 """A WfSpec without a fingerprint becomes the current version, as on LittleHorse, even if it repeats an earlier one."""
+LARGE_RUNS: Final = Change(9)
+"""In this language version, programs have the limits of `programs/meter.py`'s LARGE, and a limit holds the run."""
+COMPUTATION_QUEUE: Final = Change(9)
+"""Every long computation runs in slices, from a queue of its own. That includes the retracing of one step."""
 
 
 class UnknownVersion(Exception):

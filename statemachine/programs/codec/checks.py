@@ -35,7 +35,7 @@ from konik.statemachine.programs.codec.wire_type import (
     WireType,
 )
 from konik.statemachine.programs.errors import Raised, value_error
-from konik.statemachine.programs.meter import FUEL_MAX, TEXT_MAX, LimitExceeded, Meter
+from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded, Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.kinds import Opaque, Record
 from konik.statemachine.values.value import MASK
@@ -180,8 +180,9 @@ class ValueCheck:
             or _lacks_envelope(of, document)
             or (self.is_strict and verdicts.is_unusable(value, dialect))
         ):
-            is_too_long = self.names_causes and type(document) is str and len(document) > TEXT_MAX
-            self._refuse(path, f"a string of at most {TEXT_MAX:,} characters" if is_too_long else self._expected(of))
+            most = self.meter.capacity.text
+            is_too_long = self.names_causes and type(document) is str and len(document) > most
+            self._refuse(path, f"a string of at most {most:,} characters" if is_too_long else self._expected(of))
         elif type(value) is Decimal and type(document) is float and document in self.rounded:
             self._refuse(path, "a decimal number in a string, because a JSON number would lose digits")
         elif broken := next((each for each in constraints if not self._satisfies(each, value)), None):

@@ -18,7 +18,7 @@ from konik.statemachine.programs.codec.wire_type import (
     attempt,
 )
 from konik.statemachine.programs.errors import Raised, type_error, value_error
-from konik.statemachine.programs.meter import Meter, check_size
+from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.kinds import List, Sequence, Tuple
 from konik.statemachine.programs.values.mappings import AnySet, Counter, Dict, FrozenSet, Set
@@ -47,7 +47,7 @@ class ArrayType(WireType):
             kind = OTHER_ARRAYS.get(class_name(document, meter)) if is_open else None
             of = self if kind is None else ArrayType(self.untyped, kind, self.item)
             return of.read_other(document, meter, dialect, tolerance)
-        check_size(len(document))
+        meter.check_size(len(document))
         meter.enter()
         read, inner = self.item.read if tolerance <= LAX else self.item.read_part, INNER[dialect]
         items = [read(item, meter, inner, tolerance) for item in document]

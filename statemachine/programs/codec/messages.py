@@ -7,7 +7,7 @@ from typing import Any, Final, TypeAlias
 
 from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import version
-from konik.statemachine.limits import JSON_DEPTH_MAX, USE_STORED, VALUE_BYTES_MAX, VALUE_DEPTH_MAX
+from konik.statemachine.limits import JSON_DEPTH_MAX, USE_STORED, VALUE_DEPTH_MAX
 from konik.statemachine.programs.codec import times
 from konik.statemachine.programs.codec.tags import (
     Tagged,
@@ -145,7 +145,7 @@ def message_of(document: Document, meter: Meter) -> VariableValue:
         raise value_error("a string has half of a surrogate pair, which UTF-8 cannot hold") from None
     except EvaluationError:
         raise _too_large(meter) from None
-    if message.ByteSize() > VALUE_BYTES_MAX:
+    if message.ByteSize() > meter.capacity.value_bytes:
         raise _too_large(meter)
     return message
 
@@ -162,7 +162,7 @@ def plain_message(value: bool | int | float | str | None) -> VariableValue | Non
 
 
 def _too_large(meter: Meter) -> LimitExceeded:
-    limits = f"{VALUE_BYTES_MAX:,} bytes or the nesting limit of {JSON_DEPTH_MAX} levels"
+    limits = f"{meter.capacity.value_bytes:,} bytes or the nesting limit of {JSON_DEPTH_MAX} levels"
     advice = f". {USE_STORED}" if version.STORED_ADVICE.is_in(meter.language) else ""
     return LimitExceeded(f"a value that leaves the workflow exceeded the size limit of {limits}{advice}")
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from konik.statemachine.programs.codec.wire_type import JSON, LIBRARY, Dialect
-from konik.statemachine.programs.meter import ITEMS_MAX
+from konik.statemachine.programs.meter import SMALL
 
 STRING: Final = r'"[^"\\]*+(?>"|(?:\\.[^"\\]*+)+")'
 PLAIN_STRING: Final = '"[^"]*+"'
@@ -57,18 +57,18 @@ def optional(pattern: str) -> str:
 
 
 def array(item: str) -> str:
-    return rf"\[(?>(?>{item}(?:,|(?=\]))){{0,{ITEMS_MAX}}})\]"
+    return rf"\[(?>(?>{item}(?:,|(?=\]))){{0,{SMALL.items}}})\]"
 
 
 def members(member: str) -> str:
-    return rf"\{{(?>(?>(?:{member})(?:,|(?=\}}))){{0,{ITEMS_MAX}}})\}}"
+    return rf"\{{(?>(?>(?:{member})(?:,|(?=\}}))){{0,{SMALL.items}}})\}}"
 
 
 def _untyped() -> str:
     """An object that starts with a key such as `$int` stands for another value, so it does not match."""
     container = "(?!)"
     for _ in range(ANY_DEPTH_MAX):
-        container = rf'(?:\[|\{{(?!"\$))(?>(?>[^][{{}}",]++|,|{STRING}|{container}){{0,{2 * ITEMS_MAX}}})[]}}]'
+        container = rf'(?:\[|\{{(?!"\$))(?>(?>[^][{{}}",]++|,|{STRING}|{container}){{0,{2 * SMALL.items}}})[]}}]'
     return f'(?>[^][{{}}",]++|{STRING}|{container})'
 
 

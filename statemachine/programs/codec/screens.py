@@ -23,7 +23,7 @@ from konik.statemachine.programs.codec.tags import CLASS, Tagged, as_set, bare
 from konik.statemachine.programs.codec.untyped import AnyType, OpaqueType
 from konik.statemachine.programs.codec.wire_type import INNER, LAX, PYDANTIC, VARIABLE, Dialect, WireType
 from konik.statemachine.programs.errors import Raised
-from konik.statemachine.programs.meter import FUEL_MAX, TEXT_MAX, LimitExceeded, Meter
+from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded, Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.values.decimals import default_decimals
 from konik.statemachine.programs.values.kinds import List, Opaque, Tuple
@@ -56,7 +56,7 @@ def _is_float(document: Document, meter: Meter) -> bool:
 
 
 _BY_CLASS: Final[dict[type[WireType], Screen]] = {
-    StrType: lambda document, meter: type(document) is str and len(document) <= TEXT_MAX,
+    StrType: lambda document, meter: type(document) is str and len(document) <= meter.capacity.text,
     BoolType: lambda document, meter: type(document) is bool,
     IntType: _is_int,
     FloatType: _is_float,

@@ -4,7 +4,7 @@ from typing import Final
 
 from konik.statemachine import version
 from konik.statemachine.programs.errors import raised, unsupported, value_error
-from konik.statemachine.programs.meter import Meter, check_size
+from konik.statemachine.programs.meter import Meter
 from konik.statemachine.programs.objects import Value
 from konik.statemachine.programs.operations import deques
 from konik.statemachine.programs.operations.comparison import contains, is_set_like
@@ -155,7 +155,7 @@ def _set_slice(meter: Meter, target: List, part: slice, value: Value) -> None:
     replaced = len(range(len(target))[part])
     if part.step not in (None, 1) and replaced != len(new):
         raise value_error(f"attempt to assign sequence of size {len(new)} to extended slice of size {replaced}")
-    check_size(len(target) - replaced + len(new))
+    meter.check_size(len(target) - replaced + len(new))
     meter.spend_items(len(new))
     meter.spend(len(target) // 16)
     target.edit(meter)[part] = new

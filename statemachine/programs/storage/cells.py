@@ -18,6 +18,7 @@ from konik.statemachine.programs.host import Storage
 from konik.statemachine.programs.meter import HEAP_BYTES_MAX, Meter
 from konik.statemachine.programs.values.packed import COPIED_PER_UNIT
 from konik.statemachine.programs.values.pages import page_numbers
+from konik.statemachine.yielding import yield_point
 
 HEAD: Final = ""
 PAGE: Final = "p"
@@ -39,6 +40,7 @@ _READ_COST: Final = 50
 _BYTES_PER_UNIT: Final = 16
 _COLLECTED_MIN: Final = 200
 _JOBS_PER_CELL: Final = 64
+_WORK_PER_YIELD: Final = 200
 
 _encode: Final = msgspec.json.Encoder().encode
 _decode: Final = msgspec.json.Decoder().decode
@@ -147,6 +149,7 @@ class Cells:
         self._last_stored_address = header.last_address
         self._count_changes: dict[int, int] = {}
         self._work = 0
+        self._work_before_yield = _WORK_PER_YIELD
         self._read: dict[bytes, bytes] = {}
         """The cells that were read, and not changed since. A commit compares most of them with their new bytes."""
 
@@ -179,6 +182,9 @@ class Cells:
             return
         self._storage.put(key, cell)
         self._work += 1 + len(references)
+        if self._work > self._work_before_yield:
+            self._work_before_yield = self._work + _WORK_PER_YIELD
+            yield_point()
         self.header.size += len(key) + len(cell) if old is None else len(cell) - len(old)
         if old is not None and old[0] != _SEPARATOR:
             self._recount(_references(old), references)

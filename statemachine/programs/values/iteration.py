@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from typing import Final, override
 
 from konik.statemachine.programs.errors import raised, unsupported, value_error
-from konik.statemachine.programs.meter import OBJECT_COST, Meter, check_size
+from konik.statemachine.programs.meter import OBJECT_COST, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember
 from konik.statemachine.programs.values.kinds import Deque, List, Record, Sequence, Tuple, mismatch, plain, type_name
@@ -311,5 +311,5 @@ def items_of(meter: Meter, value: Value) -> list[Value]:
     if isinstance(value, HashTable):
         return value.keys(meter)
     if type(value) is range:
-        check_size(range_length(value))
+        meter.check_size(range_length(value))
     return list(each(meter, value))

@@ -21,12 +21,10 @@ from konik.statemachine.programs.meter import (
     DECIMAL_EXPONENT_MAX,
     INT_BITS_MAX,
     ITEM_COST,
-    ITEMS_MAX,
     OBJECT_COST,
     TEXT_PER_UNIT,
     LimitExceeded,
     Meter,
-    check_size,
 )
 from konik.statemachine.programs.objects import HeapObject, Reference, Value, loaded
 from konik.statemachine.programs.values.classes import EnumClass, EnumMember, RecordClass, UserClass
@@ -125,8 +123,8 @@ class Sequence(Packable):
     python_name: ClassVar[str]
 
     def __init__(self, meter: Meter, items: list[Value]) -> None:
-        if len(items) > ITEMS_MAX:
-            check_size(len(items))
+        if len(items) > meter.capacity.items:
+            meter.check_size(len(items))
         meter.spend(OBJECT_COST + ITEM_COST * len(items))
         self.address, self.packed = 0, None
         self.items: list[Value] | PagedList = items

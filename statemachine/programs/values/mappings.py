@@ -8,7 +8,7 @@ from typing import ClassVar, Final, override
 
 from konik.statemachine import version
 from konik.statemachine.programs.errors import type_error, unsupported
-from konik.statemachine.programs.meter import ENTRY_COST, OBJECT_COST, Meter, check_size
+from konik.statemachine.programs.meter import ENTRY_COST, OBJECT_COST, Meter
 from konik.statemachine.programs.objects import HeapObject, Value
 from konik.statemachine.programs.values.classes import EnumMember, UserClass
 from konik.statemachine.programs.values.kinds import (
@@ -74,7 +74,7 @@ class HashTable(Packable):
             self.entries[position + 1] = value
             return
         size = len(self.index)
-        check_size(size + 1)
+        meter.check_size(size + 1)
         meter.spend(ENTRY_COST)
         # Closing the gaps is optional, so it waits for a session that can afford it.
         if len(self.entries) > 4 * size + 64 and meter.left > 4 * ENTRY_COST * size + 8 * len(self.entries):

@@ -13,7 +13,7 @@ A value is decoded at once instead, at about 100 units for each small record, in
   number for a `float`. A subclass's instance, a named time zone, an integer beyond 64 bits, an infinite `float` or NaN,
   and untyped JSON with more than eight levels count as such.
 * It has a tag at a place with a type, other than the class of a `Sequence` or a `Collection`.
-* The run already holds more than 4 MB of values.
+* The run already holds more values than `Capacity.packing_heap_bytes`.
 """
 
 from abc import abstractmethod
@@ -32,10 +32,6 @@ JSON_PER_UNIT: Final = 16
 TAGGED_PER_UNIT: Final = 4
 """The same for a text with tags, because each part is then visited."""
 COPIED_PER_UNIT: Final = 1_024
-
-HEAP_BYTES_PACKING_MAX: Final = 4_000_000
-"""A larger heap gets no further packed values. That bounds the work of opening them, which the fuel limit therefore
-leaves out: reading one field of each of many results must cost a program no more than if they had been decoded."""
 
 _CONTENT: Final = frozenset(("items", "fields", "extra", "unset", "entries", "index", "first", "version"))
 _is_object: Final = HeapObject.__instancecheck__

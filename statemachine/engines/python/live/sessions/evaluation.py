@@ -11,12 +11,11 @@ from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.scheduling import wakeups
 from konik.statemachine.engines.python.live.sessions import mirror, seeds
 from konik.statemachine.engines.python.live.sessions.host import RunHost
-from konik.statemachine.limits.near_limits import HALF_FUEL, HALF_VALUE_BYTES
 from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs.host import Host
-from konik.statemachine.programs.meter import FUEL_MAX, LimitExceeded
+from konik.statemachine.programs.meter import LimitExceeded
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import EncodingFailed, ProgramFailed, Session
 from konik.statemachine.runs import failures, stages
@@ -128,12 +127,11 @@ class Evaluator:
         finally:
             if self._session.logs:
                 self._take_logs(masked=self._run.masks(assignment))
-        if (size := value.ByteSize()) > HALF_VALUE_BYTES:
-            self._note_use("value_size", size)
-        if size > limits.VALUE_BYTES_MAX:
-            raise NodeFailed(
-                failures.limit_exceeded(f"a value exceeded the size limit of {limits.VALUE_BYTES_MAX:,} bytes")
-            )
+        most = self.meter.capacity.value_bytes
+        if 2 * (size := value.ByteSize()) > most:
+            self._note_use("value_size", size / most)
+            if size > most:
+                raise NodeFailed(failures.limit_exceeded(f"a value exceeded the size limit of {most:,} bytes"))
         return value
 
     @property
@@ -163,13 +161,16 @@ class Evaluator:
         self._session.leave_to(successor.module)
 
     def refill(self) -> None:
-        if (left := self.meter.left) < HALF_FUEL:
-            self._note_use("fuel", FUEL_MAX - left)
+        self._note_fuel()
         self.meter.refill()
 
-    def _note_use(self, limit: str, used: int) -> None:
+    def _note_fuel(self) -> None:
+        if 2 * self.meter.left < self.meter.limit:
+            self._note_use("fuel", 1 - self.meter.left / self.meter.limit)
+
+    def _note_use(self, limit: str, share: float) -> None:
         context = self._run.context
-        context.plans.near_limits.note(context.tenant, self._run.wf_run.wf_spec_id.name, limit, used, context.now_ms)
+        context.plans.near_limits.note(context.tenant, self._run.wf_run.wf_spec_id.name, limit, share, context.now_ms)
 
     def move_logs_to(self, node_run: NodeRun) -> None:
         if self.logs:
@@ -187,10 +188,10 @@ class Evaluator:
 
     def _commit(self) -> None:
         """Writes the heap and the Variables, charges the fuel, and wakes the conditions that the writes concern."""
-        if (left := self.meter.left) < HALF_FUEL:
-            self._note_use("fuel", FUEL_MAX - left)
-        if (output := self.host.step_output) is not None and (size := output.ByteSize()) > HALF_VALUE_BYTES:
-            self._note_use("value_size", size)
+        self._note_fuel()
+        most = self.meter.capacity.value_bytes
+        if (output := self.host.step_output) is not None and 2 * (size := output.ByteSize()) > most:
+            self._note_use("value_size", size / most)
         run, changes = self._run, self._session.commit()
         run.context.fuel += self.meter.used + limits.FUEL_PER_WRITE * len(self.host.written)
         if (stage := self._session.take_stage()) is not None:

@@ -9,13 +9,12 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine import limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.engines.python.live.sessions.host import ReadOnlyHost
-from konik.statemachine.limits.near_limits import HALF_VALUE_BYTES
 from konik.statemachine.plan.compiled import Plan
 from konik.statemachine.programs import class_changes
 from konik.statemachine.programs.codec import Codec
 from konik.statemachine.programs.codec.scalars import ScalarType
 from konik.statemachine.programs.errors import Raised
-from konik.statemachine.programs.meter import LimitExceeded, Meter
+from konik.statemachine.programs.meter import LimitExceeded, Meter, capacity_of
 from konik.statemachine.programs.runtime import Definitions
 from konik.statemachine.programs.session import ProgramFailed, Session
 from konik.statemachine.programs.storage.heap import UNBOUND
@@ -52,10 +51,10 @@ def check(context: Context, plan: Plan, given: Mapping[str, VariableValue]) -> N
     rest to the run.
     """
     variables.require_parameters(context, plan, given)
-    for value in given.values():
-        if (size := value.ByteSize()) > HALF_VALUE_BYTES:
-            context.plans.near_limits.note(context.tenant, plan.spec.id.name, "value_size", size, context.now_ms)
     module = plan.programs.module
+    for value in given.values():
+        if (share := value.ByteSize() / capacity_of(module.definitions.language).value_bytes) > 0.5:
+            context.plans.near_limits.note(context.tenant, plan.spec.id.name, "value_size", share, context.now_ms)
     if not version.CHECKED_INPUTS.is_in(module.definitions.language):
         return  # A stored workflow may catch that error, or never use the input.
     names = [name for name, value in given.items() if not _fits_as_it_is(module.definitions, name, value)]
