@@ -29,7 +29,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Ticket(_message.Message):
-    __slots__ = ("tenant", "task_def", "worker_id", "worker_version", "stream", "number", "task_def_revision", "queue", "shared", "is_connection", "is_leased")
+    __slots__ = ("tenant", "task_def", "worker_id", "worker_version", "stream", "number", "task_def_revision", "queue", "shared", "is_connection", "is_leased", "reads_large_calls")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     TASK_DEF_FIELD_NUMBER: _ClassVar[int]
     WORKER_ID_FIELD_NUMBER: _ClassVar[int]
@@ -41,6 +41,7 @@ class Ticket(_message.Message):
     SHARED_FIELD_NUMBER: _ClassVar[int]
     IS_CONNECTION_FIELD_NUMBER: _ClassVar[int]
     IS_LEASED_FIELD_NUMBER: _ClassVar[int]
+    READS_LARGE_CALLS_FIELD_NUMBER: _ClassVar[int]
     tenant: str
     task_def: str
     worker_id: str
@@ -52,7 +53,8 @@ class Ticket(_message.Message):
     shared: _task_requests_pb2.SharedPoll
     is_connection: bool
     is_leased: bool
-    def __init__(self, tenant: _Optional[str] = ..., task_def: _Optional[str] = ..., worker_id: _Optional[str] = ..., worker_version: _Optional[str] = ..., stream: _Optional[int] = ..., number: _Optional[int] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ..., shared: _Optional[_Union[_task_requests_pb2.SharedPoll, _Mapping]] = ..., is_connection: _Optional[bool] = ..., is_leased: _Optional[bool] = ...) -> None: ...
+    reads_large_calls: bool
+    def __init__(self, tenant: _Optional[str] = ..., task_def: _Optional[str] = ..., worker_id: _Optional[str] = ..., worker_version: _Optional[str] = ..., stream: _Optional[int] = ..., number: _Optional[int] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ..., shared: _Optional[_Union[_task_requests_pb2.SharedPoll, _Mapping]] = ..., is_connection: _Optional[bool] = ..., is_leased: _Optional[bool] = ..., reads_large_calls: _Optional[bool] = ...) -> None: ...
 
 class WorkerRecord(_message.Message):
     __slots__ = ("tenant", "worker", "worker_id", "check_ms", "missed_checks", "has_left")

@@ -51,7 +51,7 @@ class LHHostInfo(_message.Message):
     def __init__(self, host: _Optional[str] = ..., port: _Optional[int] = ...) -> None: ...
 
 class PollTaskRequest(_message.Message):
-    __slots__ = ("task_def_id", "client_id", "task_worker_version", "task_def_revision", "queue", "shared", "is_leased")
+    __slots__ = ("task_def_id", "client_id", "task_worker_version", "task_def_revision", "queue", "shared", "is_leased", "reads_large_calls")
     TASK_DEF_ID_FIELD_NUMBER: _ClassVar[int]
     CLIENT_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_WORKER_VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -59,6 +59,7 @@ class PollTaskRequest(_message.Message):
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     SHARED_FIELD_NUMBER: _ClassVar[int]
     IS_LEASED_FIELD_NUMBER: _ClassVar[int]
+    READS_LARGE_CALLS_FIELD_NUMBER: _ClassVar[int]
     task_def_id: _ids_pb2.TaskDefId
     client_id: str
     task_worker_version: str
@@ -66,7 +67,8 @@ class PollTaskRequest(_message.Message):
     queue: str
     shared: SharedPoll
     is_leased: bool
-    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., client_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ..., shared: _Optional[_Union[SharedPoll, _Mapping]] = ..., is_leased: _Optional[bool] = ...) -> None: ...
+    reads_large_calls: bool
+    def __init__(self, task_def_id: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., client_id: _Optional[str] = ..., task_worker_version: _Optional[str] = ..., task_def_revision: _Optional[int] = ..., queue: _Optional[str] = ..., shared: _Optional[_Union[SharedPoll, _Mapping]] = ..., is_leased: _Optional[bool] = ..., reads_large_calls: _Optional[bool] = ...) -> None: ...
 
 class TaskSet(_message.Message):
     __slots__ = ("queues",)

@@ -30,7 +30,7 @@ from konik.api.pb import ids_pb2 as konik_dot_v1_dot_ids__pb2
 konik_dot_v1_dot_ids__pb2.DESCRIPTOR
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/values.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\"\xcf\x02\n\x0eTypeDefinition\x12\x30\n\x0eprimitive_type\x18\x01 \x01(\x0e\x32\x16.konik.v1.VariableTypeH\x00\x12.\n\rstruct_def_id\x18\x05 \x01(\x0b\x32\x15.konik.v1.StructDefIdH\x00\x12\x34\n\x10inline_array_def\x18\x06 \x01(\x0b\x32\x18.konik.v1.InlineArrayDefH\x00\x12\x36\n\x11inline_struct_def\x18\x07 \x01(\x0b\x32\x19.konik.v1.InlineStructDefH\x00\x12\x30\n\x0einline_map_def\x18\x08 \x01(\x0b\x32\x16.konik.v1.InlineMapDefH\x00\x12\x0e\n\x06masked\x18\x04 \x01(\x08\x12\x0f\n\x06is_any\x18\xd6\r \x01(\x08\x42\x0e\n\x0c\x64\x65\x66ined_typeJ\x04\x08\x02\x10\x03J\x04\x08\x03\x10\x04\">\n\x0eInlineArrayDef\x12,\n\narray_type\x18\x01 \x01(\x0b\x32\x18.konik.v1.TypeDefinition\"h\n\x0cInlineMapDef\x12*\n\x08key_type\x18\x01 \x01(\x0b\x32\x18.konik.v1.TypeDefinition\x12,\n\nvalue_type\x18\x02 \x01(\x0b\x32\x18.konik.v1.TypeDefinition\"\x91\x01\n\x0fInlineStructDef\x12\x35\n\x06\x66ields\x18\x01 \x03(\x0b\x32%.konik.v1.InlineStructDef.FieldsEntry\x1aG\n\x0b\x46ieldsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\'\n\x05value\x18\x02 \x01(\x0b\x32\x18.konik.v1.StructFieldDef:\x02\x38\x01\"\xc4\x01\n\x0eStructFieldDef\x12,\n\nfield_type\x18\x01 \x01(\x0b\x32\x18.konik.v1.TypeDefinition\x12\x33\n\rdefault_value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValueH\x00\x88\x01\x01\x12\x13\n\x0bis_nullable\x18\x03 \x01(\x08\x12\x18\n\x0b\x64\x65scription\x18\x04 \x01(\tH\x01\x88\x01\x01\x42\x10\n\x0e_default_valueB\x0e\n\x0c_description\"\xda\x03\n\rVariableValue\x12\x12\n\x08json_obj\x18\x02 \x01(\tH\x00\x12\x12\n\x08json_arr\x18\x03 \x01(\tH\x00\x12\x10\n\x06\x64ouble\x18\x04 \x01(\x01H\x00\x12\x0e\n\x04\x62ool\x18\x05 \x01(\x08H\x00\x12\r\n\x03str\x18\x06 \x01(\tH\x00\x12\r\n\x03int\x18\x07 \x01(\x03H\x00\x12\x0f\n\x05\x62ytes\x18\x08 \x01(\x0cH\x00\x12&\n\twf_run_id\x18\t \x01(\x0b\x32\x11.konik.v1.WfRunIdH\x00\x12\x33\n\rutc_timestamp\x18\n \x01(\x0b\x32\x1a.google.protobuf.TimestampH\x00\x12\"\n\x06struct\x18\x0b \x01(\x0b\x32\x10.konik.v1.StructH\x00\x12 \n\x05\x61rray\x18\x0c \x01(\x0b\x32\x0f.konik.v1.ArrayH\x00\x12\x1c\n\x03map\x18\r \x01(\x0b\x32\r.konik.v1.MapH\x00\x12\x17\n\ttime_zone\x18\xe8\x07 \x01(\tH\x01\x88\x01\x01\x12\x12\n\x04tags\x18\xc0\x0c \x01(\tH\x02\x88\x01\x01\x12\x13\n\x05unset\x18\xa4\r \x01(\x0cH\x03\x88\x01\x01\x12\x13\n\x05\x63laim\x18\x9c\x18 \x01(\tH\x04\x88\x01\x01\x42\x07\n\x05valueB\x0c\n\n_time_zoneB\x07\n\x05_tagsB\x08\n\x06_unsetB\x08\n\x06_claimJ\x04\x08\x01\x10\x02\"\xbe\x01\n\x03Map\x12$\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\x13.konik.v1.Map.Entry\x12-\n\x08map_type\x18\x02 \x01(\x0b\x32\x16.konik.v1.InlineMapDefH\x00\x88\x01\x01\x1aU\n\x05\x45ntry\x12$\n\x03key\x18\x01 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValueB\x0b\n\t_map_type\"u\n\x05\x41rray\x12&\n\x05items\x18\x01 \x03(\x0b\x32\x17.konik.v1.VariableValue\x12\x33\n\x0c\x65lement_type\x18\x02 \x01(\x0b\x32\x18.konik.v1.TypeDefinitionH\x00\x88\x01\x01\x42\x0f\n\r_element_type\"^\n\x06Struct\x12,\n\rstruct_def_id\x18\x01 \x01(\x0b\x32\x15.konik.v1.StructDefId\x12&\n\x06struct\x18\x02 \x01(\x0b\x32\x16.konik.v1.InlineStruct\"\x88\x01\n\x0cInlineStruct\x12\x32\n\x06\x66ields\x18\x01 \x03(\x0b\x32\".konik.v1.InlineStruct.FieldsEntry\x1a\x44\n\x0b\x46ieldsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12$\n\x05value\x18\x02 \x01(\x0b\x32\x15.konik.v1.StructField:\x02\x38\x01\"E\n\x0bStructField\x12&\n\x05value\x18\x01 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x0e\n\x06masked\x18\x02 \x01(\x08\"P\n\nReturnType\x12\x32\n\x0breturn_type\x18\x01 \x01(\x0b\x32\x18.konik.v1.TypeDefinitionH\x00\x88\x01\x01\x42\x0e\n\x0c_return_type\"D\n\x0c\x43lassOrigins\x12\r\n\x05paths\x18\x01 \x03(\t\x12\x11\n\tnamesakes\x18\x02 \x03(\t\x12\x12\n\nincomplete\x18\x03 \x01(\x08\"%\n\x06Header\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t*\x84\x01\n\nComparator\x12\r\n\tLESS_THAN\x10\x00\x12\x10\n\x0cGREATER_THAN\x10\x01\x12\x10\n\x0cLESS_THAN_EQ\x10\x02\x12\x13\n\x0fGREATER_THAN_EQ\x10\x03\x12\n\n\x06\x45QUALS\x10\x04\x12\x0e\n\nNOT_EQUALS\x10\x05\x12\x06\n\x02IN\x10\x06\x12\n\n\x06NOT_IN\x10\x07\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15konik/v1/values.proto\x12\x08konik.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14konik/v1/enums.proto\x1a\x12konik/v1/ids.proto\"\xcf\x02\n\x0eTypeDefinition\x12\x30\n\x0eprimitive_type\x18\x01 \x01(\x0e\x32\x16.konik.v1.VariableTypeH\x00\x12.\n\rstruct_def_id\x18\x05 \x01(\x0b\x32\x15.konik.v1.StructDefIdH\x00\x12\x34\n\x10inline_array_def\x18\x06 \x01(\x0b\x32\x18.konik.v1.InlineArrayDefH\x00\x12\x36\n\x11inline_struct_def\x18\x07 \x01(\x0b\x32\x19.konik.v1.InlineStructDefH\x00\x12\x30\n\x0einline_map_def\x18\x08 \x01(\x0b\x32\x16.konik.v1.InlineMapDefH\x00\x12\x0e\n\x06masked\x18\x04 \x01(\x08\x12\x0f\n\x06is_any\x18\xd6\r \x01(\x08\x42\x0e\n\x0c\x64\x65\x66ined_typeJ\x04\x08\x02\x10\x03J\x04\x08\x03\x10\x04\">\n\x0eInlineArrayDef\x12,\n\narray_type\x18\x01 \x01(\x0b\x32\x18.konik.v1.TypeDefinition\"h\n\x0cInlineMapDef\x12*\n\x08key_type\x18\x01 \x01(\x0b\x32\x18.konik.v1.TypeDefinition\x12,\n\nvalue_type\x18\x02 \x01(\x0b\x32\x18.konik.v1.TypeDefinition\"\x91\x01\n\x0fInlineStructDef\x12\x35\n\x06\x66ields\x18\x01 \x03(\x0b\x32%.konik.v1.InlineStructDef.FieldsEntry\x1aG\n\x0b\x46ieldsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\'\n\x05value\x18\x02 \x01(\x0b\x32\x18.konik.v1.StructFieldDef:\x02\x38\x01\"\xc4\x01\n\x0eStructFieldDef\x12,\n\nfield_type\x18\x01 \x01(\x0b\x32\x18.konik.v1.TypeDefinition\x12\x33\n\rdefault_value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValueH\x00\x88\x01\x01\x12\x13\n\x0bis_nullable\x18\x03 \x01(\x08\x12\x18\n\x0b\x64\x65scription\x18\x04 \x01(\tH\x01\x88\x01\x01\x42\x10\n\x0e_default_valueB\x0e\n\x0c_description\"\x89\x04\n\rVariableValue\x12\x12\n\x08json_obj\x18\x02 \x01(\tH\x00\x12\x12\n\x08json_arr\x18\x03 \x01(\tH\x00\x12\x10\n\x06\x64ouble\x18\x04 \x01(\x01H\x00\x12\x0e\n\x04\x62ool\x18\x05 \x01(\x08H\x00\x12\r\n\x03str\x18\x06 \x01(\tH\x00\x12\r\n\x03int\x18\x07 \x01(\x03H\x00\x12\x0f\n\x05\x62ytes\x18\x08 \x01(\x0cH\x00\x12&\n\twf_run_id\x18\t \x01(\x0b\x32\x11.konik.v1.WfRunIdH\x00\x12\x33\n\rutc_timestamp\x18\n \x01(\x0b\x32\x1a.google.protobuf.TimestampH\x00\x12\"\n\x06struct\x18\x0b \x01(\x0b\x32\x10.konik.v1.StructH\x00\x12 \n\x05\x61rray\x18\x0c \x01(\x0b\x32\x0f.konik.v1.ArrayH\x00\x12\x1c\n\x03map\x18\r \x01(\x0b\x32\r.konik.v1.MapH\x00\x12\x17\n\ttime_zone\x18\xe8\x07 \x01(\tH\x01\x88\x01\x01\x12\x12\n\x04tags\x18\xc0\x0c \x01(\tH\x02\x88\x01\x01\x12\x13\n\x05unset\x18\xa4\r \x01(\x0cH\x03\x88\x01\x01\x12\x13\n\x05\x63laim\x18\x9c\x18 \x01(\tH\x04\x88\x01\x01\x12\x1b\n\romitted_bytes\x18\x84  \x01(\rH\x05\x88\x01\x01\x42\x07\n\x05valueB\x0c\n\n_time_zoneB\x07\n\x05_tagsB\x08\n\x06_unsetB\x08\n\x06_claimB\x10\n\x0e_omitted_bytesJ\x04\x08\x01\x10\x02\"\xbe\x01\n\x03Map\x12$\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\x13.konik.v1.Map.Entry\x12-\n\x08map_type\x18\x02 \x01(\x0b\x32\x16.konik.v1.InlineMapDefH\x00\x88\x01\x01\x1aU\n\x05\x45ntry\x12$\n\x03key\x18\x01 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12&\n\x05value\x18\x02 \x01(\x0b\x32\x17.konik.v1.VariableValueB\x0b\n\t_map_type\"u\n\x05\x41rray\x12&\n\x05items\x18\x01 \x03(\x0b\x32\x17.konik.v1.VariableValue\x12\x33\n\x0c\x65lement_type\x18\x02 \x01(\x0b\x32\x18.konik.v1.TypeDefinitionH\x00\x88\x01\x01\x42\x0f\n\r_element_type\"^\n\x06Struct\x12,\n\rstruct_def_id\x18\x01 \x01(\x0b\x32\x15.konik.v1.StructDefId\x12&\n\x06struct\x18\x02 \x01(\x0b\x32\x16.konik.v1.InlineStruct\"\x88\x01\n\x0cInlineStruct\x12\x32\n\x06\x66ields\x18\x01 \x03(\x0b\x32\".konik.v1.InlineStruct.FieldsEntry\x1a\x44\n\x0b\x46ieldsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12$\n\x05value\x18\x02 \x01(\x0b\x32\x15.konik.v1.StructField:\x02\x38\x01\"E\n\x0bStructField\x12&\n\x05value\x18\x01 \x01(\x0b\x32\x17.konik.v1.VariableValue\x12\x0e\n\x06masked\x18\x02 \x01(\x08\"P\n\nReturnType\x12\x32\n\x0breturn_type\x18\x01 \x01(\x0b\x32\x18.konik.v1.TypeDefinitionH\x00\x88\x01\x01\x42\x0e\n\x0c_return_type\"D\n\x0c\x43lassOrigins\x12\r\n\x05paths\x18\x01 \x03(\t\x12\x11\n\tnamesakes\x18\x02 \x03(\t\x12\x12\n\nincomplete\x18\x03 \x01(\x08\"%\n\x06Header\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t*\x84\x01\n\nComparator\x12\r\n\tLESS_THAN\x10\x00\x12\x10\n\x0cGREATER_THAN\x10\x01\x12\x10\n\x0cLESS_THAN_EQ\x10\x02\x12\x13\n\x0fGREATER_THAN_EQ\x10\x03\x12\n\n\x06\x45QUALS\x10\x04\x12\x0e\n\nNOT_EQUALS\x10\x05\x12\x06\n\x02IN\x10\x06\x12\n\n\x06NOT_IN\x10\x07\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -41,8 +41,8 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_INLINESTRUCTDEF_FIELDSENTRY']._serialized_options = b'8\001'
   _globals['_INLINESTRUCT_FIELDSENTRY']._loaded_options = None
   _globals['_INLINESTRUCT_FIELDSENTRY']._serialized_options = b'8\001'
-  _globals['_COMPARATOR']._serialized_start=2252
-  _globals['_COMPARATOR']._serialized_end=2384
+  _globals['_COMPARATOR']._serialized_start=2299
+  _globals['_COMPARATOR']._serialized_end=2431
   _globals['_TYPEDEFINITION']._serialized_start=111
   _globals['_TYPEDEFINITION']._serialized_end=446
   _globals['_INLINEARRAYDEF']._serialized_start=448
@@ -56,25 +56,25 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_STRUCTFIELDDEF']._serialized_start=767
   _globals['_STRUCTFIELDDEF']._serialized_end=963
   _globals['_VARIABLEVALUE']._serialized_start=966
-  _globals['_VARIABLEVALUE']._serialized_end=1440
-  _globals['_MAP']._serialized_start=1443
-  _globals['_MAP']._serialized_end=1633
-  _globals['_MAP_ENTRY']._serialized_start=1535
-  _globals['_MAP_ENTRY']._serialized_end=1620
-  _globals['_ARRAY']._serialized_start=1635
-  _globals['_ARRAY']._serialized_end=1752
-  _globals['_STRUCT']._serialized_start=1754
-  _globals['_STRUCT']._serialized_end=1848
-  _globals['_INLINESTRUCT']._serialized_start=1851
-  _globals['_INLINESTRUCT']._serialized_end=1987
-  _globals['_INLINESTRUCT_FIELDSENTRY']._serialized_start=1919
-  _globals['_INLINESTRUCT_FIELDSENTRY']._serialized_end=1987
-  _globals['_STRUCTFIELD']._serialized_start=1989
-  _globals['_STRUCTFIELD']._serialized_end=2058
-  _globals['_RETURNTYPE']._serialized_start=2060
-  _globals['_RETURNTYPE']._serialized_end=2140
-  _globals['_CLASSORIGINS']._serialized_start=2142
-  _globals['_CLASSORIGINS']._serialized_end=2210
-  _globals['_HEADER']._serialized_start=2212
-  _globals['_HEADER']._serialized_end=2249
+  _globals['_VARIABLEVALUE']._serialized_end=1487
+  _globals['_MAP']._serialized_start=1490
+  _globals['_MAP']._serialized_end=1680
+  _globals['_MAP_ENTRY']._serialized_start=1582
+  _globals['_MAP_ENTRY']._serialized_end=1667
+  _globals['_ARRAY']._serialized_start=1682
+  _globals['_ARRAY']._serialized_end=1799
+  _globals['_STRUCT']._serialized_start=1801
+  _globals['_STRUCT']._serialized_end=1895
+  _globals['_INLINESTRUCT']._serialized_start=1898
+  _globals['_INLINESTRUCT']._serialized_end=2034
+  _globals['_INLINESTRUCT_FIELDSENTRY']._serialized_start=1966
+  _globals['_INLINESTRUCT_FIELDSENTRY']._serialized_end=2034
+  _globals['_STRUCTFIELD']._serialized_start=2036
+  _globals['_STRUCTFIELD']._serialized_end=2105
+  _globals['_RETURNTYPE']._serialized_start=2107
+  _globals['_RETURNTYPE']._serialized_end=2187
+  _globals['_CLASSORIGINS']._serialized_start=2189
+  _globals['_CLASSORIGINS']._serialized_end=2257
+  _globals['_HEADER']._serialized_start=2259
+  _globals['_HEADER']._serialized_end=2296
 # @@protoc_insertion_point(module_scope)

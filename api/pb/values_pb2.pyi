@@ -90,7 +90,7 @@ class StructFieldDef(_message.Message):
     def __init__(self, field_type: _Optional[_Union[TypeDefinition, _Mapping]] = ..., default_value: _Optional[_Union[VariableValue, _Mapping]] = ..., is_nullable: _Optional[bool] = ..., description: _Optional[str] = ...) -> None: ...
 
 class VariableValue(_message.Message):
-    __slots__ = ("json_obj", "json_arr", "double", "bool", "str", "int", "bytes", "wf_run_id", "utc_timestamp", "struct", "array", "map", "time_zone", "tags", "unset", "claim")
+    __slots__ = ("json_obj", "json_arr", "double", "bool", "str", "int", "bytes", "wf_run_id", "utc_timestamp", "struct", "array", "map", "time_zone", "tags", "unset", "claim", "omitted_bytes")
     JSON_OBJ_FIELD_NUMBER: _ClassVar[int]
     JSON_ARR_FIELD_NUMBER: _ClassVar[int]
     DOUBLE_FIELD_NUMBER: _ClassVar[int]
@@ -107,6 +107,7 @@ class VariableValue(_message.Message):
     TAGS_FIELD_NUMBER: _ClassVar[int]
     UNSET_FIELD_NUMBER: _ClassVar[int]
     CLAIM_FIELD_NUMBER: _ClassVar[int]
+    OMITTED_BYTES_FIELD_NUMBER: _ClassVar[int]
     json_obj: str
     json_arr: str
     double: float
@@ -123,7 +124,8 @@ class VariableValue(_message.Message):
     tags: str
     unset: _builtins.bytes
     claim: str
-    def __init__(self, json_obj: _Optional[str] = ..., json_arr: _Optional[str] = ..., double: _Optional[float] = ..., bool: _Optional[bool] = ..., str: _Optional[str] = ..., int: _Optional[int] = ..., bytes: _Optional[bytes] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., utc_timestamp: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., struct: _Optional[_Union[Struct, _Mapping]] = ..., array: _Optional[_Union[Array, _Mapping]] = ..., map: _Optional[_Union[Map, _Mapping]] = ..., time_zone: _Optional[str] = ..., tags: _Optional[str] = ..., unset: _Optional[bytes] = ..., claim: _Optional[str] = ...) -> None: ...
+    omitted_bytes: int
+    def __init__(self, json_obj: _Optional[str] = ..., json_arr: _Optional[str] = ..., double: _Optional[float] = ..., bool: _Optional[bool] = ..., str: _Optional[str] = ..., int: _Optional[int] = ..., bytes: _Optional[bytes] = ..., wf_run_id: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., utc_timestamp: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., struct: _Optional[_Union[Struct, _Mapping]] = ..., array: _Optional[_Union[Array, _Mapping]] = ..., map: _Optional[_Union[Map, _Mapping]] = ..., time_zone: _Optional[str] = ..., tags: _Optional[str] = ..., unset: _Optional[bytes] = ..., claim: _Optional[str] = ..., omitted_bytes: _Optional[int] = ...) -> None: ...
 
 class Map(_message.Message):
     __slots__ = ("entries", "map_type")

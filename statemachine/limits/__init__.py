@@ -15,6 +15,9 @@ VALUE_BYTES_MAX = 1_040_000
 LARGE_VALUE_BYTES_MAX = 8_400_000
 """The same for an input, an argument or a result of a `@workflow` or a job, from language version 9 on."""
 
+ORDINARY_ARGUMENTS_BYTES_MAX = 4_100_000
+"""A call's arguments for a worker that reads gRPC's default of 4 MiB, as those of LittleHorse do."""
+
 JSON_DEPTH_MAX = 100
 """Nesting of objects and lists. Far below Python's recursion limit, at any call depth."""
 
@@ -50,7 +53,7 @@ INDEX_TEXT_DIGEST_CHARACTERS = 16
 # --- Running --------------------------------------------------------------------------------------------------------
 
 OBJECT_BYTES_MAX = 1_047_000
-"""The largest message that is stored."""
+"""The largest message that is stored, apart from the large values that its table allows."""
 
 DELETED_PER_TRANSACTION_MAX = 500
 """Objects of a WfRun that one transaction deletes."""

@@ -255,11 +255,17 @@ _ADDED_IN_8: Final = {
     "HeldAttempt": "task_run_id attempt_number is_killed",
 }
 
+_ADDED_IN_9: Final = {
+    "VariableValue": "omitted_bytes",
+    "LHTaskError": "is_too_large",
+    "Ticket": "reads_large_calls",
+}
+
 FIELDS: Final[Mapping[str, int]] = frozendict(
     {
         f"konik.v1.{message}.{field}": number
         for number, added in enumerate(
-            (_ADDED_IN_2, _ADDED_IN_3, _ADDED_IN_4, _ADDED_IN_5, _ADDED_IN_6, _ADDED_IN_7, _ADDED_IN_8), 2
+            (_ADDED_IN_2, _ADDED_IN_3, _ADDED_IN_4, _ADDED_IN_5, _ADDED_IN_6, _ADDED_IN_7, _ADDED_IN_8, _ADDED_IN_9), 2
         )
         for message, fields in added.items()
         for field in fields.split()
