@@ -19,7 +19,7 @@ from konik.sdk.values.notes import NoteReader
 from konik.statemachine.programs.codec.checks import ValueCheck
 from konik.statemachine.programs.codec.screens import Screens
 from konik.statemachine.programs.codec.verdicts import Sender
-from konik.statemachine.programs.meter import TEXT_MAX, Meter
+from konik.statemachine.programs.meter import LARGE, Meter
 from tests.unit.values.trips import Program
 
 Positive = Annotated[int, Field(gt=0)]
@@ -94,7 +94,7 @@ def checker(annotation):
 
     def wrong(document, is_screened=True):
         screens = Screens(notes, ()) if is_screened else None
-        check = ValueCheck(Meter(), notes, True, False, (), Sender.ANY, screens, names_causes=True)
+        check = ValueCheck(Meter(LARGE.fuel), notes, True, False, (), Sender.ANY, screens, names_causes=True)
         check.run(program.type, VariableValue(json_arr=json.dumps(document)), note)
         return check.wrong
 
@@ -112,8 +112,8 @@ def test_a_screen_passes_nothing_that_the_check_refuses(item, monkeypatch):
 
 def test_a_refusal_tells_a_missing_key_and_a_long_string_from_another_type():
     wrong = checker(list[make_dataclass("Letter", [("text", str)])])
-    assert wrong([{"text": 1}, {}, {"text": "x" * (TEXT_MAX + 1)}]) == {
+    assert wrong([{"text": 1}, {}, {"text": "x" * (LARGE.text + 1)}]) == {
         "/0/text": "a string",
         "/1/text": "a string; it is missing",
-        "/2/text": "a string of at most 1,000,000 characters",
+        "/2/text": "a string of at most 8,388,608 characters",
     }

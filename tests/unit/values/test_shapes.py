@@ -16,7 +16,7 @@ from typing_extensions import TypedDict
 
 from konik.sdk import to_value
 from konik.statemachine.programs.codec.patterns import ANY_DEPTH_MAX
-from konik.statemachine.programs.meter import ITEMS_MAX
+from konik.statemachine.programs.meter import LARGE, SMALL
 from konik.statemachine.values.text import json_text
 from konik.statemachine.version import KNOWN
 from tests.samples import sample
@@ -99,8 +99,8 @@ def test_only_a_text_that_survives_decoding_stays_packed(annotation, value):
 
 @pytest.mark.parametrize("annotation", [list[int], Any])
 def test_a_list_beyond_the_size_limit_does_not_stay_packed(annotation):
-    assert Program(annotation).packed(json_text.write([0] * (ITEMS_MAX - 1))) is not None
-    assert Program(annotation).packed(json_text.write([0] * (ITEMS_MAX + 1))) is None
+    assert Program(annotation).packed(json_text.write([0] * (SMALL.items - 1))) is not None
+    assert Program(annotation).packed(json_text.write([0] * (LARGE.items + 1))) is None
 
 
 def test_untyped_json_stays_packed_up_to_a_depth():

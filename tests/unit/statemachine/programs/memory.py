@@ -2,6 +2,7 @@
 
 import json
 
+from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.module import link_module
 from konik.statemachine.programs.session import ProgramFailed, Session
 
@@ -76,12 +77,15 @@ class Run:
     def __init__(self, module=None):
         self.module = module or link_module("{}")
         self.host = MemoryHost()
+        self.budget = FUEL_MAX
+        """The fuel of each session. An endless program would take seconds to use all that its language allows."""
         self.fuel = 0
         """What the last session used."""
 
     def session(self, *programs, thread=0, places=()):
         """Runs programs in one session and commits. Returns the last edge, or the failure."""
         session = Session(self.module, self.host)
+        session.meter.refill(self.budget)
         try:
             for program in programs:
                 linked = self.module.statements(json.dumps(program)) if isinstance(program, list) else program

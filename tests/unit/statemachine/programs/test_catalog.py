@@ -36,7 +36,7 @@ def test_the_sdk_compiles_for_the_last_change_of_the_evaluator():
 
 def test_the_catalog_has_the_limits():
     assert catalog.DEPTH_MAX == DEPTH_MAX
-    assert (catalog.LENGTH_MAX, catalog.INT_BITS_MAX) == (meter.TEXT_MAX, meter.INT_BITS_MAX)
+    assert (catalog.LENGTH_MAX, catalog.INT_BITS_MAX) == (meter.SMALL.text, meter.INT_BITS_MAX)
 
 
 def test_the_documentation_names_every_operation():

@@ -50,8 +50,8 @@ def test_hostile_programs_are_stopped_with_all_their_fuel(name):
     [
         ("while True:\n  pass", "fuel limit of 1,000,000"),
         ("2**256", "limit of 256 bits"),
-        ("[0] * 100001", "limit of 100,000 items"),
-        ("'a' * 1000001", "limit of 1,000,000 characters"),
+        ("[0] * 250001", "limit of 250,000 items"),
+        ("'a' * (2**23 + 1)", "limit of 8,388,608 characters"),
         ("decimal.Decimal('1e999') * 10", "Decimal exceeded the limit"),
     ],
 )

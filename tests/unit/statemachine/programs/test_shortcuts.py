@@ -9,7 +9,7 @@ from konik.api.pb.values_pb2 import VariableValue
 from konik.statemachine.programs.codec import Codec, WireType
 from konik.statemachine.programs.errors import Raised
 from konik.statemachine.programs.language import LANGUAGES
-from konik.statemachine.programs.meter import FUEL_MAX, STACK_MAX, TEXT_MAX, LimitExceeded, Meter
+from konik.statemachine.programs.meter import FUEL_MAX, SMALL, STACK_MAX, LimitExceeded, Meter
 
 TYPES = ["bool", "int", "float", "str"]
 VALUES = [None, False, True, 0, -(2**63), 2**63, -0.0, 1.5, float("inf"), "", "café au lait", "\ud800", "€" * 400_000]
@@ -21,7 +21,7 @@ MESSAGES = [
     VariableValue(double=-0.0),
     VariableValue(str=""),
     VariableValue(str="café au lait"),
-    VariableValue(str="x" * (TEXT_MAX + 1)),
+    VariableValue(str="x" * (SMALL.text + 1)),
 ]
 
 
