@@ -4,7 +4,7 @@ A transaction changes parsed objects in memory. Each is serialised and written o
 transaction succeeds. If it fails, none of its changes reach the state.
 """
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, NamedTuple, NoReturn, Protocol, final, override
@@ -66,6 +66,13 @@ class Analyser(Protocol):
     def __call__[T](self, function: Callable[..., T], /, *arguments: Hashable) -> T: ...
 
 
+class PausedWork(Protocol):
+    def on_write(self, context: Context, written: Iterable[bytes]) -> None:
+        """The context is about to commit these keys."""
+
+    def close(self) -> None: ...
+
+
 class Sent(NamedTuple):
     """A message that waits for delivery within a tenant. `kind` is its key in `messages.KINDS`."""
 
@@ -117,8 +124,10 @@ class Plans:
         """The keys and links of the TaskRuns that the straight path has written lately, by tenant and id."""
         self.unfinished: dict[bytes, tuple[Any, Any]] = {}
         """What queries have computed for their next call, oldest first. Commands never read it."""
-        self.computations: dict[bytes, Any] = {}
-        """Programs that are between two slices. See `engines/python/live/sessions/slices.py`."""
+        self.paused: dict[bytes, Any] = {}
+        """The `PausedWork` that is between two slices, oldest first. No result depends on it."""
+        self.generation = 0
+        """Changes whenever a definition may have changed."""
         self.near_limits = NearLimits()
         """Commands only write it, for a metric."""
 
@@ -131,13 +140,24 @@ class Plans:
     def evict(self, key: bytes) -> None:
         """Evicts the definition under `key`, which has changed or may have."""
         self._cached.pop(key, None)
+        self.generation += 1
         self.links.clear()
         self.open_calls.clear()
 
     def clear(self) -> None:
         self._cached.clear()
+        self.generation += 1
         self.links.clear()
         self.open_calls.clear()
+
+    def keep(self, key: bytes, work: PausedWork) -> None:
+        if (earlier := self.paused.pop(key, None)) is not None:
+            earlier.close()
+        self.paused[key] = work
+
+    def drop(self, work: PausedWork) -> None:
+        self.paused = {key: each for key, each in self.paused.items() if each is not work}
+        work.close()
 
     def routing(self, state: Readable) -> Routing:
         """Returns the routing table. It is cached like a definition, so one partition never pays for a lookup."""
@@ -150,6 +170,8 @@ class Reader:
 
     analyse: Analyser | None = None
     """Only a query has it."""
+    on_progress: Callable[[int], None] | None = None
+    """Is told of the fuel that long programs spend, at points that every replica reaches. See `detached.py`."""
     lag_ms = 0
     """For a query: how far the node's clock is ahead of `now_ms`, which stands still while no entry is applied."""
 
@@ -235,12 +257,17 @@ class Reader:
     @contextmanager
     def as_context(self) -> Iterator[Context]:
         """Provides a context over the same state for code that needs one. It must not be committed."""
-        context = Context(self.txn, self.plans, self.tenant, self._caller, self.now_ms, 0, 0, self.release)
-        context.analyse = self.analyse
+        context = self.sibling(self.txn)
         try:
             yield context
         finally:
             context.derived.clear()
+
+    def sibling(self, view: View) -> Context:
+        """Returns a context with the same caller and time."""
+        context = Context(view, self.plans, self.tenant, self._caller, self.now_ms, 0, 0, self.release)
+        context.analyse = self.analyse
+        return context
 
     def load[M: Message](self, table: Table[M], key: bytes) -> M | None:
         """Returns the object under `key`, or None."""
@@ -407,6 +434,31 @@ class Context(Reader):
         other.commit()
         self.counter = other.counter
 
+    def lend(self, other: Context) -> None:
+        """Lets a `sibling` over this transaction take numbers from this entry. Only `join` makes them count."""
+        other.index, other.counter, other.budget, other.command = self.index, self.counter, self.budget, self.command
+        if other.written is None:
+            other.written = []
+
+    def join(self, other: Context, fuel: int) -> None:
+        """Takes over what that sibling has done. Objects that this context has loaded are outdated afterwards."""
+        other.flush()
+        self.redefined += other.redefined
+        other.commit()
+        self.counter = other.counter
+        self.fuel += fuel
+        self.work += other.work
+        self.sent += other.sent
+        self.effects += other.effects
+        self.counted += other.counted
+        if self.written is not None and other.written:
+            self.written += other.written
+        self._slots = {}
+        self.derived.clear()
+
+    def uncommitted_keys(self) -> list[bytes]:
+        return [*self.txn.written, *self._changed]
+
     def expect_work(self, key: bytes, units: int) -> None:
         """Announces roughly what the next flush will spend on the object under `key`."""
         self._work_due += units - self._work_due_by_key.get(key, 0)
@@ -571,6 +623,9 @@ class Context(Reader):
         """
         if self._changed:
             self.flush()
+        if self.plans.paused:
+            for each in self.plans.paused.values():
+                each.on_write(self, self.txn.written)
         self.txn.commit()
         if self._other_homes is not None:
             self._other_homes[1].commit()

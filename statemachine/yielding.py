@@ -1,4 +1,4 @@
-"""Lets a node's event loop run in the middle of a long transaction.
+"""Two ways to stop a function halfway: a `Pausable` stops itself, and a `Fiber` lets the node's event loop run.
 
 Code that can take long calls `yield_point` every few milliseconds. The call does nothing unless the code runs inside a
 `Fiber`, whose owner decides by its own clock whether to suspend it. No result depends on that.
@@ -8,6 +8,33 @@ from collections.abc import Callable
 from typing import cast
 
 from greenlet import getcurrent, greenlet
+
+
+class Pausable[T]:
+    """A function that can pause itself. It must not return None."""
+
+    def __init__(self, work: Callable[[], T]) -> None:
+        self._greenlet = greenlet(work)
+
+    def can_resume(self) -> bool:
+        """Returns False in another thread than that of its start. Otherwise it will return to the present caller."""
+        try:
+            self._greenlet.parent = getcurrent()
+        except ValueError:
+            return False
+        return True
+
+    def resume(self) -> T | None:
+        """Returns the function's result, or None if it has paused."""
+        return cast("T | None", self._greenlet.switch())
+
+    def pause(self) -> None:
+        cast(greenlet, self._greenlet.parent).switch(None)
+
+    def close(self) -> None:
+        """Unwinds a paused function. The garbage collector does not free a suspended greenlet that is in a cycle."""
+        if self._greenlet and self.can_resume():
+            self._greenlet.throw()
 
 
 class _Runner(greenlet):

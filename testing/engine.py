@@ -27,6 +27,8 @@ NODE, NONCE = "node-1", b"n" * 16
 
 SETTLING_ENTRIES_MAX = 3_000
 """Enough for the largest group of threads."""
+SLICES_PER_ENTRY = 30
+"""This many slices of long computations count as one entry, because each computation ends at its limit of fuel."""
 
 
 class MemoryView:
@@ -222,22 +224,25 @@ class Engine:
 
         Raises Endless if the work does not end.
         """
-        for entries in range(SETTLING_ENTRIES_MAX):
+        entries = 0.0
+        while entries < SETTLING_ENTRIES_MAX:
             self.end_rests()
             if not self.is_due:
                 return entries > 0
+            is_slice = self.view.first(keys.COMPUTATION, keys.after(keys.COMPUTATION)) is not None
+            entries += 1 / SLICES_PER_ENTRY if is_slice else 1
             self.wait(0)
         raise Endless(
             f"a workflow is still computing after {SETTLING_ENTRIES_MAX} log entries; is there an endless loop?"
         )
 
     def end_rests(self) -> int:
-        """Ends the throttling of tenants that have computed a lot. Returns the milliseconds that were left of it."""
+        """Ends the rests that follow much computing. Returns the milliseconds that were left of the tenants' rests."""
         left_ms = 0
         for key, until in list(self.view.scan(keys.RESTING, keys.after(keys.RESTING))):
             place = timers.key(int.from_bytes(until, "big"), key)
             if (timer := self.view.get(place)) is not None:
-                left_ms += max(0, int.from_bytes(until, "big") - self.now_ms)
+                left_ms += 0 if key == keys.RESTING else max(0, int.from_bytes(until, "big") - self.now_ms)
                 self.view.delete(place)
                 self.view.put(timers.key(self.now_ms, key), timer)
         return left_ms

@@ -10,6 +10,7 @@ from konik.api.pb import event_requests_pb2 as _event_requests_pb2
 from konik.api.pb import external_event_pb2 as _external_event_pb2
 from konik.api.pb import ids_pb2 as _ids_pb2
 from konik.api.pb import incidents_pb2 as _incidents_pb2
+from konik.api.pb import node_run_pb2 as _node_run_pb2
 from konik.api.pb import permits_pb2 as _permits_pb2
 from konik.api.pb import repairs_pb2 as _repairs_pb2
 from konik.api.pb import retention_pb2 as _retention_pb2
@@ -819,7 +820,7 @@ class IndexFilling(_message.Message):
     def __init__(self, index: _Optional[bytes] = ..., begin: _Optional[bytes] = ...) -> None: ...
 
 class Timer(_message.Message):
-    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "delivery_retention", "wf_run_delay", "wf_run_expiry", "worker_check", "job_versions_check", "idempotency_key", "key_guard", "webhook_delivery", "subject_created_ms", "batch_attempt")
+    __slots__ = ("tenant", "sleep", "event_timeout", "task_timeout", "task_retry", "event_retention", "correlated_event_expiry", "wf_run_retention", "user_task_action", "scheduled_start", "task_worker_silence", "bulk_work", "index_filling", "metric_minute", "metric_retention", "client_ids", "ended_process", "deleted_wf_spec", "migration_work", "node_timeout", "rest_is_over", "incident_filling", "wf_run_deadline", "failure_hold", "limit_key", "permit_review", "batch", "delivery_retention", "wf_run_delay", "wf_run_expiry", "worker_check", "job_versions_check", "idempotency_key", "key_guard", "webhook_delivery", "next_slice", "subject_created_ms", "batch_attempt")
     TENANT_FIELD_NUMBER: _ClassVar[int]
     SLEEP_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
@@ -855,6 +856,7 @@ class Timer(_message.Message):
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     KEY_GUARD_FIELD_NUMBER: _ClassVar[int]
     WEBHOOK_DELIVERY_FIELD_NUMBER: _ClassVar[int]
+    NEXT_SLICE_FIELD_NUMBER: _ClassVar[int]
     SUBJECT_CREATED_MS_FIELD_NUMBER: _ClassVar[int]
     BATCH_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     tenant: str
@@ -892,9 +894,10 @@ class Timer(_message.Message):
     idempotency_key: bytes
     key_guard: _ids_pb2.CorrelatedEventId
     webhook_delivery: _ids_pb2.WfRunId
+    next_slice: _empty_pb2.Empty
     subject_created_ms: int
     batch_attempt: int
-    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., wf_run_delay: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_run_expiry: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., worker_check: _Optional[bytes] = ..., job_versions_check: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., idempotency_key: _Optional[bytes] = ..., key_guard: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., webhook_delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
+    def __init__(self, tenant: _Optional[str] = ..., sleep: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., event_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., task_timeout: _Optional[_Union[AttemptRef, _Mapping]] = ..., task_retry: _Optional[_Union[_ids_pb2.TaskRunId, _Mapping]] = ..., event_retention: _Optional[_Union[_ids_pb2.ExternalEventId, _Mapping]] = ..., correlated_event_expiry: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., wf_run_retention: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., user_task_action: _Optional[_Union[UserTaskAction, _Mapping]] = ..., scheduled_start: _Optional[_Union[ScheduledStart, _Mapping]] = ..., task_worker_silence: _Optional[_Union[TaskWorkerRef, _Mapping]] = ..., bulk_work: _Optional[_Union[BulkWork, _Mapping]] = ..., index_filling: _Optional[_Union[IndexFilling, _Mapping]] = ..., metric_minute: _Optional[int] = ..., metric_retention: _Optional[int] = ..., client_ids: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., ended_process: _Optional[_Union[ForgetNode, _Mapping]] = ..., deleted_wf_spec: _Optional[_Union[_ids_pb2.WfSpecId, _Mapping]] = ..., migration_work: _Optional[_Union[MigrationWork, _Mapping]] = ..., node_timeout: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., rest_is_over: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., incident_filling: _Optional[_Union[IncidentFilling, _Mapping]] = ..., wf_run_deadline: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., failure_hold: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., limit_key: _Optional[_Union[_permits_pb2.LimitId, _Mapping]] = ..., permit_review: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., batch: _Optional[_Union[DeferredMessage, _Mapping]] = ..., delivery_retention: _Optional[bytes] = ..., wf_run_delay: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., wf_run_expiry: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., worker_check: _Optional[bytes] = ..., job_versions_check: _Optional[_Union[_ids_pb2.TaskDefId, _Mapping]] = ..., idempotency_key: _Optional[bytes] = ..., key_guard: _Optional[_Union[_ids_pb2.CorrelatedEventId, _Mapping]] = ..., webhook_delivery: _Optional[_Union[_ids_pb2.WfRunId, _Mapping]] = ..., next_slice: _Optional[_Union[_empty_pb2.Empty, _Mapping]] = ..., subject_created_ms: _Optional[int] = ..., batch_attempt: _Optional[int] = ...) -> None: ...
 
 class PermitGrant(_message.Message):
     __slots__ = ("permit",)
@@ -1039,3 +1042,33 @@ class ServedVersions(_message.Message):
     revisions: _containers.RepeatedScalarFieldContainer[int]
     unnamed: int
     def __init__(self, revisions: _Optional[_Iterable[int]] = ..., unnamed: _Optional[int] = ...) -> None: ...
+
+class Computation(_message.Message):
+    __slots__ = ("id", "tenant", "thread", "spent", "time_ms", "limit")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    TENANT_FIELD_NUMBER: _ClassVar[int]
+    THREAD_FIELD_NUMBER: _ClassVar[int]
+    SPENT_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    id: bytes
+    tenant: str
+    thread: _ids_pb2.NodeRunId
+    spent: int
+    time_ms: int
+    limit: _node_run_pb2.Failure
+    def __init__(self, id: _Optional[bytes] = ..., tenant: _Optional[str] = ..., thread: _Optional[_Union[_ids_pb2.NodeRunId, _Mapping]] = ..., spent: _Optional[int] = ..., time_ms: _Optional[int] = ..., limit: _Optional[_Union[_node_run_pb2.Failure, _Mapping]] = ...) -> None: ...
+
+class DetachedWork(_message.Message):
+    __slots__ = ("purpose", "spent", "time_ms", "used_ms", "position")
+    PURPOSE_FIELD_NUMBER: _ClassVar[int]
+    SPENT_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    USED_MS_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    purpose: bytes
+    spent: int
+    time_ms: int
+    used_ms: int
+    position: bytes
+    def __init__(self, purpose: _Optional[bytes] = ..., spent: _Optional[int] = ..., time_ms: _Optional[int] = ..., used_ms: _Optional[int] = ..., position: _Optional[bytes] = ...) -> None: ...

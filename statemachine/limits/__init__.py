@@ -339,7 +339,29 @@ count once, or a busy tenant's backlog could drain more slowly than its threads 
 """
 
 FUEL_PER_SLICE = 15_000
-"""While tenants share a partition, a computation pauses after each such amount."""
+FUEL_PER_UNSHARED_SLICE = 50_000
+"""A session that needs more joins the queue of long computations. The first applies while tenants share a partition."""
+
+FUEL_PER_ARGUMENTS = 200_000
+"""The same for the arguments of a step, which are then computed in one slice."""
+
+SLICES_PER_DOUBLING = 100
+FUEL_PER_BUSY_SLICE_MAX = 25_000
+"""On a busy partition, the slices of a queued computation grow from FUEL_PER_SLICE to this, with what it has spent."""
+
+FUEL_PER_IDLE_SLICE = 150_000
+
+COMPUTED_FUEL_PER_MS = 2_500
+"""The pace of that queue on a busy partition. A replica computes twice as fast, or faster."""
+
+COMPUTATION_LEVELS = (2_000_000, 10_000_000)
+"""The fuel from which a computation belongs to the next level of that queue."""
+
+FUEL_KEPT_MAX = 1_000_000
+"""A computation that is stopped keeps the writes of this much fuel. It must be well within the first level."""
+
+DETACHED_MS_MAX = 10_000
+"""How long an unfinished retracing of one step waits for its caller's next request."""
 
 FUEL_PER_INPUT_CHECK = 30_000
 """For decoding the inputs of a start before it is accepted. The run checks those that need more."""
@@ -365,7 +387,7 @@ STOPS_IN_A_ROW_MAX = 8
 """The rests between two steps after which a thread lets others move. It must be less than STEPS_KEPT_MIN."""
 
 COMPUTATIONS_KEPT_MAX = 32
-"""The paused computations that a replica keeps in memory, usually one for a tenant. No result depends on it."""
+"""The paused computations that a replica keeps in memory before version 9. No result depends on it."""
 
 SHARED_MS = 10_000
 """A partition counts as shared for this long after a command of another tenant than the one before."""
@@ -439,11 +461,17 @@ FUEL_PER_RETRACED_SLICE = 50_000
 JOB_SLICES_PER_SLICE = 4
 """A bulk job divides the fuel of a slice by this number, because other callers wait for each of its slices."""
 
-FUEL_PER_RETRACED_STEP_MAX = 4_000_000
-"""The programs between two retraced steps, which can catch failures and so exceed the fuel of one session."""
+SESSIONS_PER_RETRACED_STEP = 4
+"""The programs between two retraced steps can catch failures, so they get the fuel of this many sessions."""
+
+FUEL_PER_UNSLICED_RETRACING = 4_000_000
+"""For a rescue, which has one transaction, and for a look at the steps ahead."""
+
+FUEL_PER_SCRATCH_CELL = 50
+"""What storing a cell of a scratch heap counts towards the end of a slice."""
 
 HEAP_BYTES_RETRACED_MAX = 8_000_000
-"""The stored values of a run that is retraced. One transaction replaces them."""
+"""The heap that a switch copies for retracing, and before version 9 that of any run that is retraced."""
 
 CELLS_COPIED_MAX = 30_000
 """The cells of a heap that a switch copies for retracing. Every caller of the partition waits for that transaction."""
@@ -471,6 +499,9 @@ REPAIRS_LISTED_MAX = 100
 
 AWAITED_CHILD_LOOK_MS = 3_600_000
 """The interval between checks of whether a child whose retention has expired is still needed by its parent."""
+
+DEPLOY_AWAITED_MS = 30 * 24 * 3_600_000
+"""How long a run without `hold_failures` is held at a limit, or at the call of a missing child."""
 
 STEPS_KEPT_MIN = 10
 """The least `steps_kept`. A step may read the NodeRun before it."""

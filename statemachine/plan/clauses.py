@@ -82,6 +82,17 @@ class Clauses:
         return frozenset(edge.sink_node_name for name in steps for edge in self.around(name))
 
     @cached_property
+    def first_of_cleanup(self) -> frozenset[str]:
+        """The programs with which a `finally` clause or the compensations start. No program is marked as shielded."""
+        edges = (edge for node in self._nodes.values() for edge in node.failure_edges)
+        pending = {edge.sink_node_name for edge in edges if edge.only_if or is_finally(edge)}
+        found: set[str] = set()
+        while pending := {name for name in pending - found if self._nodes[name].HasField("nop")}:
+            found |= pending
+            pending = {edge.sink_node_name for name in pending for edge in self._nodes[name].outgoing_edges}
+        return frozenset(found)
+
+    @cached_property
     def after_abort(self) -> frozenset[str]:
         """The nodes that a thread reaches only through an `except` clause that can catch an abort."""
         pending = [name for name, node in self._nodes.items() if node.HasField("entrypoint")]

@@ -53,6 +53,9 @@ class Host(Storage, Protocol):
     def active_version(self) -> int:
         """Returns that of the state machine. It matters only for values that no earlier release has written."""
 
+    def note_progress(self, fuel: int) -> None:
+        """A long session has spent this much more. The call can pause it."""
+
     def run_id(self) -> str: ...
 
     def started_by(self) -> str: ...

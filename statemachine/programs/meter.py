@@ -161,6 +161,11 @@ class Meter:
         self.fuel = _PORTION if fuel > _PORTION else fuel
         self.withheld, self._floor, self.limit = fuel - self.fuel, 0, fuel
 
+    def exhaust(self) -> None:
+        """Takes back what is left, so that the next `spend` raises."""
+        self.granted -= self.left + 1
+        self.fuel, self.withheld, self._floor = -1, 0, 0
+
     def withhold(self, fuel: int, on_slice_end: Callable[[], object] | None = None) -> None:
         """Makes `spend` call `on_slice_end` for as long as less than this is left. Programs cannot notice it."""
         left = self.fuel + self.withheld
@@ -193,7 +198,12 @@ class Meter:
         self._take_portion()
 
     def _take_portion(self) -> None:
+        spent = _PORTION - self.fuel
         self.withhold(self._floor, self._on_slice_end)
+        self.on_portion(spent)
+
+    def on_portion(self, fuel: int) -> None:
+        """About this much has been spent since the last call."""
         yield_point()
 
     def overdraw(self, cost: int) -> None:

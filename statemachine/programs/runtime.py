@@ -164,6 +164,11 @@ class Runtime(Meter):
         self.slots = self.visible_slots = self.heap = self.frame = self.host = None  # type: ignore[assignment]
 
     @override
+    def on_portion(self, fuel: int) -> None:
+        self.host.note_progress(fuel)
+        super().on_portion(fuel)
+
+    @override
     def identity(self, value: HeapObject) -> int:
         return self.open_heap().reserve_address(value)
 

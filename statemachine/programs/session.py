@@ -90,12 +90,12 @@ class Session:
             if header.size <= HEAP_BYTES_MAX:
                 header.size_allowed = HEAP_BYTES_MAX
             elif header.size > header.size_allowed > HEAP_BYTES_MAX:
-                raise _heap_limit()  # The reserve is used up too.
+                raise heap_limit()  # The reserve is used up too.
             edge: int = default_decimals().run(program.code, frame) or 0
             if header.size > header.size_allowed:
                 # Raised after the program, which may record the result of a step that needs compensating.
                 header.size_allowed = header.size + _HEAP_RESERVE
-                raise _heap_limit()
+                raise heap_limit()
             return edge
         except (LimitExceeded, Raised) as cause:
             raise self._failed(cause) from None
@@ -262,7 +262,7 @@ class Session:
         runtime.commit()
         return changes
 
-    def render(self, name: str, thread: int, known: Value = UNREAD) -> VariableValue | None:
+    def render(self, name: str, thread: int, known: Value = UNREAD, fuel: int = FUEL_MAX) -> VariableValue | None:
         """Encodes the committed value of a name for readers, with fuel of its own. Returns None if there is none.
 
         `known` is a `Rebinding.value`, which saves opening the heap.
@@ -271,12 +271,13 @@ class Session:
         # Only the value's own scalar type is sure to write it as it is.
         if getattr(declared, "kind", None) is type(known) and (message := plain_message(known)) is not None:
             return message
-        return default_decimals().run(self._render, name, thread)
+        return default_decimals().run(self._render, name, thread, fuel)
 
-    def _render(self, name: str, thread: int) -> VariableValue | None:
+    def _render(self, name: str, thread: int, fuel: int) -> VariableValue | None:
         definitions, host = self._runtime.definitions, self._runtime.host
         for declared in (definitions.variables.get(name, definitions.any_type), definitions.any_type):
             runtime = Runtime(definitions, host)
+            runtime.refill(fuel)
             runtime.switch_to(thread)
             try:
                 value: Value = runtime.open_heap().read_name(host.owner(thread, name), name)
@@ -305,5 +306,5 @@ def _encoded(expression: Expression, frame: Frame) -> VariableValue:
         runtime.requires_classes = False
 
 
-def _heap_limit() -> LimitExceeded:
+def heap_limit() -> LimitExceeded:
     return LimitExceeded(f"the values of the run exceeded the size limit of {HEAP_BYTES_MAX:,} bytes")

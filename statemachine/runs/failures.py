@@ -209,6 +209,10 @@ def terminated(reason: str) -> Failure:
     return _make("terminated", message, ("Terminated", "BaseException"), reason)
 
 
+def is_limit(failure: Failure) -> bool:
+    return "LimitExceeded" in failure.classes
+
+
 def limit_exceeded(text: str) -> Failure:
     return _make("VAR_ERROR", f"LimitExceeded: {text}", ("LimitExceeded", "BaseException"), text)
 

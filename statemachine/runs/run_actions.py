@@ -4,21 +4,25 @@ An action is a row of its own, so no step reads it and no later action displaces
 thread 0 stands, and is dropped with that step. Callers record it first: a refusal rolls the record back.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from hashlib import blake2b
+from itertools import islice
 from typing import Final
+
+from google.protobuf.message import Message
 
 from konik.api.pb.bulk_job_pb2 import BulkJob
 from konik.api.pb.bulk_migration_pb2 import SwitchRule
 from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.repairs_pb2 import RepairAction, RepairResult
 from konik.api.pb.run_actions_pb2 import RunAction
-from konik.statemachine import limits, version
+from konik.statemachine import detached, limits, version
 from konik.statemachine.context import Context
 from konik.statemachine.runs.engine import engine_of
 from konik.statemachine.runs.failures import cut
-from konik.statemachine.runs.wf_runs import TERMINAL, Run
+from konik.statemachine.runs.wf_runs import TERMINAL, Run, require
 from konik.statemachine.storage import keys
-from konik.statemachine.storage.encoding import set_timestamp
+from konik.statemachine.storage.encoding import canonical, set_timestamp
 from konik.statemachine.storage.tables import RUN_ACTIONS
 from konik.statemachine.values.value import ancestors
 
@@ -65,7 +69,33 @@ def record_if_live(run: Run, kind: RunAction.Kind, origin: RunAction) -> None:
 
 
 def repair(run: Run, action: RepairAction, origin: RunAction, *, is_of_job: bool = False) -> RepairResult:
-    """Does one slice of a repair, and records the repair if that has changed the run."""
+    """Does one slice of a repair. The caller must load the run again afterwards."""
+    context, id = run.context, run.wf_run.id
+    if action.HasField("assign") or not version.COMPUTATION_QUEUE.is_active(context.txn):
+        return _repair(run, action, origin, is_of_job=is_of_job)
+
+    def work(own: Context) -> RepairResult:
+        return _repair(require(own, id), action, origin, is_of_job=is_of_job)
+
+    return detached.command(context, _digest([id, action, origin]), _position(run), work) or RepairResult()
+
+
+def _position(run: Run) -> bytes | None:
+    """Returns bytes that change when the run moves. None if branches or a child workflow could move unnoticed."""
+    live = run.prefix + keys.LIVE_THREADS
+    found = list(islice(run.context.txn.scan(live, keys.after(live)), limits.THREADS_SHOWN_MAX))
+    threads = [run.threads[0], *(run.thread(keys.last_number(key)) for key, _ in found)]
+    if len(found) == limits.THREADS_SHOWN_MAX or any(run.node_run(it).HasField("wait_for_child_wf") for it in threads):
+        return None
+    return _digest([run.wf_run, *threads])
+
+
+def _digest(messages: Iterable[Message]) -> bytes:
+    return blake2b(b"".join(blake2b(canonical(message)).digest() for message in messages), digest_size=16).digest()
+
+
+def _repair(run: Run, action: RepairAction, origin: RunAction, *, is_of_job: bool) -> RepairResult:
+    """Records the repair if this slice has changed the run."""
     run.context.derived[_ADDRESSED] = run.wf_run.id
     is_rescue = action.migrate.wf_spec_id == run.wf_run.wf_spec_id
     repairs_made = run.wf_run.repairs_made

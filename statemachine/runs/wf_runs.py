@@ -61,6 +61,7 @@ class Run:
         "migration",
         "plan",
         "prefix",
+        "slice",
         "start_task",
         "threads",
         "wf_run",
@@ -79,6 +80,8 @@ class Run:
         """Whether the current pass has done something that other threads may be waiting for."""
         self.allowance = 0
         """The fuel after which a session of the moving thread pauses, or 0. See the Python engine's `slices.py`."""
+        self.slice: Any = None
+        """Set during a turn that the Python engine's queue of long computations gives to a thread."""
         self.start_task: Callable[[Run, ThreadRun, NodePlan, Any], bool] | None = None
         """The straight path's way to start a task. It holds for the version and the masks that the run has now."""
         self._latest: tuple[NodeRun | None, bytes] = None, b""

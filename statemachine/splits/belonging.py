@@ -14,6 +14,7 @@ from google.protobuf.message import Message
 from konik.api.pb import ids_pb2 as ids
 from konik.api.pb.forks_pb2 import SplitState
 from konik.api.pb.incidents_pb2 import IncidentRun
+from konik.api.pb.internal_pb2 import Computation
 from konik.statemachine.indexing import call_lists, indexes, samples
 from konik.statemachine.indexing.index_keys import letter
 from konik.statemachine.runs.incidents import records as incidents
@@ -26,6 +27,7 @@ DIVIDED: Final = (
     keys.TIMER,
     keys.TASK_QUEUE,
     keys.BACKLOG,
+    keys.COMPUTATION,
     keys.LIMIT_BACKLOG,
     keys.INCIDENT,
     keys.INDEX,
@@ -109,6 +111,9 @@ def slot_of(key: bytes, value: bytes) -> int | None:
         return slots.of_key(key[_TIMER_OWNER:])
     if table == keys.LIMIT_BACKLOG:
         return keys.last_number(key)
+    if table == keys.COMPUTATION:
+        computation = Computation.FromString(value)
+        return slots.of_wf_run(computation.tenant, computation.thread.wf_run_id)
     if table == keys.INDEX:
         home = _INDEXES.get(letter(key))
         return None if home is None else slots.of_key(home(_tenant(key), value))

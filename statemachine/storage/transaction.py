@@ -4,7 +4,7 @@
 """
 
 from bisect import bisect_left, insort
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Protocol
 
 from konik.statemachine.storage.gaps import Gaps
@@ -51,12 +51,13 @@ class View(Scannable, Protocol):
 class Transaction:
     """Buffers writes to a view until `commit`. Reads see the buffered writes."""
 
-    __slots__ = ("_gaps", "_sorted", "_view", "_writes", "open_scans")
+    __slots__ = ("_added", "_gaps", "_sorted", "_view", "_writes", "open_scans")
 
     def __init__(self, view: View) -> None:
         self._view = view
         self._writes: dict[bytes, bytes | None] = {}
         self._sorted: list[bytes] | None = None  # the written keys; kept from the first scan on
+        self._added: list[bytes]  # the written keys that `_sorted` lacks so far
         self._gaps: Gaps | None = None  # ranges that hold only deleted keys; created on demand
         self.open_scans = 0
 
@@ -65,7 +66,7 @@ class Transaction:
         return bool(self._writes)
 
     @property
-    def written(self) -> Iterable[bytes]:
+    def written(self) -> Collection[bytes]:
         return self._writes.keys()
 
     def get(self, key: bytes) -> bytes | None:
@@ -77,14 +78,14 @@ class Transaction:
         assert 0 < len(key) <= KEY_BYTES_MAX, f"{len(key)} bytes cannot be a key: {key!r:.200}"
         if self._sorted is not None:  # There are no gaps without it.
             if key not in self._writes:
-                insort(self._sorted, key)
+                self._added.append(key)
             if self._gaps is not None:
                 self._gaps.fill(key)
         self._writes[key] = value
 
     def delete(self, key: bytes) -> None:
         if self._sorted is not None and key not in self._writes:
-            insort(self._sorted, key)
+            self._added.append(key)
         self._writes[key] = None
 
     def write(self, changes: Mapping[bytes, bytes | None]) -> None:
@@ -120,6 +121,12 @@ class Transaction:
     def _sorted_writes(self) -> list[bytes]:
         if self._sorted is None:
             self._sorted = sorted(self._writes)
+        elif len(self._added) > _UNSORTED_MAX:
+            self._sorted = sorted(self._sorted + self._added)
+        else:
+            for key in self._added:
+                insort(self._sorted, key)
+        self._added = []
         return self._sorted
 
     def first(self, start: bytes, stop: bytes) -> tuple[bytes, bytes] | None:

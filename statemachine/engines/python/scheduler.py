@@ -10,12 +10,15 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Final, TypeAlias
 
+from google.protobuf.empty_pb2 import Empty
+
 from konik.api.pb.external_event_pb2 import ExternalEvent
 from konik.api.pb.values_pb2 import VariableValue
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
 from konik.api.pb.wf_spec_pb2 import FailureEdge
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits
+from konik.statemachine.context import Context
 from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import paused_threads, states, timeouts, transitions
 from konik.statemachine.engines.python.live.control import (
@@ -30,7 +33,14 @@ from konik.statemachine.engines.python.live.control import (
 )
 from konik.statemachine.engines.python.live.history import node_runs, pruning
 from konik.statemachine.engines.python.live.repairs import continuations, rescue, stalls
-from konik.statemachine.engines.python.live.scheduling import backlog, external_events, races, threads, validations
+from konik.statemachine.engines.python.live.scheduling import (
+    backlog,
+    computations,
+    external_events,
+    races,
+    threads,
+    validations,
+)
 from konik.statemachine.engines.python.live.sessions import slices
 from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.states import ThreadState, ThreadTurn
@@ -79,6 +89,11 @@ def wake(run: Run, number: int, first_turn: Callable[[Run, int], list[int]] | No
     if run.plan.has_limits:
         stalls.watch_parents(run)
     backlog.rest_if_overspent(context)
+
+
+@computations.SLICE.on_receipt(otherwise=computations.on_slice_failed)
+def _on_slice(context: Context, request: Empty) -> None:
+    computations.take_slice(context, move)
 
 
 def move(run: Run, number: int) -> list[int]:
@@ -295,8 +310,8 @@ def _continue(turn: ThreadTurn) -> Next:
         return states.of_node(at)
     if run.wf_run.switch_position and attempts.lets_handlers_start(at):
         return [0]
-    has_fuel = backlog.may_catch(run.context) if at.plan.kind == Kind.NOP else slices.may_move(run, thread.number)
-    if has_fuel:
+    may_move = slices.may_catch if at.plan.kind == Kind.NOP else slices.may_move
+    if may_move(run, thread.number):
         return states.of_node(at)
     if transitions.is_between_steps(at):
         backlog.defer_first(run, thread.number)

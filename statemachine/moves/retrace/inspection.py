@@ -87,9 +87,7 @@ class _Inspection(Pass):
                 if is_masked and (run.wf_run.masked or not readable):
                     found[name] = MASK, True
                     continue
-                value = (
-                    reader.show(thread.number, name) if reader.meter.used < limits.FUEL_PER_RETRACED_STEP_MAX else None
-                )
+                value = reader.show(thread.number, name) if passes.has_fuel(reader) else None
                 if is_masked:
                     value = MASK if value is None else readable_parts.shown(value, readable)
                 size = 0 if value is None else value.ByteSize()

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from typing import Final, TypeAlias
 
+from konik.statemachine import version
 from konik.statemachine.programs.errors import Raised, type_error, unsupported
 from konik.statemachine.programs.library.tables import ABSENT, function, host_attributes, method
 from konik.statemachine.programs.objects import Value
@@ -100,7 +101,8 @@ def _timezone(runtime: Runtime, /, offset: timedelta, name: str = ABSENT) -> tim
 
 def _entry_time(runtime: Runtime) -> datetime:
     runtime.spend(_COST)
-    runtime.withhold(0)  # A later slice would belong to an entry with another time.
+    if not version.COMPUTATION_QUEUE.is_in(runtime.host.active_version()):
+        runtime.withhold(0)  # A later slice would belong to an entry with another time.
     return _EPOCH + timedelta(milliseconds=runtime.host.now_ms())
 
 

@@ -17,6 +17,9 @@ from konik.statemachine.plan.clauses import Clauses
 from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.runs.failures import NodeFailed
 
+type Advance = tuple[NodePlan, Failure | None, NodePlan | None]
+"""The node at which programs have stopped, its failure if it has failed, and the first node that has logged."""
+
 
 class Interpreter(Protocol):
     """Runs one thread's programs, in the run's heap or in a scratch heap. It raises their failures as NodeFailed."""
@@ -34,11 +37,8 @@ def advance(
     may_run: Callable[[str], bool] | None,
     keeps_compensations: bool,
     programs: Interpreter,
-) -> tuple[NodePlan, Failure | None, NodePlan | None]:
-    """Runs programs up to a step, a failure, or a program that `may_run` refuses.
-
-    Returns the node at which they have stopped, its failure if it has failed, and the first node that has logged.
-    """
+) -> Advance:
+    """Runs programs up to a step, a failure, or a program that `may_run` refuses."""
     logger = None
     while node.kind == Kind.NOP and (may_run is None or may_run(node.name)):
         try:

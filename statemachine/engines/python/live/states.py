@@ -72,6 +72,8 @@ def of_live(turn: ThreadTurn) -> ThreadState:
         return ThreadState.DELAYED
     if is_starting := thread.current_node_position == wf_run.first_position:
         interrupts.on_start(run)
+    if run.slice is not None:  # Handlers wait for the end of a long computation.
+        return of_unpaused(turn)
     if wf_run.pending_interrupts:
         if is_starting or (not interrupts.pausing(run) and _precedes_handlers(current_node(run, thread))):
             return ThreadState.COMPUTING

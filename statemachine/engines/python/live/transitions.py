@@ -13,7 +13,7 @@ from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live import timeouts
 from konik.statemachine.engines.python.live.control import abort, blocks, discarding, failure_holds, handler_failures
 from konik.statemachine.engines.python.live.history import node_runs, pruning
-from konik.statemachine.engines.python.live.scheduling import backlog, threads
+from konik.statemachine.engines.python.live.scheduling import threads
 from konik.statemachine.engines.python.live.sessions import recording, slices
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator, evaluator
 from konik.statemachine.engines.python.live.steps import STEPS, batches
@@ -167,7 +167,7 @@ def continue_at(
     """Runs the programs from node `name` on, until the thread stands at a new NodeRun.
 
     The programs read the last step's `output`, or the failure that was `caught`. Each round is one session, which ends
-    in one of five ways:
+    in one of six ways:
 
     * It reaches a step. The step starts while the evaluator is still open, with new fuel, so that its arguments use the
       heap that is already loaded.
@@ -175,6 +175,7 @@ def continue_at(
       The new version's step starts with an evaluator of its own.
     * It reaches the head of a loop while a switch is pending. After a refusal, the next round passes that head.
     * A program fails. Its writes stay, as in Python, and the next round continues at the matching failure edge.
+    * An abort or a limit stops it in the middle of a long computation.
     * It is about to leave the `try` body of `clause`, which is to catch the pending failure. That is raised now.
 
     A failure that is caught needs no NodeRun, so `try` in a loop does not fill the history. The program gets one only
@@ -219,9 +220,15 @@ def continue_at(
                 programs.host.step_output, programs.host.failure = output, caught
                 arrive(run, thread, target.node, preamble=target.carryover.preamble)
             return False
+        if run.slice is not None and run.slice.is_stopped:
+            at = enter(run, thread, node)
+            programs.move_logs_to(at.node_run)
+            at.node_run.was_stopped = True
+            fail(at, failure)
+            return False
         sink = _failure_sink(run, thread, node, failure)
         is_stored = programs.logs or failure_holds.is_wanted(run, thread, node, failure)
-        if sink is None or is_stored or not backlog.may_catch(run.context):
+        if sink is None or is_stored or not slices.may_catch(run, number):
             at = enter(run, thread, node)
             programs.move_logs_to(at.node_run)
             node_runs.fail(at, failure)
@@ -262,7 +269,7 @@ def _session(
     is_discarded = thread.aborted and discarding.is_discarded(run, thread)
     work = partial(flow.advance, plan.nodes, node, guards, is_discarded)
     given = run.plan.programs, plan.name, name, clause, heads, is_discarded, run.wf_run.masked
-    node, failure, logger = slices.compute(run, thread.number, programs, work, given)
+    node, failure, logger = slices.compute(run, thread, programs, work, given)
     if failure is None and logger is not None:
         at = enter(run, thread, logger)
         programs.move_logs_to(at.node_run)

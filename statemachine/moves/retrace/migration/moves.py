@@ -26,6 +26,7 @@ from konik.statemachine.rejection import Rejection, failed_precondition, invalid
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 
 _REWINDING = "it has not finished a rewind; try again"
+_TOO_LONG = "the run's history is too long for a rescue; `konik incidents migrate` retries its code in slices"
 
 
 def migrate(run: Run, plan: Plan, request: RepairAction.Migrate, fuel: int = 0) -> RepairResult:
@@ -66,11 +67,21 @@ def preview(run: Run, plan: Plan, request: RepairAction.Migrate, space: Workspac
 def retry(run: Run) -> None:
     """Runs the code again whose failure is held. Raises FAILED_PRECONDITION."""
     request = RepairAction.Migrate(wf_spec_id=run.wf_run.wf_spec_id)
-    result = migrate(run, run.plan, request, limits.FUEL_PER_RETRACED_STEP_MAX)
+    context, spent = run.context, 0
+
+    def on_progress(fuel: int) -> None:
+        nonlocal spent
+        if (spent := spent + fuel) > limits.FUEL_PER_UNSLICED_RETRACING and context.counter == first_number:
+            raise failed_precondition(_TOO_LONG)
+
+    first_number = context.counter  # A move that has begun to change the run must finish.
+    context.on_progress = on_progress if version.COMPUTATION_QUEUE.is_active(context.txn) else None
+    try:
+        result = migrate(run, run.plan, request, limits.FUEL_PER_UNSLICED_RETRACING)
+    finally:
+        context.on_progress = None
     if not result.is_done:
-        raise failed_precondition(
-            "the run's history is too long for a rescue; `konik incidents migrate` retries its code in slices"
-        )
+        raise failed_precondition(_TOO_LONG)
     if not result.verdict.moves:
         finding = result.verdict.findings[-1]
         raise failed_precondition(f"the run's code cannot be retried: {finding.text} {finding.place}".rstrip())
@@ -203,8 +214,7 @@ def _unchecked(run: Run, plan: Plan, reason: Incomplete) -> Verdict:
 
 def _check_inputs(run: Run, plan: Plan, *, takes_defaults: bool) -> None:
     """An input must mean the same to the new code, even if that has not read it yet."""
-    if ProbingSession(run.plan.programs.module, RunHost(run)).heap_bytes > limits.HEAP_BYTES_RETRACED_MAX:
-        raise Incomplete(f"it has held more than {limits.HEAP_BYTES_RETRACED_MAX:,} bytes of values")
+    history.require_capacity(run, ProbingSession(run.plan.programs.module, RunHost(run)).heap_bytes)
     module, old = plan.programs.module, run.plan.programs.module
     host = ScratchHost(run, plan, ScratchHeap(1), {})
     before, after = Session(old, ScratchHost(run, run.plan, ScratchHeap(0), {})), Session(module, host)

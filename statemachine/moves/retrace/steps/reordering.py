@@ -199,7 +199,7 @@ def _future(present: Tracer) -> tuple[dict[bytes, NodePlan], list[NodePlan]]:
     for number, cursor in sorted(tracer.cursors.items()):
         with suppress(Untraceable):
             # The future is computed only up to a fixed number of steps and amount of fuel. The rest counts as unknown.
-            while left and cursor.state != FAILED and tracer.session.meter.used < limits.FUEL_PER_RETRACED_STEP_MAX:
+            while left and cursor.state != FAILED and tracer.session.meter.used < limits.FUEL_PER_UNSLICED_RETRACING:
                 if (step := tracer.node(cursor)).kind == Kind.NOP or not step.edges:
                     break
                 group = run.node_run(run.thread(number)).start_multiple_threads.group

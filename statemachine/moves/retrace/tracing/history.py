@@ -12,11 +12,15 @@ from konik.api.pb.ids_pb2 import WfSpecId
 from konik.api.pb.node_run_pb2 import Failure
 from konik.api.pb.retracing_pb2 import KeptRepair, RetracingProgress
 from konik.api.pb.wf_run_pb2 import CHILD, INTERRUPT, ThreadRun
-from konik.statemachine import limits
+from konik.api.programs.steps.kinds import Kind
+from konik.statemachine import limits, version
+from konik.statemachine.engines.python.kernel import flow
 from konik.statemachine.engines.python.live.scheduling import wakeups
 from konik.statemachine.engines.python.live.sessions import recording
 from konik.statemachine.moves.switch import origins as switch_origins
 from konik.statemachine.plan.compiled import Plan
+from konik.statemachine.programs.meter import HEAP_BYTES_MAX
+from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import At
 from konik.statemachine.runs.wf_runs import TERMINAL, Run
 from konik.statemachine.storage import keys
@@ -134,6 +138,26 @@ def is_whole(run: Run) -> bool:
     if run.wf_run.switch_position:  # The count of dropped handlers includes earlier ones. The walk finds a gap.
         return run.threads[0].dropped_steps < run.wf_run.switch_position
     return run.threads[0].dropped_steps < max(1, run.wf_run.first_position) and not run.wf_run.handlers_dropped
+
+
+def require_capacity(run: Run, heap_bytes: int) -> None:
+    """A heap can exceed its limit by a session and by the reserve for clean-up."""
+    is_large = version.COMPUTATION_QUEUE.is_active(run.context.txn)
+    if heap_bytes > (most := 2 * HEAP_BYTES_MAX if is_large else limits.HEAP_BYTES_RETRACED_MAX):
+        raise Incomplete(f"it has held more than {most:,} bytes of values")
+
+
+def was_stopped(record: PastStep) -> bool:
+    """Returns whether the record's program has failed at a point that depends on its fuel, which no trace can find."""
+    node_run = record.node_run
+    if record.plan.kind != Kind.NOP or not node_run.failures or record.is_abandoned:
+        return False
+    if node_run.was_stopped:
+        return True
+    raised = node_run.failures[0]
+    if not failures.is_limit(raised) or not version.COMPUTATION_QUEUE.is_active(record.run.context.txn):
+        return False
+    return not flow.is_caught(record.version, node_run.thread_spec_name, record.plan.name, raised)
 
 
 def dropped() -> Incomplete:

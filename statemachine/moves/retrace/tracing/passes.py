@@ -100,6 +100,8 @@ def check(own: Tracer, present: list[ThreadRun]) -> None:
     for thread in present:
         if not _stands_right(own, thread):
             raise Incomplete(_NOT_REPRODUCED)
+    if any(history.was_stopped(history.last_record(run, thread)) for thread in present):
+        return
     traced, live = own.reader(), ProbingSession(run.plan.programs.module, RunHost(run))
     try:
         if traced.draws != live.draws:
@@ -118,8 +120,12 @@ def check(own: Tracer, present: list[ThreadRun]) -> None:
 
 
 def require_fuel(reader: ProbingSession) -> None:
-    if reader.meter.used > limits.FUEL_PER_RETRACED_STEP_MAX:
+    if not has_fuel(reader):
         raise Incomplete("it has too many values to compare")
+
+
+def has_fuel(reader: ProbingSession) -> bool:
+    return reader.meter.used <= limits.SESSIONS_PER_RETRACED_STEP * reader.meter.capacity.fuel
 
 
 def _stands_right(own: Tracer, thread: ThreadRun) -> bool:

@@ -6,6 +6,7 @@ from typing import override
 from konik.api.pb.node_run_pb2 import NodeRun
 from konik.api.pb.retracing_pb2 import TraceCursor
 from konik.api.pb.values_pb2 import VariableValue
+from konik.statemachine import limits
 from konik.statemachine.engines.python.live.sessions import seeds
 from konik.statemachine.engines.python.live.sessions.host import RunHost
 from konik.statemachine.moves.retrace.tracing import outcomes
@@ -34,6 +35,7 @@ class ScratchHost(RunHost):
     @override
     def put(self, key: bytes, value: bytes) -> None:
         self._cells.written[key] = value
+        self.note_progress(limits.FUEL_PER_SCRATCH_CELL)
 
     @override
     def delete(self, key: bytes) -> None:

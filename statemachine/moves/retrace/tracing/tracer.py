@@ -59,6 +59,8 @@ class Tracer:
         self.session = ProbingSession(plan.programs.module, self.host, plan.entrypoint.variables)
         self.is_faithful = version.FAITHFUL_REPAIRS.is_active(run.context.txn)
         self._charged = 0
+        self._fuel: int | None = None
+        """The fuel of each session, if it is not the usual one."""
         self._delay_ms = 0
         """How long after its failure the code of this turn runs again."""
 
@@ -66,7 +68,7 @@ class Tracer:
         return self.plan.threads[cursor.thread_spec].nodes[cursor.node]
 
     def evaluator(self, thread: int) -> Evaluator:
-        self.session.meter.refill()
+        self.session.meter.refill(self._fuel)
         return Evaluator(self.run, thread, (self.plan.programs, self.host, self.session))
 
     def charge(self) -> None:
@@ -77,8 +79,7 @@ class Tracer:
         self.session.commit()
         self.trace.assigned.update(self.session.places)
         self.charge()
-        if self.session.heap_bytes > limits.HEAP_BYTES_RETRACED_MAX:
-            raise history.Incomplete(f"it has held more than {limits.HEAP_BYTES_RETRACED_MAX:,} bytes of values")
+        history.require_capacity(self.run, self.session.heap_bytes)
 
     def reader(self) -> ProbingSession:
         """Returns a session for looking at the heap, which cannot change it. The caller charges its fuel."""
@@ -178,13 +179,24 @@ class Tracer:
         # A thread that ended at this record has followed its failure edges, so the trace must not stop at the error.
         is_final = record.is_last and record.thread.status in TERMINAL and not record.node_run.HasField("hold")
         stops = record.plan.kind == Kind.NOP and not is_final and not record.is_abandoned
-        if not (stops and is_ahead):
+        if record.version is self.plan and history.was_stopped(record):
+            self._stop_at(record, cursor, clause)
+        elif not (stops and is_ahead):
             self.advance(record.thread, cursor, stops_at_crash=stops, clause=clause)
         if stops:
             cursor.position = record.position
         self._end_turn()
         if record.node_run.changed_variables and cursor.state == BEFORE_STEP:
             self._recompute(record, cursor)
+
+    def _stop_at(self, record: PastStep, cursor: TraceCursor, clause: tuple[str, int] | None) -> None:
+        """Runs about as much of a stopped computation as the run has kept, and gives it the recorded failure."""
+        self._fuel = limits.FUEL_KEPT_MAX
+        self.advance(record.thread, cursor, stops_at_crash=True, clause=clause)
+        self._fuel = None
+        cursor.node = record.plan.name
+        self._fail(cursor, record.node_run.failures[0])
+        cursor.has_crashed = cursor.failure.failure_name == "VAR_ERROR"
 
     def _recompute(self, record: PastStep, cursor: TraceCursor) -> None:
         """Computes the step's arguments again after a `set`. If this version cannot, they differ from the record's."""
@@ -417,7 +429,7 @@ class Tracer:
         """Runs programs and follows failure edges, up to a step or a failure that ends the thread."""
         nodes, clauses = self.plan.threads[cursor.thread_spec].nodes, self.plan.programs.clauses[cursor.thread_spec]
         programs, meter = self.evaluator(thread.number), self.session.meter
-        fuel_max = meter.used + limits.FUEL_PER_RETRACED_STEP_MAX
+        fuel_max = meter.used + limits.SESSIONS_PER_RETRACED_STEP * meter.limit
 
         def may_run(used: int, name: str) -> bool:
             """The loop below has already admitted the first program."""

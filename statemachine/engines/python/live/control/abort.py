@@ -10,7 +10,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.api.programs.steps.kinds import Kind
 from konik.statemachine import limits, version
 from konik.statemachine.engines.python.live.control import interrupts, pause
-from konik.statemachine.engines.python.live.scheduling import threads, wakeups
+from konik.statemachine.engines.python.live.scheduling import backlog, threads, wakeups
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.incidents import holds
 from konik.statemachine.runs.node_type import At
@@ -24,6 +24,7 @@ def abort_run(run: Run, reason: str, *, by_parent: bool = False) -> None:
     main = run.threads[0]
     if main.status in TERMINAL or _ignores_abort(run, main):
         return
+    backlog.end_computation(run)
     if run.wf_run.HasField("rewind"):
         _abort_after_rewind(run, reason, by_parent=by_parent)
         return

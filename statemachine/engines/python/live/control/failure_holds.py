@@ -14,7 +14,7 @@ After a release, `ThreadRun.is_unwinding` keeps the failure from being held agai
 * The errors of compensations and requests are not held. Neither are those in the clean-up after `fail()` or an abort.
 * An error of the workflow's own code cannot be skipped. A rescue runs the code since the last step again. If the code
   could not read that step's result, it repeats or skips the step.
-* The call of a child that is not deployed is held also without `hold_failures`, so that it can still be rescued.
+* A limit, and the call of a child that is not deployed, are held also without `hold_failures`. A deploy cures them.
 * A held handler keeps pausing the workflow, unless it has `pauses=False`.
 """
 
@@ -68,7 +68,7 @@ def applies_to(plan: Plan, failure: Failure) -> bool:
 def is_wanted(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> bool:
     """Returns whether the thread is to hold a failure that is first raised at this node."""
     # A version without holds does not note that a thread is unwinding from an abort.
-    awaits_deploy = placeholders.is_missing_child(node, failure) and not thread.aborted
+    awaits_deploy = _awaits_deploy(run.plan, node, failure) and not thread.aborted
     if not (awaits_deploy or applies_to(run.plan, failure)):
         return False
     if _is_stopping(thread) or _is_overdue(run) or will_be_caught(run, thread, node, failure):
@@ -76,6 +76,13 @@ def is_wanted(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> 
     return not any(
         _is_stopping(each.thread) or (each.thread.aborted and abort.is_cleanup(each)) for each in _above(run, thread)
     )
+
+
+def _awaits_deploy(plan: Plan, node: NodePlan, failure: Failure) -> bool:
+    """Returns whether only other code can cure the failure, so that every version holds it."""
+    if failures.is_limit(failure):
+        return version.LARGE_RUNS.is_in(plan.programs.module.definitions.language)
+    return placeholders.is_missing_child(node, failure)
 
 
 def will_be_caught(run: Run, thread: ThreadRun, node: NodePlan, failure: Failure) -> bool:
@@ -194,8 +201,8 @@ def begin(at: At, *, rescuable: bool, since_ms: int = 0) -> None:
 
 def period_of(at: At, hold_ms: int) -> int:
     """Returns how long a version with this `hold_ms` holds the NodeRun's failure."""
-    is_missing = any(placeholders.is_missing_child(at.plan, failure) for failure in at.node_run.failures[-1:])
-    return hold_ms or (placeholders.HOLD_MS if is_missing else 0)
+    awaits_deploy = any(_awaits_deploy(at.run.plan, at.plan, failure) for failure in at.node_run.failures[-1:])
+    return hold_ms or (limits.DEPLOY_AWAITED_MS if awaits_deploy else 0)
 
 
 def _until_ms(at: At, since_ms: int) -> int:

@@ -5,7 +5,7 @@ from konik.api.pb.wf_run_pb2 import ThreadRun
 from konik.statemachine import limits
 from konik.statemachine.engines.python.live.control import failure_holds
 from konik.statemachine.engines.python.live.history import node_runs
-from konik.statemachine.engines.python.live.scheduling import threads, wakeups
+from konik.statemachine.engines.python.live.scheduling import backlog, threads, wakeups
 from konik.statemachine.runs import failures, node_type
 from konik.statemachine.runs.tasks import pauses
 from konik.statemachine.runs.termination import stop_work
@@ -17,6 +17,7 @@ def terminate(run: Run, failure: Failure) -> None:
     main = run.threads[0]
     if main.status not in TERMINAL:
         failures.shorten(failure)
+        backlog.end_computation(run)
         end_thread(run, main, failure)
         pauses.withdraw_queued(run)
         wakeups.wake_all(run, wakeups.LIVE)

@@ -15,7 +15,7 @@ from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs.host import Host
-from konik.statemachine.programs.meter import LimitExceeded
+from konik.statemachine.programs.meter import LARGE, LimitExceeded
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import EncodingFailed, ProgramFailed, Session
 from konik.statemachine.runs import failures, stages
@@ -40,6 +40,8 @@ class Evaluator:
             self._programs, self.host, self._session = scratch
         self.meter = self._session.meter
         self.logs: list[LogLine] = []
+        self.program: NodePlan | None = None
+        """The program that is running, or that has run last."""
         self._blocks = 0
 
     def __enter__(self) -> Self:
@@ -84,7 +86,7 @@ class Evaluator:
 
     def run(self, node: NodePlan, keeps_compensations: bool = False) -> str:
         """Runs a program node and returns the name of the next node."""
-        programs, text = self._programs, node.program
+        programs, text, self.program = self._programs, node.program, node
         try:
             self.meter.spend(limits.FUEL_PER_PROGRAM)
             program = programs.without_handover(text) if keeps_compensations else programs.statements(text)
@@ -161,8 +163,12 @@ class Evaluator:
         self._session.leave_to(successor.module)
 
     def refill(self) -> None:
+        """Gives new fuel to what follows a session, which cannot be sliced. If that is long, it waits in the queue."""
+        meter = self.meter
         self._note_fuel()
-        self.meter.refill()
+        meter.refill()
+        if self._run.allowance and meter.capacity is LARGE:
+            meter.withhold(meter.limit - limits.FUEL_PER_ARGUMENTS, self._run.context.stop_earlier)
 
     def _note_fuel(self) -> None:
         if 2 * self.meter.left < self.meter.limit:

@@ -75,6 +75,10 @@ class ReadOnlyHost:
     def active_version(self) -> int:
         return version.active(self._reader.txn)
 
+    def note_progress(self, fuel: int) -> None:
+        if self._reader.on_progress is not None:
+            self._reader.on_progress(fuel)
+
     def run_id(self) -> str:
         return ""
 

@@ -10,9 +10,6 @@ from konik.statemachine.plan.compiled import NodePlan, Plan
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.failures import NodeFailed
 
-HOLD_MS: Final = 30 * 24 * 60 * 60 * 1000
-"""How long a run without `hold_failures` is held at the call of a missing child."""
-
 _NOT_DEPLOYED: Final = "WorkflowNotDeployed"
 
 

@@ -18,6 +18,7 @@ from konik.statemachine.engines.python.live.sessions.evaluation import evaluator
 from konik.statemachine.engines.python.live.steps import answers, batches
 from konik.statemachine.engines.python.live.steps.step import StepType, value_of
 from konik.statemachine.plan import further_waits
+from konik.statemachine.programs.meter import FUEL_MAX
 from konik.statemachine.programs.storage.cells import HEADER_KEY
 from konik.statemachine.runs import form_successors, user_tasks, wf_runs
 from konik.statemachine.runs.events import external_events as events
@@ -275,6 +276,8 @@ def is_true_or_watch(at: At, test: VariableAssignment) -> bool:
     """Evaluates the condition. If it is false, the thread is woken when a heap key that it has read changes."""
     with evaluator(at.run, at.thread.number) as programs:
         read = programs.host.read = {}
+        if programs.meter.left > FUEL_MAX:  # A condition cannot be sliced.
+            programs.meter.refill(FUEL_MAX)
         if condition(test, Scope(at.run, at.thread)):
             if version.ENDED_WATCHES.is_active(at.run.context.txn):
                 wakeups.unwatch(at.run, at.thread.number)
