@@ -193,7 +193,7 @@ class Meter:
         if self.left < 0:
             # The work is not done, so a huge request does not count in full.
             self.fuel, self.withheld, self._floor = min(self.left + cost, 0) - 1, 0, 0
-            most = self.limit if self.capacity is LARGE else FUEL_MAX  # The text is part of the state.
+            most = self.limit if version.LARGE_RUNS.is_in(self.language) else FUEL_MAX  # The text is stored.
             raise LimitExceeded(f"the code between two steps exceeded the fuel limit of {most:,} units")
         self._take_portion()
 

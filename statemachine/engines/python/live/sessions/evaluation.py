@@ -15,7 +15,7 @@ from konik.statemachine.plan.compiled import NodePlan
 from konik.statemachine.plan.dataflow import Preamble
 from konik.statemachine.plan.programs import Programs
 from konik.statemachine.programs.host import Host
-from konik.statemachine.programs.meter import LARGE, LimitExceeded
+from konik.statemachine.programs.meter import LimitExceeded
 from konik.statemachine.programs.probe import ProbingSession
 from konik.statemachine.programs.session import EncodingFailed, ProgramFailed, Session
 from konik.statemachine.runs import failures, stages
@@ -167,7 +167,7 @@ class Evaluator:
         meter = self.meter
         self._note_fuel()
         meter.refill()
-        if self._run.allowance and meter.capacity is LARGE:
+        if self._run.allowance and version.LARGE_RUNS.is_in(meter.language):
             meter.withhold(meter.limit - limits.FUEL_PER_ARGUMENTS, self._run.context.stop_earlier)
 
     def _note_fuel(self) -> None:

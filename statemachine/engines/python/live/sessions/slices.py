@@ -24,7 +24,6 @@ from konik.statemachine.engines.python.live.scheduling.computations import Slice
 from konik.statemachine.engines.python.live.sessions.evaluation import Evaluator
 from konik.statemachine.engines.python.live.sessions.paused import PausedSession
 from konik.statemachine.limits import budget
-from konik.statemachine.programs.meter import LARGE
 from konik.statemachine.runs import failures
 from konik.statemachine.runs.node_type import current_node
 from konik.statemachine.runs.wf_runs import Run
@@ -115,7 +114,8 @@ def _queued_attempt(run: Run, thread: ThreadRun, programs: Evaluator, work: Work
         return node, reason, logger
     node, failure, _ = result
     current.has_computed = session is current.paused or programs.meter.used > limits.FUEL_PER_SLICE
-    if programs.meter.capacity is LARGE and programs.meter.used > limits.FUEL_KEPT_MAX and current.limit is None:
+    is_large = version.LARGE_RUNS.is_in(programs.meter.language) and programs.meter.used > limits.FUEL_KEPT_MAX
+    if is_large and current.limit is None:
         current.long_program = session.programs.program
         if failure is not None and failures.is_limit(failure):
             if not flow.is_caught(run.plan, thread.thread_spec_name, node.name, failure):
